@@ -11,7 +11,6 @@ import math
 import time
 from collections.abc import AsyncIterator, Callable, Iterable
 from dataclasses import dataclass, field
-from itertools import takewhile
 from typing import Final
 
 from etcdmaint.clock import Clock
@@ -20,7 +19,7 @@ from etcdmaint.compression.resources import OTHERS, Keyspace, shown
 from etcdmaint.compression.scan import EVERYTHING, MOST_FAILURES, PASSING
 from etcdmaint.compression.source import ClusterSource
 from etcdmaint.compression.stored_value import Decrypt
-from etcdmaint.etcd.types import KeyValue, WatchBatch
+from etcdmaint.etcd.types import KeyValue, WatchBatch, common_prefix
 
 DELETED: Final = "(deleted)"
 """Instead of a writer: a deletion does not tell whose it is."""
@@ -65,9 +64,7 @@ def common_name(keys: Iterable[bytes], keyspace: Keyspace) -> str:
     names = [at.name if (at := keyspace.locate(key)) else shown(key) for key in keys]
     first, last = min(names, default=""), max(names, default="")
     # What the first and the last have in common, all have.
-    common = "".join(
-        a for a, _ in takewhile(lambda pair: pair[0] == pair[1], zip(first, last, strict=False))
-    )
+    common = common_prefix(first, last)
     return shown(common.encode("utf-8", "surrogateescape")) + ("*" if len(names) > 1 else "")
 
 

@@ -11,7 +11,7 @@ import re
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
-from itertools import cycle, islice, takewhile
+from itertools import cycle, islice
 from typing import Final
 
 from etcdmaint.compression.estimate import Packer
@@ -20,7 +20,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.scan import Span
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.types import KeyValue, RangeResult, prefix_end
+from etcdmaint.etcd.types import KeyValue, RangeResult, common_prefix, prefix_end
 
 # Of a resource with more keys, so many places are looked at, with so many values each.
 _PLACES: Final = 16
@@ -166,7 +166,7 @@ class _Part:
         if self.narrowed:
             # Nothing was behind the middle: perhaps all names begin with the same words.
             self.narrowed = False
-            words = _END_OF_WORD.match(last[: _in_common(self.read[0].key, last)])
+            words = _END_OF_WORD.match(common_prefix(self.read[0].key, last))
             if words and last < (behind := prefix_end(words[0])) < self.end:
                 return behind
         return _middle(last, self.end)
@@ -209,15 +209,10 @@ async def _some_of(client: MemberClient, end: bytes, first: RangeResult) -> list
 
 def _middle(low: bytes, high: bytes) -> bytes:
     """A key between two, about half way as names have letters."""
-    kept = _in_common(low, high)
+    kept = len(common_prefix(low, high))
     bound = high[kept]
     for position in range(kept, len(low)):
         if low[position] + 1 < bound:
             return low[:position] + bytes([(low[position] + bound) // 2])
         bound = _AFTER_LETTERS
     return low + b"\0"
-
-
-def _in_common(a: bytes, b: bytes) -> int:
-    """How many octets two keys begin with alike."""
-    return sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], zip(a, b, strict=False)))

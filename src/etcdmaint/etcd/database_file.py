@@ -31,7 +31,7 @@ FIELD: Final = "--file"
 
 # Of a page: its number, what it is, how many elements it has, and how many pages follow that belong to it.
 _PAGE: Final = struct.Struct("<QHHI")
-_BRANCH, _LEAF, _META = 1, 2, 4
+_BRANCH, _LEAF = 1, 2
 # Magic number, version, page size, flags; root page and sequence of the top bucket; free list, end of the file
 # in pages, transaction, checksum.
 _META_PAGE: Final = struct.Struct("<4I6Q")

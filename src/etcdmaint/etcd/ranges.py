@@ -9,11 +9,10 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
-from itertools import takewhile
 
 from etcdmaint.errors import MessageTooLarge, RPCUnsupported
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.types import Chunk, KeyValue, prefix_end
+from etcdmaint.etcd.types import Chunk, KeyValue, common_prefix, prefix_end
 
 # Above so many keys that etcd has counted, a page is taken from a part of the range.
 _PART_KEYS = 10_000
@@ -150,8 +149,7 @@ class Window:
             return
         # The later ones alone: the first may still belong to another resource.
         later = keys[len(keys) * 3 // 4]
-        shared = takewhile(lambda marks: marks[0] == marks[1], zip(later, last, strict=False))
-        prefix = last[: len(list(shared))]
+        prefix = common_prefix(later, last)
         narrower = prefix_end(prefix)
         if prefix and narrower != _NO_END and _before(narrower, self.bound):
             self._prefix, self.bound = prefix, narrower

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import NamedTuple
+from itertools import takewhile
+from typing import AnyStr, NamedTuple
 
 
 def format_id(number: int) -> str:
@@ -236,3 +237,9 @@ def prefix_end(prefix: bytes) -> bytes:
     r"""The `range_end` that makes a range of all keys with this prefix (`b"\0"`: no end)."""
     kept = prefix.rstrip(b"\xff")
     return kept[:-1] + bytes([kept[-1] + 1]) if kept else b"\0"
+
+
+def common_prefix(one: AnyStr, other: AnyStr) -> AnyStr:
+    """What both begin with."""
+    pairs = zip(one, other, strict=False)
+    return one[: sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], pairs))]
