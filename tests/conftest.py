@@ -12,6 +12,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 import etcdmaint
+from tests.etcd.commandline import PatientCommandLine
 
 pytest_plugins = ["tests.controlplane.fixtures", "tests.standstill"]
 
@@ -36,6 +37,14 @@ for _name in [name for name in os.environ if name.startswith("ETCDCTL_")]:
 # interrupt one would wait for ever.
 if threading.current_thread() is threading.main_thread():
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+@pytest.fixture(name="etcdmaint")
+def patient_command_line(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> PatientCommandLine:
+    """`etcdmaint` in this process, with the patience that real servers need."""
+    return PatientCommandLine(capsys, monkeypatch)
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:

@@ -22,7 +22,6 @@ from tests.cluster.version_proxy import VersionProxy, version
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
-from tests.controlplane.gateway import text
 from tests.controlplane.kubeapi import ApiError
 from tests.unit.api.compression_cases import many
 
@@ -395,7 +394,7 @@ def test_what_is_stored_is_counted_and_damage_is_told_without_a_name(
     operator = start_operator(compression_intervals=QUICK)
     policies.wait("Published", "True", "Published")
     policies.wait("Audited", "Unknown", "AuditPending")
-    gateway.post("/v3/kv/deleterange", {"key": text(LOCK_KEY)})
+    gateway.delete(LOCK_KEY)
     policies.wait("Audited", "True", "Consistent")
     audit = policies.audit()
     assert audit["values"] == len(values) + 1

@@ -19,13 +19,6 @@ from tests.unit.cli.commandline import Said, one_sentence
 pytestmark = pytest.mark.cluster
 
 
-@pytest.fixture
-def etcdmaint(
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> PatientCommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
-
-
 def purge(etcdmaint: PatientCommandLine, plane: ControlPlane, *arguments: str) -> Said:
     flags = (endpoints(plane.etcd), f"--kubeconfig={plane.kubeconfig()}")
     return etcdmaint("storage", "purge", *arguments, *flags)

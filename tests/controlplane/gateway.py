@@ -130,6 +130,11 @@ class Gateway:
         answer = self.post("/v3/kv/put", {"key": text(key), "value": text(value), "lease": lease})
         return int(answer["header"]["revision"])
 
+    def delete(self, key: bytes, range_end: bytes = b"") -> int:
+        """Delete one key, or all up to but without `range_end`; the revision that this got."""
+        body = {"key": text(key), "range_end": text(range_end)}
+        return int(self.post("/v3/kv/deleterange", body)["header"]["revision"])
+
     def get_value(self, key: bytes) -> bytes | None:
         """Read one key, linearizably; None if there is none."""
         answer = self.post("/v3/kv/range", {"key": text(key)})

@@ -12,6 +12,7 @@ import os
 import signal
 import subprocess
 import time
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Self, TypeVar
@@ -28,16 +29,16 @@ class NotReady(Exception):
     """A server ended, or did not do in time what was waited for."""
 
 
-class Startable:
+class Startable(ABC):
     """What `with` starts and stops."""
 
+    @abstractmethod
     def start(self) -> Self:
         """Start it."""
-        raise NotImplementedError
 
+    @abstractmethod
     def stop(self) -> None:
         """End it."""
-        raise NotImplementedError
 
     def __enter__(self) -> Self:
         return self.start()

@@ -9,17 +9,12 @@ import pytest
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.tls import ClusterTls
-from tests.etcd.commandline import PatientCommandLine, endpoints
+from tests.etcd.commandline import endpoints
 from tests.unit.cli.commandline import CommandLine
 
 pytestmark = pytest.mark.etcd
 
 PASSWORD = "correct-horse-battery"
-
-
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
 
 
 @pytest.fixture

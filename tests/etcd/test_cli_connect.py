@@ -14,14 +14,9 @@ from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.tls import ClusterTls
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
-from .commandline import PatientCommandLine, endpoints
+from .commandline import endpoints
 
 pytestmark = pytest.mark.etcd
-
-
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
 
 
 def access_to(cluster: EtcdCluster) -> list[str]:

@@ -19,16 +19,11 @@ from tests.controlplane.gateway import GatewayError
 from tests.controlplane.tls import ClusterTls
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
-from .commandline import LOCK, PatientCommandLine, endpoints, held_defrag
+from .commandline import LOCK, endpoints, held_defrag
 
 pytestmark = pytest.mark.etcd
 
 MIB = 1 << 20
-
-
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
 
 
 @pytest.fixture

@@ -24,18 +24,13 @@ from tests.controlplane.stalling import hold_snapshot
 from tests.controlplane.tls import ClusterTls
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
-from .commandline import LOCK, PatientCommandLine, endpoints, patient
+from .commandline import LOCK, endpoints, patient
 
 pytestmark = pytest.mark.etcd
 
 T = TypeVar("T")
 PASSWORD = "correct-horse-battery"
 WRONG = "hunter2-and-more"
-
-
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
 
 
 @pytest.fixture(scope="module")

@@ -68,7 +68,7 @@ async def test_rounds_on_a_fresh_etcd(
         assert (rubbish.result, rubbish.revision) == (Result.LOST, 0)
         assert rubbish.state.version == 4
 
-        member.gateway.post("/v3/kv/deleterange", {"key": text(KEY)})
+        member.gateway.delete(KEY)
         gone = await run_round(client, rubbish.state)
         assert (gone.result, gone.state) == (Result.LOST, State(0, read_key(member).head))
         again = await run_round(client, gone.state)
@@ -142,7 +142,7 @@ async def test_the_watch_heals_itself(etcd_cluster_factory: EtcdClusterFactory) 
         member.gateway.put(KEY, b"1")
         await until(lambda: watcher.progress.revision == 1, "seen")
         member.gateway.compact(member.gateway.put(b"a", b"b"))
-        member.gateway.post("/v3/kv/deleterange", {"key": text(KEY)})
+        member.gateway.delete(KEY)
         await until(lambda: watcher.progress.key_version == 0, "deletion seen")
         assert watcher.progress.revision == 1
         member.kill()
@@ -223,7 +223,7 @@ async def test_three_foreign_compactors_at_once_and_rubbish_and_a_deleted_key(
             for _ in range(3):
                 member.gateway.put(KEY, value)
             await asyncio.sleep(0.2)
-        member.gateway.post("/v3/kv/deleterange", {"key": text(KEY)})
+        member.gateway.delete(KEY)
         known = compactor.progress.revision
         await until(lambda: compactor.progress.revision > known, "goes on")
         assert "error" not in rounds

@@ -14,7 +14,6 @@ import pytest
 
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
-from tests.controlplane.gateway import text
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import patient
 from tests.etcd.compacting import KEY, compacted_to, read_key
@@ -136,7 +135,7 @@ def test_watch_shows_every_round_until_ctrl_c(
         member.gateway.put(KEY, b"0")
         member.gateway.put(KEY, b"%d" % head)
         member.gateway.put(KEY, b"rubbish")
-        member.gateway.post("/v3/kv/deleterange", {"key": text(KEY)})
+        member.gateway.delete(KEY)
         wait_until(lambda: "deleted" in log.read_text(), "all are shown")
         watching.send_signal(signal.SIGINT)
         assert watching.wait(60) == 130

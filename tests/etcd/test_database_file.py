@@ -23,7 +23,6 @@ from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
-from .commandline import PatientCommandLine
 from .planting import TRUTH, plant, told, values
 
 pytestmark = pytest.mark.etcd
@@ -51,16 +50,13 @@ def files(
     with EtcdCluster(folder, size=1, version=request.param) as cluster:
         (member,) = cluster.members
         plant(cluster, [(b"/registry/pods/gone/%d" % n, bytes(100_000)) for n in range(30)])
-        deleted = member.gateway.post(
-            "/v3/kv/deleterange",
-            {"key": _text(b"/registry/pods/gone/"), "range_end": _text(b"/registry/pods/gone0")},
-        )
-        member.gateway.compact(int(deleted["header"]["revision"]))
+        deleted = member.gateway.delete(b"/registry/pods/gone/", b"/registry/pods/gone0")
+        member.gateway.compact(deleted)
         plant(cluster, values().items())
         for number in range(30):
             member.gateway.put(HOT, b"%d" % number)
             if number == 20:
-                member.gateway.post("/v3/kv/deleterange", {"key": _text(HOT)})
+                member.gateway.delete(HOT)
 
         def compacted() -> bool:
             # Only a commit updates what a member says of its file.
@@ -68,7 +64,7 @@ def files(
             return member.status().db_size_in_use < 3_500_000
 
         wait_until(compacted, "only what was not deleted is in use", 30.0)
-        member.gateway.post("/v3/kv/deleterange", {"key": _text(HOT + b"-2")})
+        member.gateway.delete(HOT + b"-2")
         found = json.loads(cluster.etcdctl("get", "", "--prefix", "-w=json").stdout)
         keys = {
             base64.b64decode(kv["key"]): (
@@ -87,10 +83,6 @@ def files(
             found["header"]["revision"],
             status.db_size_in_use,
         )
-
-
-def _text(octets: bytes) -> str:
-    return base64.b64encode(octets).decode()
 
 
 def read(path: Path) -> tuple[dict[bytes, KeyValue], list[KeyValue], DatabaseFile]:
@@ -168,10 +160,11 @@ def test_a_lost_first_page_and_a_page_in_the_place_of_another_are_told(
 def test_a_file_that_ends_early_gives_what_is_left(files: Files, tmp_path: Path) -> None:
     cut = tmp_path / "cut.db"
     data = files.db.read_bytes()
-    cut.write_bytes(data[: len(data) * 3 // 4 // 4096 * 4096])
+    # Half of it is less than what the keys hold, wherever that lies.
+    cut.write_bytes(data[: len(data) // 2 // 4096 * 4096])
     with DatabaseFile.open(cut) as file:
-        found = sum(len(current) for current, _ in file.revisions())
-        assert 0 < found < len(files.keys)
+        found = {entry.key for current, _ in file.revisions() for entry in current}
+        assert 0 < len(found & files.keys.keys()) < len(files.keys)
         assert "the file ends after" in file.fault()
 
 
@@ -269,11 +262,6 @@ def test_an_armed_alarm_is_in_the_file(
     cluster.etcdctl("snapshot", "save", str(snapshot))
     with DatabaseFile.open(snapshot) as file:
         assert [alarm.kind for alarm in file.alarms] == [AlarmKind.NOSPACE]
-
-
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
 
 
 def test_the_commands_read_files_as_they_read_an_etcd(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import random
 import re
@@ -17,7 +16,7 @@ from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
-from tests.controlplane.gateway import GatewayError
+from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.processes import wait_until
 from tests.unit.cli.commandline import CommandLine
 from tests.unit.compression import objects
@@ -139,10 +138,6 @@ def test_a_member_down_and_then_the_majority(
     assert any("Who writes" in each for each in found["unknown"])
 
 
-def _text(octets: bytes) -> str:
-    return base64.b64encode(octets).decode()
-
-
 def test_a_storm_of_events(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine
 ) -> None:
@@ -151,12 +146,12 @@ def test_a_storm_of_events(
     ended = threading.Event()
 
     def storm() -> None:
-        value = _text(objects.event("e", "acme-scaler", 700))
+        value = text(objects.event("e", "acme-scaler", 700))
         number = 0
         while not ended.is_set():
             number += 50
             keys = (b"/registry/events/default/pod.%08d" % (number + n) for n in range(50))
-            puts = [{"request_put": {"key": _text(key), "value": value}} for key in keys]
+            puts = [{"request_put": {"key": text(key), "value": value}} for key in keys]
             cluster.members[0].gateway.post("/v3/kv/txn", {"success": puts})
 
     writer = threading.Thread(target=storm)

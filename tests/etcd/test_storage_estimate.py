@@ -15,18 +15,13 @@ from tests.controlplane.processes import wait_until
 from tests.unit.cli.commandline import CommandLine, one_sentence
 from tests.unit.compression import objects
 
-from .commandline import PatientCommandLine, endpoints
+from .commandline import endpoints
 from .planting import plant
 
 pytestmark = pytest.mark.etcd
 
 FAST = "--limit-rate=0"
 RANDOM = random.Random(11)
-
-
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
 
 
 def estimate(etcdmaint: CommandLine, cluster: EtcdCluster, *arguments: str) -> dict:

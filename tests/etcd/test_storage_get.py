@@ -16,7 +16,7 @@ from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.unit.cli.commandline import CommandLine, one_sentence
 from tests.unit.compression import objects
 
-from .commandline import PatientCommandLine, endpoints, patient
+from .commandline import endpoints, patient
 
 pytestmark = pytest.mark.etcd
 
@@ -34,11 +34,6 @@ KEYS = {
     b"/registry/configmaps/default/empty": b"",
     b"/registry/configmaps/default/hostile": b'{"kind":"A\\u001b[2J","metadata":{}}',
 }
-
-
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
 
 
 @pytest.fixture(scope="module")

@@ -16,7 +16,7 @@ from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import text
 from tests.unit.cli.commandline import CommandLine, Said
 
-from .commandline import PatientCommandLine, endpoints
+from .commandline import endpoints
 from .gateways import policy, publish
 from .planting import plant
 
@@ -31,11 +31,6 @@ def key(number: int) -> bytes:
 
 def value(number: int, size: int = 4000) -> bytes:
     return json.dumps({"kind": "ConfigMap", "n": number, "text": "x" * size}).encode()
-
-
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
 
 
 def rewritten(etcdmaint: CommandLine, cluster: EtcdCluster, form: str, *more: str) -> Said:
@@ -71,7 +66,7 @@ def test_what_other_clients_do_meanwhile_is_never_undone(
 
     def interfere() -> None:
         door.put(key(1), b"newer")
-        door.post("/v3/kv/deleterange", {"key": text(key(2))})
+        door.delete(key(2))
         door.post("/v3/lease/revoke", {"ID": 7})
 
     interfering(monkeypatch, "decode", interfere)

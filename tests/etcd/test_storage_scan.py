@@ -20,17 +20,12 @@ from tests.controlplane.stalling import hold_snapshot
 from tests.unit.cli.commandline import CommandLine, one_sentence
 from tests.unit.compression import objects
 
-from .commandline import PatientCommandLine, endpoints, patient
+from .commandline import endpoints, patient
 from .planting import HOSTILE, TRUTH, plant, told, values
 
 pytestmark = pytest.mark.etcd
 
 FAST = "--limit-rate=0"
-
-
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return PatientCommandLine(capsys, monkeypatch)
 
 
 @pytest.fixture(scope="module", params=["3.7", "3.6"])
@@ -144,9 +139,7 @@ def test_old_revisions_are_counted_and_named(cluster: EtcdCluster, etcdmaint: Co
         gateway.put(b"/registry/pods/history/b", b"y" * 100)
         del number
     found = scan(etcdmaint, cluster, "--history", "--top=2", code=10)
-    gateway.post(
-        "/v3/kv/deleterange", _range(b"/registry/pods/history/", b"/registry/pods/history0")
-    )
+    gateway.delete(b"/registry/pods/history/", b"/registry/pods/history0")
     size = len(b"/registry/pods/history/a") + 100
     assert "incomplete" not in found["history"]
     rows = {row["resource"]: row for row in found["groups"]}
@@ -212,15 +205,6 @@ def test_objects_are_grouped_by_namespace_and_by_who_is_behind_them(
     earlier.write_text("{}")
     said = etcdmaint("storage", "scan", endpoints(cluster), FAST, f"--since={earlier}")
     assert "is not what `storage scan -o json` writes" in one_sentence(said)
-
-
-def _range(start: bytes, end: bytes) -> dict[str, str]:
-    import base64
-
-    return {
-        "key": base64.b64encode(start).decode(),
-        "range_end": base64.b64encode(end).decode(),
-    }
 
 
 @pytest.mark.parametrize(
