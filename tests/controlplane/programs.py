@@ -56,7 +56,7 @@ def _kubernetes(
     module: str = "kubernetes",
     on_demand: bool = False,
 ) -> Program:
-    major, minor, _ = version.split(".")
+    major, minor, _ = version.split(".", 2)
     # Built without these, Kubernetes calls itself v0.0.0-master, and clients that look at the version
     # (kubectl's skew warning, kopf's and helm's capability checks) then see something that never was.
     flags = {"gitVersion": f"v{version}", "gitMajor": major, "gitMinor": minor}
@@ -85,6 +85,8 @@ PROGRAMS: dict[str, Program] = {
         _kubernetes("kube-apiserver", 320),
         _kubernetes("kubectl", 30, ("version", "--client")),
         _kubernetes("kube-controller-manager", 135),
+        # The first release that compresses. Its storage library, k8s.io/apiserver, is the final v0.38.0.
+        _kubernetes("kube-apiserver-1.38", 320, version="1.38.0-rc.0", module="kubernetes138"),
         # The oldest release that gateways are made for.
         _kubernetes("kube-apiserver-1.34", 300, version="1.34.3", module="kubernetes134"),
         # Only a machine that can run a node needs these: tests/node asks for them.
