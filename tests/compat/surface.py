@@ -1,0 +1,136 @@
+"""Reads the commands, exit codes, chart values, metrics and CRD fields of a checkout.
+
+Each part is a mapping from a subject to its facts, saved as one line a subject: `subject | fact fact`.
+"""
+
+import importlib
+import json
+import re
+from pathlib import Path
+
+import click
+import yaml
+
+ROOT = Path(__file__).parents[2]
+RELEASES = Path(__file__).parent / "releases"
+
+
+def save(path, part):
+    lines = (f"{subject} | {' '.join(facts)}".rstrip() + "\n" for subject, facts in part.items())
+    path.write_text("".join(lines), encoding="utf-8")
+
+
+def load(path):
+    rows = (line.partition(" |") for line in path.read_text("utf-8").splitlines())
+    return {subject: facts.split() for subject, _, facts in rows}
+
+
+def releases():
+    return sorted(path.name for path in RELEASES.iterdir() if path.is_dir())
+
+
+def vanished(then, now):
+    return (then.keys() - now.keys()) | {
+        f"{subject} | {fact}"
+        for subject in then.keys() & now.keys()
+        for fact in {*then[subject]} - {*now[subject]}
+    }
+
+
+def assert_explained(release, part, gone):
+    listed = yaml.safe_load(RELEASES.with_name("exceptions.yaml").read_bytes())
+    entries = listed.get(release, {}).get(part, ())
+    explained = {each for entry in entries if entry["why"] for each in entry["gone"]}
+    assert gone <= explained, "\n".join([f"gone since {release}:", *sorted(gone - explained)])
+    assert explained <= gone, "\n".join(["needless exceptions:", *sorted(explained - gone)])
+
+
+def commands(root, also=()):
+    """Every command that is listed or registered, and the hidden ones among `also`."""
+    name = "app" if (root / "src/etcdmaint/cli/app.py").exists() else "main"
+    app = importlib.import_module(f"etcdmaint.cli.{name}")
+    found = {}
+    paths = ["etcdmaint", *(f"etcdmaint {each}" for each in getattr(app, "COMMANDS", ())), *also]
+    for path in paths:
+        command = app.etcdmaint
+        for word in path.split()[1:]:
+            is_group = isinstance(command, click.Group)
+            command = command.get_command(click.Context(command), word) if is_group else None
+        if command is None or path in found:
+            continue
+        found[path] = list(_parameters(command))
+        if isinstance(command, click.Group):
+            paths += [f"{path} {each}" for each in command.list_commands(click.Context(command))]
+    return dict(sorted(found.items()))
+
+
+def _parameters(command):
+    arguments = [each for each in command.params if isinstance(each, click.Argument)]
+    yield from (f"ARGUMENT{number + 1}" for number in range(len(arguments)))
+    for option in (each for each in command.params if isinstance(each, click.Option)):
+        flag = max(option.opts, key=len)
+        yield from option.opts + option.secondary_opts
+        yield from (f"{flag}={choice}" for choice in getattr(option.type, "choices", ()))
+        if option.envvar:
+            yield f"${option.envvar}"
+        if option.default and isinstance(option.default, str | int | float):
+            yield f"{flag}:default={_word(option.default)}"
+
+
+def exit_codes(root):
+    codes = importlib.import_module("etcdmaint.cli.exits").ExitCode
+    return {"exit": [f"{code.name}={code.value}" for code in codes]}
+
+
+def chart(root):
+    def walk(path, node):
+        yield path, [k if isinstance(v, dict) else f"{k}={_word(v)}" for k, v in node.items()]
+        for key, value in node.items():
+            if isinstance(value, dict) and value:
+                yield from walk(f"{path}.{key}", value)
+
+    values = root / "deploy/chart/etcdmaint/values.yaml"
+    return dict(walk("values", yaml.safe_load(values.read_bytes())))
+
+
+def metrics(root):
+    """From the reference page, which another test holds equal to the declarations."""
+    page = (root / "docs/reference/metrics.md").read_text("utf-8")
+    rows = re.findall(r"^\| `(\w+)` \| (\w+) \|([^|]*)\|", page, re.MULTILINE)
+    return {name: [kind, *re.findall(r"`(\w+)`", labels)] for name, kind, labels in rows}
+
+
+def crds(root):
+    found = {}
+    for path in sorted((root / "crds").glob("*.yaml")):
+        spec = yaml.safe_load(path.read_bytes())["spec"]
+        for version in spec["versions"]:
+            kind = f"{spec['names']['kind']}/{version['name']}"
+            found.update(_fields(kind, version["schema"]["openAPIV3Schema"]))
+            found[kind] += [f"shortName={each}" for each in spec["names"].get("shortNames", ())]
+            columns = version.get("additionalPrinterColumns", ())
+            found[kind] += [f"column={_word(each['name'])}" for each in columns]
+    return found
+
+
+def _fields(path, schema):
+    schema = schema.get("items", schema)
+    facts = []
+    for name, field in schema.get("properties", {}).items():
+        facts.append(f"{name}:{field.get('type', 'any')}")
+        facts += [f"{name}={_word(value)}" for value in field.get("enum", ())]
+        if name not in schema.get("required", ()) and ".status" not in path:
+            facts.append(f"{name}:optional")
+        if "default" in field:
+            facts.append(f"{name}:default={_word(field['default'])}")
+        yield from _fields(f"{path}.{name}", field)
+    if facts:
+        yield path, facts
+
+
+def _word(value):
+    text = value if isinstance(value, str) else json.dumps(value, separators=(",", ":"))
+    return re.sub(r"\s", "_", text)
+
+
+PARTS = {part.__name__: part for part in (commands, exit_codes, chart, metrics, crds)}
