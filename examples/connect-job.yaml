@@ -69,7 +69,7 @@ spec:
       hostNetwork: true # etcd is asked at 127.0.0.1:2379
       containers:
         - name: connect
-          image: ghcr.io/etcdmaint/etcdmaint:0.1.0
+          image: ghcr.io/etcdmaint/etcdmaint:0.2.0
           args: [connect, --policy, --root=/host]
           securityContext:
             runAsUser: 0 # the file of the client's key belongs to root, and only root may read it

@@ -17,7 +17,7 @@ spec:
   terminationGracePeriodSeconds: 15
   containers:
     - name: gateway
-      image: ghcr.io/etcdmaint/etcdmaint:0.1.0
+      image: ghcr.io/etcdmaint/etcdmaint:0.2.0
       args:
         - gateway
         - run
