@@ -172,3 +172,6 @@ topologySpreadConstraints: []
 extraEnv: []
 # -- Further manifests, as objects or as text; templates in them are expanded.
 extraObjects: []
+
+# -- Do not set this. It tells the chart whether `helm upgrade --reuse-values` gave it older defaults.
+defaultsVersion: 0.2.0

@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 {{- if .Values.operator.etcdAddressMap }}
 apiVersion: v1
 kind: ConfigMap

@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 {{- $drain := include "etcdmaint.seconds" .Values.operator.drain | int }}
 {{- $grace := int .Values.terminationGracePeriodSeconds }}
 {{- if lt $grace (add $drain 25 | int) }}

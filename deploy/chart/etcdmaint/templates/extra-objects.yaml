@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 {{- range .Values.extraObjects }}
 ---
 {{ tpl (kindIs "string" . | ternary . (toYaml .)) $ }}

@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 {{- if .Values.grafanaDashboard.enabled }}
 apiVersion: v1
 kind: ConfigMap

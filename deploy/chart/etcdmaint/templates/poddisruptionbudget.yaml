@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 {{- if and .Values.podDisruptionBudget.enabled (gt (int .Values.replicaCount) 1) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget

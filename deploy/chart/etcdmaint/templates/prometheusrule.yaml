@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 {{- if and .Values.prometheusRule.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PrometheusRule") }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

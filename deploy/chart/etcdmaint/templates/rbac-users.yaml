@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 {{- if .Values.rbac.aggregateToDefaultRoles }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

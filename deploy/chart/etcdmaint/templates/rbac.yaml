@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 {{- if .Values.rbac.create }}
 {{- $subjects := list (dict "kind" "ServiceAccount" "name" (include "etcdmaint.serviceAccountName" .) "namespace" (include "etcdmaint.namespace" .)) }}
 {{- if not .Values.watchNamespaces }}

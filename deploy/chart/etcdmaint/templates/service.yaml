@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,3 +1,4 @@
+{{- include "etcdmaint.defaults" . -}}
 {{- if .Values.uninstallHook.enabled }}
 {{- if lt (include "etcdmaint.seconds" .Values.uninstallHook.wait | int) (int .Values.terminationGracePeriodSeconds) }}
 {{- fail "uninstallHook.wait must not be less than terminationGracePeriodSeconds: an operator that still runs puts its finalizer back" }}

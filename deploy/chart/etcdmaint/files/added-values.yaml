@@ -1,0 +1,19 @@
+# The values that the first chart did not have, with their defaults: see templates/_defaults.tpl.
+# A test compares this file with values.yaml.
+defaultsVersion: 0.2.0
+features:
+  etcdClusters: false
+  storageCompression: false
+secretNamespaces: [kube-system]
+crds:
+  etcdDefragPolicy:
+    install: true
+prometheusRule:
+  enabled: true
+  labels: {}
+  runbooks: ""
+grafanaDashboard:
+  enabled: false
+  labels: {grafana_dashboard: "1"}
+hostNetwork: false
+dnsPolicy: ""
