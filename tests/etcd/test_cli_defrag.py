@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from etcdmaint.cli.terminal import TerminalRun
-from etcdmaint.defrag import versions
 from etcdmaint.defrag.record import Severity
+from etcdmaint.health import versions
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.sample import sample
+from etcdmaint.storage.sample import sample
 from tests.controlplane.fixtures import EtcdClusterFactory
 
 from .planting import client_of, plant

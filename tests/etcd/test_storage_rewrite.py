@@ -8,9 +8,9 @@ from functools import partial
 
 import pytest
 
-from etcdmaint.cli.commands import storage_rewrite
-from etcdmaint.compression import rewrite
+from etcdmaint.cli import rewriting
 from etcdmaint.compression.frame import encode, is_framed
+from etcdmaint.storage import rewrite
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import text
@@ -145,7 +145,7 @@ def test_a_rewrite_never_fills_etcd(
     live: float,
 ) -> None:
     """G24: it has old revisions compacted, or says that there is no room, before NOSPACE is armed."""
-    monkeypatch.setattr(storage_rewrite, "HISTORY_SECONDS", 0.1)
+    monkeypatch.setattr(rewriting, "HISTORY_SECONDS", 0.1)
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     door, size = cluster.leader().gateway, 100_000
     numbers = range(int(live * QUOTA / size))

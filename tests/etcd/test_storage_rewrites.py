@@ -20,12 +20,12 @@ from etcdmaint.compression.encryption.configuration import EncryptionConfigurati
 from etcdmaint.compression.metrics import Family
 from etcdmaint.compression.policy import Policy, Stage
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.storage_statistics import StorageStatistics
 from etcdmaint.compression.transformer import Transformers
-from etcdmaint.compression.verification import judge
 from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Compare, KeyValue, PutOp, prefix_end
+from etcdmaint.storage.storage_statistics import StorageStatistics
+from etcdmaint.storage.verification import judge
 from tests.controlplane.etcd import EtcdCluster
 from tests.unit.compression import objects
 

@@ -102,3 +102,7 @@ class CompressionStage(StrEnum):
 
     ALPHA = "alpha"
     BETA = "beta"
+
+
+LOCK_KEY = b"etcdmaint.io/lock"
+"""The key in etcd that says who is defragmenting the cluster."""

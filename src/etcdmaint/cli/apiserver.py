@@ -17,7 +17,6 @@ import click
 
 from etcdmaint.cli.console import CommandResult, print_line, print_rows
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.verification import ApiServer
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.kube.access import ApiAccess
 from etcdmaint.kube.api_servers import api_server_hosts, served_resource
@@ -25,6 +24,7 @@ from etcdmaint.kube.client import Json, KubeApi, KubeError
 from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.quantities import format_bytes
+from etcdmaint.storage.verification import ApiServer
 
 if TYPE_CHECKING:
     from etcdmaint.cli.connection import ConnectionOptions

@@ -19,7 +19,7 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.quantities import format_bytes, rough_duration
 
 if TYPE_CHECKING:
-    from etcdmaint.cli.commands.status import MemberReport
+    from etcdmaint.cli.cluster_report import MemberReport
     from etcdmaint.defrag.rule import MemberSizes
 
 _MIB = 1 << 20

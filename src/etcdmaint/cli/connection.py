@@ -17,7 +17,6 @@ import click
 from click.core import ParameterSource
 
 from etcdmaint.cli.console import print_note
-from etcdmaint.cli.known_places import PROFILES, known_place, only_place
 from etcdmaint.cli.options import (
     ADDRESS_MAP,
     DURATION,
@@ -33,6 +32,7 @@ from etcdmaint.cli.options import (
     option,
 )
 from etcdmaint.errors import AuthNotEnabled, InvalidInput
+from etcdmaint.host.known_places import PROFILES, known_place, only_place
 
 if TYPE_CHECKING:
     from etcdmaint.defrag.run import Target

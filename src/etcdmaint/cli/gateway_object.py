@@ -12,15 +12,17 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.options import ObjectName
-from etcdmaint.cli.static_pods import MANIFESTS, read_pods
+from etcdmaint.cli.options import ObjectName, Parsed
+from etcdmaint.cli.resource_names import resource_named
 from etcdmaint.compression.resources import BUILT_IN, named
+from etcdmaint.host.static_pods import MANIFESTS, read_pods
 
 if TYPE_CHECKING:
     from etcdmaint.api.compression import StorageCompressionStatus
     from etcdmaint.api.names import Resource
     from etcdmaint.kube.client import Json, KubeApi
 
+RESOURCE = Parsed("resource", resource_named)
 CONNECTION: Final = ObjectName("kube-system", "kube-etcd")
 """What `etcdmaint connect` creates."""
 GATEWAY_URL: Final = "https://127.0.0.1:2389"

@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Self
 
 from etcdmaint.cli import console
-from etcdmaint.compression.history import oldest_revision
-from etcdmaint.compression.scan import covers
 from etcdmaint.errors import EtcdError, RevisionCompacted
 from etcdmaint.etcd.cluster import ANSWERS, ask_any
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import prefix_end
+from etcdmaint.storage.history import oldest_revision
+from etcdmaint.storage.scan import covers
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

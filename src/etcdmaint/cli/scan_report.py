@@ -9,19 +9,19 @@ from pathlib import Path
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.scanning import Reading, Scope
-from etcdmaint.compression.groups import By, Group, Heaviest, ValueCount
-from etcdmaint.compression.history import RevisionHistory
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
-from etcdmaint.compression.scan import ScanProgress
-from etcdmaint.compression.storage_statistics import (
-    KeyRecord,
-    ResourceStatistics,
-    StorageStatistics,
-)
 from etcdmaint.compression.stored_value import Content, Form
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
 from etcdmaint.quantities import format_bytes
+from etcdmaint.storage.groups import By, Group, Heaviest, ValueCount
+from etcdmaint.storage.history import RevisionHistory
+from etcdmaint.storage.scan import ScanProgress
+from etcdmaint.storage.storage_statistics import (
+    KeyRecord,
+    ResourceStatistics,
+    StorageStatistics,
+)
 
 # Of a key that is of no resource, when keys are cut.
 _SHOWN = 16

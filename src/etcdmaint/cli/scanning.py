@@ -24,15 +24,15 @@ from etcdmaint.quantities import format_bytes, format_duration
 if TYPE_CHECKING:
     from etcdmaint.cli.connection import ConnectionOptions
     from etcdmaint.compression.encryption.chain import EncryptionChain
-    from etcdmaint.compression.groups import Group
-    from etcdmaint.compression.history import RevisionHistory
     from etcdmaint.compression.policy import Policy
     from etcdmaint.compression.resources import Keyspace
-    from etcdmaint.compression.scan import Scanner, ScanProgress, Span
     from etcdmaint.compression.stored_value import Decrypt
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.database_file import DatabaseFile
     from etcdmaint.etcd.types import KeyValue
+    from etcdmaint.storage.groups import Group
+    from etcdmaint.storage.history import RevisionHistory
+    from etcdmaint.storage.scan import Scanner, ScanProgress, Span
 
 storage_prefix = option(
     "--storage-prefix",
@@ -79,8 +79,8 @@ class Scope:
     @property
     def spans(self) -> tuple[Span, ...]:
         """The keys to read."""
-        from etcdmaint.compression.scan import EVERYTHING, spans_of
         from etcdmaint.etcd.types import prefix_end
+        from etcdmaint.storage.scan import EVERYTHING, spans_of
 
         prefixes = [
             each if isinstance(each, bytes) else self.keyspace.prefix(*each)
@@ -166,7 +166,7 @@ class ClusterReading:
         self, progress: ScanProgress, group_of: Callable[[KeyValue], Group], keep: int
     ) -> RevisionHistory:
         """Count old revisions, and `keep` keys that have the most. Raises EtcdmaintError."""
-        from etcdmaint.compression.history import compare
+        from etcdmaint.storage.history import compare
 
         return await compare(self.scanner, progress, group_of, keep=keep)
 
@@ -191,7 +191,7 @@ class FileReading:
         self, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object]
     ) -> None:
         """Hand all that keys hold to `take`, in a thread."""
-        from etcdmaint.compression.scan import read_file
+        from etcdmaint.storage.scan import read_file
 
         await asyncio.to_thread(read_file, self.file, progress, take)
 
@@ -199,7 +199,7 @@ class FileReading:
         self, progress: ScanProgress, group_of: Callable[[KeyValue], Group], keep: int
     ) -> RevisionHistory:
         """Read every old revision."""
-        from etcdmaint.compression.history import read_history
+        from etcdmaint.storage.history import read_history
 
         return await asyncio.to_thread(read_history, self.file, progress, group_of, keep)
 
@@ -238,9 +238,9 @@ async def reading_cluster(
     keys_only: bool = False,
 ) -> AsyncIterator[ClusterReading]:
     """Open the cluster and the KMS plugins for a scan, and close the cluster at the end."""
-    from etcdmaint.compression.scan import Scanner
-    from etcdmaint.compression.source import ClusterSource
     from etcdmaint.defrag.lock import ClusterLockObserver
+    from etcdmaint.storage.scan import Scanner
+    from etcdmaint.storage.source import ClusterSource
 
     async with await connection.open() as cluster:
         if scope.chain is not None:

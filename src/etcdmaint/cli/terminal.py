@@ -14,7 +14,6 @@ from typing import Any, TypeVar
 from etcdmaint.cli import signals
 from etcdmaint.cli.connection import ConnectionOptions
 from etcdmaint.cli.console import ProgressLine
-from etcdmaint.cli.static_pods import read_probes
 from etcdmaint.clock import SystemClock, wait_for_event
 from etcdmaint.defrag.lock import process_holder
 from etcdmaint.defrag.record import MemberRow, Outcome, RunState, Severity
@@ -22,6 +21,7 @@ from etcdmaint.defrag.run import Fields, MemberTurn, RunDependencies, RunRequest
 from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Member
+from etcdmaint.host.static_pods import read_probes
 from etcdmaint.quantities import format_bytes, format_duration, rough_duration
 
 T = TypeVar("T")

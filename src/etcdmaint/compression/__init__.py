@@ -2,5 +2,5 @@
 
 `frame` is the byte format, `policy` the configuration, `transformer` joins the two in front of a
 delegate, `resources` and `stored_value` read what lies in etcd. Importing any of these loads neither
-grpc nor kopf nor pydantic. `scan` reads a whole etcd, `estimate` tells what compression would save there.
+grpc nor kopf nor pydantic.
 """

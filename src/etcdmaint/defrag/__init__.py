@@ -4,7 +4,7 @@
 
 - May a run begin, and which one first? `admission`.
 - Who holds the cluster's lock? `lock`. When does a run take it and give it back? `run_lock`.
-- May the cluster be touched now? `health`, and `versions` for the releases that lose data.
+- May the cluster be touched now? `health.observation`, and `health.versions` for the releases that lose data.
 - Is a member worth it? `rule`. Which one comes next? `members`.
 - May its turn take that long? `turn_limit`, by what `turns` has kept of earlier ones.
 - What happens to one member? `defragment`, and `evidence` where its answer was lost or the operator was killed.
@@ -12,5 +12,4 @@
 - What is written and told of a run? `record`, by `record_writer`.
 - When does an EtcdDefragPolicy make a run? `policy`, on the ticks of `schedule`. What does its status say?
   `policy_record`.
-- When will an etcd be full? `forecast`. What helps when it is? `rescue`.
 """

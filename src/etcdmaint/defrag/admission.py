@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from etcdmaint.defrag.health import Observation
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.record import MemberRow, Phase
 from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.errors import LockHeld, LockLost, StopRequested
 from etcdmaint.etcd.types import Member
+from etcdmaint.health.observation import Observation
 
 
 class Queued(LockHeld):

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from etcdmaint.defrag.health import Observation
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.record import Severity
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
 from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, LockLost
 from etcdmaint.etcd.types import Alarm, AlarmKind
+from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import format_bytes
 
 

@@ -10,11 +10,9 @@ import math
 from collections.abc import Awaitable, Callable, Collection
 from typing import Any, Self
 
-from etcdmaint.defrag.health import SETTLED_LAG, Observation, judge, observe
 from etcdmaint.defrag.record import Ending, RunOver, Severity
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies, Target
-from etcdmaint.defrag.versions import Action, find_hazards
 from etcdmaint.errors import (
     ClusterNotReady,
     EtcdmaintError,
@@ -25,6 +23,8 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient, RpcObserver
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import format_id
+from etcdmaint.health.observation import SETTLED_LAG, Observation, judge, observe
+from etcdmaint.health.versions import Action, find_hazards
 
 Connect = Callable[..., Awaitable[ClusterClient]]
 """How a cluster is connected: as `ClusterClient.connect` does it."""

@@ -11,7 +11,6 @@ import random
 from dataclasses import dataclass, replace
 
 from etcdmaint.defrag.evidence import Conclusion, Resolution, weigh
-from etcdmaint.defrag.health import Observation, activity
 from etcdmaint.defrag.members import gone, member_sizes
 from etcdmaint.defrag.record import IN_FLIGHT, OUTCOME_UNKNOWN, MemberRow, Outcome, Role
 from etcdmaint.defrag.run import MemberTurn
@@ -28,6 +27,7 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.observation import Observation, activity
 from etcdmaint.quantities import format_bytes
 
 

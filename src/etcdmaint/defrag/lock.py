@@ -18,11 +18,11 @@ from datetime import datetime
 from pathlib import Path
 from typing import Self
 
+from etcdmaint.api.vocabulary import LOCK_KEY as LOCK_KEY
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 
-LOCK_KEY = b"etcdmaint.io/lock"
 VERSION = 1
 
 

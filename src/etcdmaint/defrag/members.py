@@ -10,11 +10,11 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from datetime import datetime
 
-from etcdmaint.defrag.health import Observation
 from etcdmaint.defrag.record import MemberRow, Outcome, Role
 from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate, lacking_room
 from etcdmaint.defrag.run import DesiredMember, LeaderTransfer, Target
 from etcdmaint.errors import ClusterNotHealthy, NoDiskSpace
+from etcdmaint.health.observation import Observation
 
 RESTARTS_LIMIT = 5
 """From so many restarts on, another operator's self-heal may delete a member that is not ready (D18)."""

@@ -19,6 +19,7 @@ from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.types import DesiredMember as DesiredMember
 from etcdmaint.etcd.types import Member
 
 if TYPE_CHECKING:
@@ -48,20 +49,6 @@ class RunRequest:
     patience: float | None = None
     max_turn: float | None = None
     accept_down: frozenset[str] = frozenset()
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class DesiredMember:
-    """A member that whoever manages the cluster says there must be."""
-
-    name: str
-    member_id: int | None = None
-    quota_bytes: int | None = None
-    restarts: int = 0
-
-    def means(self, member_id: int, name: str) -> bool:
-        """Whether it is this member: by its ID, or by its name as long as the ID is not known."""
-        return self.member_id == member_id if self.member_id else self.name == name
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

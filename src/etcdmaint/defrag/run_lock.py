@@ -11,7 +11,6 @@ import math
 from dataclasses import replace
 
 from etcdmaint.defrag.connection import ClusterView
-from etcdmaint.defrag.health import Observation
 from etcdmaint.defrag.lock import LOCK_KEY, HeldLock, LockValue, age, blocked_by, read_lock, shown
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
@@ -27,6 +26,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Compare, DeleteOp, PutOp
+from etcdmaint.health.observation import Observation
 
 
 class RunLock:

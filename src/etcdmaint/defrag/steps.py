@@ -16,7 +16,6 @@ from typing import Any
 from etcdmaint.defrag.admission import Admission
 from etcdmaint.defrag.alarms import settle_alarms
 from etcdmaint.defrag.defragment import Defragmenter
-from etcdmaint.defrag.health import Observation
 from etcdmaint.defrag.members import gone, next_member, transferee, why_leadership_stays
 from etcdmaint.defrag.record import (
     Ending,
@@ -37,6 +36,7 @@ from etcdmaint.errors import (
     PermissionDenied,
     StopRequested,
 )
+from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import format_bytes
 
 

@@ -14,7 +14,6 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
-from etcdmaint.defrag.health import Observation
 from etcdmaint.defrag.members import judge_member
 from etcdmaint.defrag.record import MemberRow, Outcome, Severity
 from etcdmaint.defrag.run_lock import RunLock
@@ -33,6 +32,7 @@ from etcdmaint.defrag.turn_limit import (
 )
 from etcdmaint.errors import EtcdError, LockLost, SpaceExceeded
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import rough_duration
 
 TURNS_KEY = b"etcdmaint.io/turns"

@@ -243,3 +243,17 @@ def common_prefix(one: AnyStr, other: AnyStr) -> AnyStr:
     """What both begin with."""
     pairs = zip(one, other, strict=False)
     return one[: sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], pairs))]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DesiredMember:
+    """A member that whoever manages the cluster says there must be."""
+
+    name: str
+    member_id: int | None = None
+    quota_bytes: int | None = None
+    restarts: int = 0
+
+    def means(self, member_id: int, name: str) -> bool:
+        """Whether it is this member: by its ID, or by its name as long as the ID is not known."""
+        return self.member_id == member_id if self.member_id else self.name == name

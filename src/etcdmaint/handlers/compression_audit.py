@@ -20,18 +20,18 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.fields import format_time
-from etcdmaint.compression.groups import ValueCount
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
-from etcdmaint.compression.rewrite import ROOM, quota_usage
-from etcdmaint.compression.scan import Scanner, ScanProgress
-from etcdmaint.compression.source import ClusterSource
-from etcdmaint.compression.storage_statistics import StorageStatistics
 from etcdmaint.compression.stored_value import Content
 from etcdmaint.defrag.lock import ClusterLockObserver
 from etcdmaint.defrag.run import Target
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.kube.dependencies import Dependencies
+from etcdmaint.storage.groups import ValueCount
+from etcdmaint.storage.rewrite import ROOM, quota_usage
+from etcdmaint.storage.scan import Scanner, ScanProgress
+from etcdmaint.storage.source import ClusterSource
+from etcdmaint.storage.storage_statistics import StorageStatistics
 
 MOST_RESOURCES: Final = 100
 MOST_KEYS: Final = 20

@@ -21,7 +21,7 @@ from etcdmaint.api.connection import (
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.objects import part_of
-from etcdmaint.defrag.forecast import forecast_file, forecast_in_use, with_sample
+from etcdmaint.diagnosis.forecast import forecast_file, forecast_in_use, with_sample
 from etcdmaint.errors import EtcdError, InvalidInput
 from etcdmaint.etcd.access import Tls
 from etcdmaint.handlers.cluster_object import ClusterObject, ClusterObjectController

@@ -12,7 +12,6 @@ from dataclasses import dataclass
 
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
-from etcdmaint.defrag.health import Observation
 from etcdmaint.defrag.run import Target
 from etcdmaint.errors import (
     ClusterNotReady,
@@ -24,6 +23,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.handlers.measurement import Measurement, measured, unreachable
+from etcdmaint.health.observation import Observation
 from etcdmaint.kube.client import KubeError
 from etcdmaint.kube.dependencies import Dependencies
 from etcdmaint.kube.resources import ObjectRef

@@ -9,9 +9,9 @@ from datetime import datetime
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import CompactionStatus, ConnectionMember
 from etcdmaint.api.vocabulary import Role
-from etcdmaint.defrag.health import Observation, judge
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
 from etcdmaint.etcd.types import AlarmKind, Member
+from etcdmaint.health.observation import Observation, judge
 
 
 @dataclass(slots=True)

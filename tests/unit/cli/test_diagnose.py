@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdmaint.cli.commands.diagnose import _counted
-from etcdmaint.compression.groups import Group, Heaviest
+from etcdmaint.storage.groups import Group, Heaviest
 
 
 def test_a_cause_that_is_spread_over_namespaces_is_told_as_one() -> None:

@@ -10,7 +10,7 @@ import pytest
 from etcdmaint.cli.key_reader import MemberKeyReader
 from etcdmaint.errors import NoLeader, RevisionCompacted
 from etcdmaint.etcd.types import Header, Member, RangeResult
-from tests.unit.compression.memory import MemoryEtcd
+from tests.unit.storage.memory import MemoryEtcd
 
 KEY = b"/registry/pods/a/p"
 

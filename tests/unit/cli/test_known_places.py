@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdmaint.cli.connection import ConnectionOptions
-from etcdmaint.cli.known_places import PROFILES, known_place
+from etcdmaint.host.known_places import PROFILES, known_place
 from tests.controlplane.certificates import CertificateAuthority
 
 from .commandline import CommandLine, one_sentence

@@ -14,12 +14,12 @@ import pytest
 from etcdmaint.cli import scanning
 from etcdmaint.cli.commands.rescue import _finish, refused, result_of, show_plan
 from etcdmaint.cli.scanning import ClusterReading
-from etcdmaint.compression.scan import Scanner
-from etcdmaint.defrag import rescue
 from etcdmaint.defrag.record import Ending, RunOver
-from etcdmaint.defrag.rescue import Findings, Rescued
 from etcdmaint.errors import ConnectionLost
-from tests.unit.compression.memory import Alone, MemoryEtcd
+from etcdmaint.protection import rescue
+from etcdmaint.protection.rescue import Findings, Rescued
+from etcdmaint.storage.scan import Scanner
+from tests.unit.storage.memory import Alone, MemoryEtcd
 
 from .commandline import CommandLine, Said
 

@@ -13,11 +13,11 @@ import pytest
 
 from etcdmaint.cli.commands import storage_scan
 from etcdmaint.cli.scanning import ClusterReading
-from etcdmaint.compression.scan import Scanner
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import Header, Member, MemberStatus
+from etcdmaint.storage.scan import Scanner
 from tests.unit.compression import objects
-from tests.unit.compression.memory import Alone, MemoryEtcd
+from tests.unit.storage.memory import Alone, MemoryEtcd
 
 from .commandline import CommandLine, one_sentence
 

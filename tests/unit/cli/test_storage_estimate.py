@@ -11,11 +11,11 @@ import pytest
 
 from etcdmaint.cli.commands import storage_estimate
 from etcdmaint.cli.scanning import ClusterReading
-from etcdmaint.compression.scan import Scanner
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, MemberStatus
+from etcdmaint.storage.scan import Scanner
 from tests.unit.compression import objects
-from tests.unit.compression.memory import Alone, MemoryEtcd
+from tests.unit.storage.memory import Alone, MemoryEtcd
 
 from .commandline import CommandLine
 

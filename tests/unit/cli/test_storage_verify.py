@@ -14,11 +14,11 @@ from etcdmaint.cli import apiserver
 from etcdmaint.cli.apiserver import ListExpired
 from etcdmaint.cli.commands import storage_verify_downgrade as storage_verify
 from etcdmaint.cli.scanning import ClusterReading
-from etcdmaint.compression.scan import Scanner
-from etcdmaint.compression.verification import ApiServer
 from etcdmaint.kube import access
+from etcdmaint.storage.scan import Scanner
+from etcdmaint.storage.verification import ApiServer
 from tests.unit.compression import objects
-from tests.unit.compression.memory import Alone, MemoryEtcd
+from tests.unit.storage.memory import Alone, MemoryEtcd
 
 from .commandline import CommandLine
 

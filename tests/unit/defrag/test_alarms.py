@@ -6,8 +6,7 @@ from etcdmaint.defrag.alarms import why_kept
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import Alarm, AlarmKind
-
-from .observations import MIB, member, observation, status, with_status
+from tests.unit.health.observations import MIB, member, observation, status, with_status
 
 NOSPACE = Alarm(2, AlarmKind.NOSPACE)
 QUOTAS: dict[int, int | None] = dict.fromkeys((1, 2, 3, 4), 1000 * MIB)

@@ -25,7 +25,7 @@ from etcdmaint.kube.dependencies import Dependencies
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from tests.unit.clock import FakeClock, settle
 from tests.unit.compaction.stepped import FakeCluster, WatchedStore
-from tests.unit.defrag.observations import status
+from tests.unit.health.observations import status
 from tests.unit.kube.fakes import FakeApi, FakeLeadership
 
 Json = dict[str, Any]

@@ -15,11 +15,11 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.scan import ScanProgress
-from etcdmaint.compression.storage_statistics import StorageStatistics
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.compression_audit import audited, damaged, summarize
+from etcdmaint.storage.scan import ScanProgress
+from etcdmaint.storage.storage_statistics import StorageStatistics
 from tests.unit.api.compression_cases import PODS, policy
 from tests.unit.api.test_specs import stored
 from tests.unit.kube.test_cluster_identity import protobuf

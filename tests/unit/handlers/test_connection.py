@@ -11,7 +11,6 @@ from cryptography import x509
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import CompactionStatus
-from etcdmaint.defrag.health import Observation
 from etcdmaint.errors import (
     CredentialsUnavailable,
     EtcdError,
@@ -23,6 +22,7 @@ from etcdmaint.etcd.access import Tls
 from etcdmaint.etcd.types import Header, Member, MemberStatus
 from etcdmaint.handlers.connection import certificate_expiry, wanted_status
 from etcdmaint.handlers.measurement import Measurement, measured, unreachable
+from etcdmaint.health.observation import Observation
 from tests.controlplane.certificates import CertificateAuthority
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)

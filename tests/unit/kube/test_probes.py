@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.cli.static_pods import read_probes
 from etcdmaint.defrag.turn_limit import Probe, Probes
+from etcdmaint.host.static_pods import read_probes
 from etcdmaint.kube.probes import control_plane_probes, pod_probes
 
 URL = "https://10.0.0.11:2379"

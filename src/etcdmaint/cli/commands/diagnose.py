@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.commands.status import ClusterReport, MemberReport, survey
+from etcdmaint.cli.cluster_report import ClusterReport, MemberReport, survey
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.options import SIZE, grouped, output_option
 from etcdmaint.cli.scanning import (
@@ -34,12 +34,12 @@ from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 
 if TYPE_CHECKING:
     from etcdmaint.cli.conclusions import Evidence, Facts
-    from etcdmaint.compression.activity import Activity, GroupWrites
-    from etcdmaint.compression.groups import Group, Heaviest
-    from etcdmaint.compression.sample import ResourceSample
-    from etcdmaint.compression.source import ClusterSource
     from etcdmaint.etcd.client import MemberClient
     from etcdmaint.etcd.database_file import DatabaseFile
+    from etcdmaint.storage.activity import Activity, GroupWrites
+    from etcdmaint.storage.groups import Group, Heaviest
+    from etcdmaint.storage.sample import ResourceSample
+    from etcdmaint.storage.source import ClusterSource
 
 # With the time to connect, to ask the members and to watch, less than 30 seconds.
 COUNTING_SECONDS = 10.0
@@ -90,9 +90,9 @@ def diagnose(connection: ConnectionOptions, scope: Scope, quota: int | None, sty
 
 async def examine_cluster(connection: ConnectionOptions, scope: Scope) -> Facts:
     """Ask the members, and see what they store and who writes. Raises EtcdError if none can be asked."""
-    from etcdmaint.compression.activity import Activity
     from etcdmaint.compression.resources import Keyspace
-    from etcdmaint.compression.sample import sample
+    from etcdmaint.storage.activity import Activity
+    from etcdmaint.storage.sample import sample
 
     report = await survey(connection)
     unknown: list[str] = []
@@ -137,7 +137,7 @@ async def _watch(
     now: Activity,
 ) -> None:
     """Count the `latest` revisions, perhaps written before etcd was full, and what is written `now`."""
-    from etcdmaint.compression.activity import follow
+    from etcdmaint.storage.activity import follow
 
     if (history := report.history) and history.kept:
         mean = _old_bytes(report, samples) // history.kept
@@ -255,7 +255,7 @@ def _stored(each: ResourceSample, live: int) -> Evidence:
 def _written(activity: Activity, bytes_of_all: int | None = None) -> tuple[Evidence, ...]:
     """Who wrote most. `bytes_of_all`: what all old revisions take, of which each has its share."""
     from etcdmaint.cli.conclusions import Evidence
-    from etcdmaint.compression.activity import common_name
+    from etcdmaint.storage.activity import common_name
 
     def weight(item: tuple[Group, GroupWrites]) -> float:
         return item[1].writes if bytes_of_all is None else item[1].bytes
@@ -282,8 +282,8 @@ def _written(activity: Activity, bytes_of_all: int | None = None) -> tuple[Evide
 async def examine_file(connection: ConnectionOptions, scope: Scope, quota: int | None) -> Facts:
     """Read a file whole: nothing in it is an estimate. Raises InvalidInput."""
     from etcdmaint.cli.conclusions import Facts
-    from etcdmaint.compression.activity import Activity
-    from etcdmaint.compression.groups import By, Grouper
+    from etcdmaint.storage.activity import Activity
+    from etcdmaint.storage.groups import By, Grouper
 
     live = Grouper(scope.keyspace, By.WRITER, scope.decrypt_for)
     old = Activity(SystemClock(), scope.keyspace, scope.decrypt_for)
@@ -333,7 +333,7 @@ async def examine_file(connection: ConnectionOptions, scope: Scope, quota: int |
 def _counted(counts: Heaviest[Group]) -> tuple[Evidence, ...]:
     """The largest resources, each with the namespace and the writer that most of it has in common."""
     from etcdmaint.cli.conclusions import Evidence
-    from etcdmaint.compression.groups import Group, ValueCount
+    from etcdmaint.storage.groups import Group, ValueCount
 
     total = counts.total.bytes
     sums: defaultdict[Group, ValueCount] = defaultdict(ValueCount)

@@ -12,17 +12,17 @@ from typing import TYPE_CHECKING
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.commands.compact import compact_until_now
-from etcdmaint.cli.commands.gateway_enable import RESOURCE, scope_of
-from etcdmaint.cli.commands.storage_rewrite import (
+from etcdmaint.cli.compacting import compact_until_now
+from etcdmaint.cli.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.gateway_object import RESOURCE, GatewayObject
+from etcdmaint.cli.rewriting import (
     BARE,
     gateway_policy,
     rewrite_all,
+    scope_of,
     with_history,
 )
-from etcdmaint.cli.connection import ConnectionOptions, with_connection
-from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.gateway_object import GatewayObject
 from etcdmaint.cli.scanning import ClusterReading, Scope, reading_cluster, watched
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.resources import named
@@ -55,7 +55,7 @@ async def _disable(
     connection: ConnectionOptions, resource: tuple[str, str], history: float, yes: bool
 ) -> int:
     from etcdmaint.cli.apiserver import check_etcd
-    from etcdmaint.compression.rewrite import ROOM, quota_usage
+    from etcdmaint.storage.rewrite import ROOM, quota_usage
 
     name, scope = named(*resource), scope_of(connection, resource)
     async with reading_cluster(connection, scope, serializable=False) as etcd:
@@ -122,7 +122,7 @@ async def _disable(
 async def _count(scope: Scope, etcd: ClusterReading) -> tuple[int, int]:
     """How many frames there are, and the bytes more that their plaintexts take."""
     from etcdmaint.compression.frame import FrameError, plaintext_length
-    from etcdmaint.compression.scan import ScanProgress
+    from etcdmaint.storage.scan import ScanProgress
 
     frames = growth = 0
 

@@ -8,29 +8,26 @@ from typing import TYPE_CHECKING
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.commands.compact import compact_until_now
-from etcdmaint.cli.commands.storage_rewrite import FRAMED, rewrite_all, with_history
+from etcdmaint.cli.compacting import compact_until_now
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.gateway_object import (
     GATEWAY_URL,
+    RESOURCE,
     GatewayObject,
     condition_of,
     is_converged,
     print_flags,
 )
-from etcdmaint.cli.options import TEXT, Parsed
-from etcdmaint.cli.resource_names import resource_named
-from etcdmaint.cli.scanning import Scope
+from etcdmaint.cli.options import TEXT
+from etcdmaint.cli.rewriting import FRAMED, rewrite_all, scope_of, with_history
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.policy_file import SECRETS
-from etcdmaint.compression.resources import Keyspace, named
+from etcdmaint.compression.resources import named
 from etcdmaint.quantities import format_bytes
 
 if TYPE_CHECKING:
     from etcdmaint.api.compression import StorageCompressionStatus
-
-RESOURCE = Parsed("resource", resource_named)
 
 
 @click.command("enable")
@@ -140,12 +137,6 @@ def _is_enabled(status: StorageCompressionStatus) -> bool:
     if condition.get("reason") == "Encrypted":
         raise click.ClickException(str(condition["message"]))
     return is_converged(status)
-
-
-def scope_of(connection: ConnectionOptions, resource: tuple[str, str]) -> Scope:
-    """This resource alone, at the rate that `storage rewrite` has by default."""
-    keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
-    return Scope(keyspace, (resource,), bytes_per_second=20 << 20)
 
 
 async def _file_size(connection: ConnectionOptions) -> int:

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from etcdmaint.cli.outcome import DefragResult
     from etcdmaint.cli.scan_report import ScannedResource
     from etcdmaint.defrag.record import RunOver
-    from etcdmaint.defrag.rescue import Findings, Rescue, Rescued
+    from etcdmaint.protection.rescue import Findings, Rescue, Rescued
 
 PATIENCE = 60.0
 """Seconds that the gate may defer a sweep in the middle of a rescue."""
@@ -63,7 +63,7 @@ def rescue(connection: ConnectionOptions, options: RunOptions, keep: float, styl
     from etcdmaint.cli.terminal import TerminalRun
     from etcdmaint.compaction.manual import ManualCompaction
     from etcdmaint.defrag.record import Ending, RunOver
-    from etcdmaint.defrag.rescue import Rescue
+    from etcdmaint.protection.rescue import Rescue
 
     if style in (JSON, YAML) and not options.yes:
         raise InvalidInput("--yes", f"is needed with -o {style}, which leaves no room for a plan")
@@ -131,8 +131,8 @@ async def largest_resources(connection: ConnectionOptions) -> tuple[ScannedResou
     """Count as `storage scan` does, and return the ten largest resources; none if etcd cannot be read."""
     from etcdmaint.cli.scan_report import resource_of
     from etcdmaint.cli.scanning import Scope, reading, watched
-    from etcdmaint.compression.scan import ScanProgress
-    from etcdmaint.compression.storage_statistics import StorageStatistics
+    from etcdmaint.storage.scan import ScanProgress
+    from etcdmaint.storage.storage_statistics import StorageStatistics
 
     keyspace = KEYSPACE.read(connection.target.kubernetes_prefix)
     statistics, progress = StorageStatistics(keyspace), ScanProgress()

@@ -12,7 +12,10 @@ from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.options import SIZE, output_option
 from etcdmaint.cli.scanning import ClusterReading, Reading, Scope, reading, watched, with_scope
 from etcdmaint.cli.signals import run
-from etcdmaint.compression.estimate import (
+from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
+from etcdmaint.errors import ClusterNotHealthy, InvalidInput
+from etcdmaint.quantities import format_bytes
+from etcdmaint.storage.estimate import (
     Estimator,
     FileForecast,
     Fill,
@@ -20,9 +23,6 @@ from etcdmaint.compression.estimate import (
     Saving,
     forecast_file,
 )
-from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
-from etcdmaint.errors import ClusterNotHealthy, InvalidInput
-from etcdmaint.quantities import format_bytes
 
 SIDE_CHANNEL = (
     "the length of a compressed Secret tells how well its content compresses, also under encryption, "
@@ -153,7 +153,7 @@ def estimate(
         raise InvalidInput("--min-size", f"must be at least 64 and below {MAX_PLAINTEXT_BYTES}")
 
     async def work() -> int:
-        from etcdmaint.compression.scan import ScanProgress
+        from etcdmaint.storage.scan import ScanProgress
 
         estimator = Estimator(
             scope.keyspace,

@@ -87,7 +87,7 @@ class Selection:
 
     def takes(self, at: Location, plaintext: bytes | None) -> bool:
         """Whether the object is meant, by its content. One that cannot be read is not."""
-        from etcdmaint.compression.groups import attribution_of, metadata_of
+        from etcdmaint.storage.groups import attribution_of, metadata_of
 
         # Other clients of etcd can write such keys. No path of the API leads to these objects, but perhaps to
         # others.
@@ -281,7 +281,7 @@ async def _count(
     etcd: ClusterReading, scope: Scope, selection: Selection, result: Purged
 ) -> tuple[int, dict[Location, int]]:
     """Count the objects; return the revision at which that began, and some objects with their versions."""
-    from etcdmaint.compression.scan import ScanProgress
+    from etcdmaint.storage.scan import ScanProgress
 
     progress = ScanProgress(scope.spans)
     examples: dict[Location, int] = {}
@@ -320,7 +320,7 @@ async def _delete(
     etcd: ClusterReading, scope: Scope, selection: Selection, revision: int, deleter: Deleter
 ) -> None:
     """Delete what was counted: nothing that was created or changed after `revision`."""
-    from etcdmaint.compression.scan import ScanProgress
+    from etcdmaint.storage.scan import ScanProgress
 
     progress = ScanProgress(scope.spans)
     async with deleter.shown(), aclosing(etcd.scanner.chunks(progress)) as chunks:

@@ -15,9 +15,9 @@ from etcdmaint.cli.options import FILE, output_option
 from etcdmaint.cli.scanning import Scope, read_policy, reading, watched, with_scope
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.stored_object import CODES_OF_VALUES
-from etcdmaint.compression.groups import By, Grouper
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.groups import By, Grouper
 
 _OF_THE_API_SERVER = {"from_apiserver", "kubeconfig", "context", "style"}
 
@@ -91,8 +91,8 @@ def scan(
 
     async def work() -> int:
         from etcdmaint.cli.scan_report import Scanned, build_report, read_earlier
-        from etcdmaint.compression.scan import ScanProgress
-        from etcdmaint.compression.storage_statistics import StorageStatistics, none_for
+        from etcdmaint.storage.scan import ScanProgress
+        from etcdmaint.storage.storage_statistics import StorageStatistics, none_for
 
         earlier = read_earlier(since, By(by)) if since else None
         statistics = StorageStatistics(

@@ -36,8 +36,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from etcdmaint.cli.apiserver import ApiServerClient
-    from etcdmaint.compression.storage_statistics import StorageStatistics
-    from etcdmaint.compression.verification import DowngradeFinding
+    from etcdmaint.storage.storage_statistics import StorageStatistics
+    from etcdmaint.storage.verification import DowngradeFinding
 
 _ATTEMPTS = 3
 
@@ -125,7 +125,7 @@ def verify_downgrade(
         if connection.file is not None:
             return await _verify_file(connection, scope, asked)
         from etcdmaint.cli.apiserver import ApiServerClient
-        from etcdmaint.compression.verification import fleet_faults
+        from etcdmaint.storage.verification import fleet_faults
 
         access = await connection.kubernetes.access()
         servers = [ApiServerClient(access, url) for url in apiservers]
@@ -153,9 +153,9 @@ async def _verify_file(
     connection: ConnectionOptions, scope: Scope, asked: Sequence[str]
 ) -> Verification:
     """Look for frames in a file. No API server is asked: the file may be another cluster's."""
-    from etcdmaint.compression.scan import ScanProgress
-    from etcdmaint.compression.storage_statistics import StorageStatistics
-    from etcdmaint.compression.verification import judge
+    from etcdmaint.storage.scan import ScanProgress
+    from etcdmaint.storage.storage_statistics import StorageStatistics
+    from etcdmaint.storage.verification import judge
 
     statistics = StorageStatistics(scope.keyspace, decrypt_for=scope.decrypt_for)
     progress = ScanProgress(scope.below_prefix.spans)
@@ -194,9 +194,9 @@ async def _prove(
 ) -> Verification:
     """Compare the numbers of each resource. Start again when the revision is compacted meanwhile."""
     from etcdmaint.cli.apiserver import ListExpired
-    from etcdmaint.compression.scan import ScanProgress
-    from etcdmaint.compression.storage_statistics import StorageStatistics
-    from etcdmaint.compression.verification import judge
+    from etcdmaint.storage.scan import ScanProgress
+    from etcdmaint.storage.storage_statistics import StorageStatistics
+    from etcdmaint.storage.verification import judge
 
     for attempt in range(_ATTEMPTS):
         if attempt:
@@ -223,8 +223,8 @@ async def _listed(
     server: ApiServerClient, statistics: StorageStatistics, revision: int
 ) -> dict[str, int | str | None]:
     """Ask the API server how many objects each resource has, or why it does not tell."""
-    from etcdmaint.compression.verification import is_to_be_listed
     from etcdmaint.kube.client import KubeError
+    from etcdmaint.storage.verification import is_to_be_listed
 
     listed: dict[str, int | str | None] = {}
     for row in statistics:

@@ -24,8 +24,8 @@ from etcdmaint.clock import SystemClock, wait_for_event
 from etcdmaint.quantities import format_bytes
 
 if TYPE_CHECKING:
-    from etcdmaint.compression.activity import Activity, Writes
-    from etcdmaint.compression.groups import Group
+    from etcdmaint.storage.activity import Activity, Writes
+    from etcdmaint.storage.groups import Group
 
 # Of what was counted before, after each interval.
 _KEPT = 0.7
@@ -125,7 +125,7 @@ def top(
     """
 
     async def work() -> None:
-        from etcdmaint.compression.activity import Activity, follow
+        from etcdmaint.storage.activity import Activity, follow
 
         clock = SystemClock()
         activity = Activity(clock, scope.keyspace, scope.decrypt_for)
@@ -159,7 +159,7 @@ def top(
 
 def report_of(activity: Activity, member: str, sort: str, by: str) -> WritersReport:
     """Turn counts into rates, and into estimates of the whole where only a part was seen."""
-    from etcdmaint.compression.activity import common_name
+    from etcdmaint.storage.activity import common_name
 
     def row(group: Group, count: Writes, keys: Collection[bytes]) -> WriterRow:
         return WriterRow(

@@ -1,0 +1,1 @@
+"""One survey of an etcd cluster, and the checks that read it."""

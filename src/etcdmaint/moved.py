@@ -1,0 +1,48 @@
+"""Keeps the import paths of earlier releases working.
+
+An old path gives the same module object as the new one, so classes and patched attributes are shared.
+"""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+
+MODULES = {
+    "etcdmaint.cli.known_places": "etcdmaint.host.known_places",
+    "etcdmaint.cli.static_pods": "etcdmaint.host.static_pods",
+    "etcdmaint.compression.activity": "etcdmaint.storage.activity",
+    "etcdmaint.compression.estimate": "etcdmaint.storage.estimate",
+    "etcdmaint.compression.groups": "etcdmaint.storage.groups",
+    "etcdmaint.compression.history": "etcdmaint.storage.history",
+    "etcdmaint.compression.rewrite": "etcdmaint.storage.rewrite",
+    "etcdmaint.compression.sample": "etcdmaint.storage.sample",
+    "etcdmaint.compression.scan": "etcdmaint.storage.scan",
+    "etcdmaint.compression.source": "etcdmaint.storage.source",
+    "etcdmaint.compression.storage_statistics": "etcdmaint.storage.storage_statistics",
+    "etcdmaint.compression.verification": "etcdmaint.storage.verification",
+    "etcdmaint.defrag.forecast": "etcdmaint.diagnosis.forecast",
+    "etcdmaint.defrag.health": "etcdmaint.health.observation",
+    "etcdmaint.defrag.rescue": "etcdmaint.protection.rescue",
+    "etcdmaint.defrag.versions": "etcdmaint.health.versions",
+}
+"""The present path of each module, by its old path."""
+
+
+class MovedModules:
+    """Finds and loads the old paths, as an entry of `sys.meta_path`."""
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        """Claim an old path, and no other."""
+        if name not in MODULES:
+            return None
+        return ModuleSpec(name, self)  # type: ignore[arg-type]  # importlib.abc is slow to import
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Let Python create an empty placeholder."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Replace the placeholder with the module at its present path."""
+        sys.modules[module.__name__] = import_module(MODULES[module.__name__])

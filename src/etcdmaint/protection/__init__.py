@@ -1,0 +1,1 @@
+"""Makes an etcd cluster that has reached its quota accept writes again."""

@@ -1,0 +1,1 @@
+"""What etcd holds: scans, samples, writers, estimates and rewrites of its keys and values."""

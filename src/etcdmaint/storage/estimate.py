@@ -1,0 +1,257 @@
+"""What compression would save here, and whether turning it on fits into an etcd that may be nearly full.
+
+Every value is framed once, which serves every `minSize`, since a value's frame does not depend on it. What
+is found tells how well stored objects compress, which is a side channel for Secrets (R138): they are left
+out unless the caller asks for them.
+
+Rewriting a value writes it once more before the old one can go: etcd grows first. It refuses writes
+when its *file* reaches the quota, and a file never shrinks by itself. So what counts is how large the
+file gets before the old revisions are compacted away.
+"""
+
+from __future__ import annotations
+
+import math
+from array import array
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from typing import Final
+
+from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, encode
+from etcdmaint.compression.resources import INTERNAL, Keyspace, ResourceTable
+from etcdmaint.compression.stored_value import FRAMED, Decrypt, examine
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.storage_statistics import none_for
+
+MIN_SIZES: Final = (256, 512, 1024, 2048, 4096, 8192, 16384)
+SECRETS: Final = "secrets"
+
+# Of the quota; what else is written meanwhile needs room as well.
+FULL: Final = 0.9
+
+PAGE = 4096
+_PAGE_HEADER = 16
+_FILLED = int(0.9 * PAGE)
+_LEAST_ITEMS = 2
+# The element in the page (16), the revision as its key (17), and the fields around key and value.
+_ITEM = 16 + 17 + 24
+
+
+class Packer:
+    """Fills pages of etcd's file with one revision after the other, as a defragmentation does.
+
+    The pages matter more than the bytes. Each revision is an item of bbolt's B+tree. A leaf takes at least
+    two items, whatever their size, and beyond that it is filled to nine tenths of 4 KiB; what is larger
+    takes whole pages. So a value of 2 KB costs nearly 4 KiB, and two thirds of its size saved may save a
+    page or nothing. Source: bbolt's node splitting (minKeysPerPage, FillPercent), etcd's KeyValue.
+    """
+
+    __slots__ = ("_items", "_pages", "_size")
+
+    def __init__(self) -> None:
+        self._pages = 0
+        self._size = _PAGE_HEADER
+        self._items = 0
+
+    def add(self, size: int) -> None:
+        """A revision whose key and value have so many bytes together."""
+        item = size + _ITEM
+        if self._items >= _LEAST_ITEMS and self._size + item > _FILLED:
+            self._pages += -(-self._size // PAGE)
+            self._size, self._items = _PAGE_HEADER + item, 1
+        else:
+            self._size += item
+            self._items += 1
+
+    @property
+    def bytes(self) -> int:
+        """Of the file, so far."""
+        last = -(-self._size // PAGE) if self._items else 0
+        return (self._pages + last) * PAGE
+
+
+@dataclass(slots=True)
+class Saving:
+    """The bare values that one `minSize` would frame: their bytes as they are stored and as frames."""
+
+    values: int = 0
+    bare: int = 0
+    framed: int = 0
+
+
+@dataclass(slots=True)
+class ResourceEstimate:
+    """A resource, and what each `minSize` would frame of it.
+
+    `values` and `bytes` are of all plaintexts, `sizes` has each one's; `above`, those too large for a
+    frame; `framed` are frames already; `unread` could not be looked into. Of one that is not `included`
+    only the values are counted.
+    """
+
+    name: str
+    included: bool
+    savings: dict[int, Saving]
+    decrypt: Decrypt | None = None
+    sizes: array[int] = field(default_factory=lambda: array("I"))
+    values: int = 0
+    bytes: int = 0
+    above: int = 0
+    framed: int = 0
+    unread: int = 0
+
+    def quantile(self, share: float) -> int:
+        """The size that this share of the plaintexts does not exceed; 0 without any."""
+        return sorted(self.sizes)[math.ceil(share * len(self.sizes)) - 1] if self.sizes else 0
+
+
+class Estimator:
+    """Takes entries and compresses what a policy for everything could select.
+
+    Savings are counted for each of `MIN_SIZES` and for `min_size`, the one that is planned for. The pages of
+    etcd's file are counted for that one alone: `live` has all live revisions as they are, `written` what
+    enabling compression would write, `then` all live revisions afterwards. One thread at a time may add.
+    """
+
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        *,
+        decrypt_for: Callable[[str, str], Decrypt | None] = none_for,
+        min_size: int = 1024,
+        include_secrets: bool = False,
+    ) -> None:
+        def make(name: str, found: tuple[str, str] | None) -> ResourceEstimate:
+            secret = found == ("", SECRETS) and not include_secrets
+            if found is None or found in INTERNAL or secret:
+                return ResourceEstimate(name, False, {})
+            return ResourceEstimate(name, True, self._no_savings(), decrypt_for(*found))
+
+        self.live, self.written, self.then = Packer(), Packer(), Packer()
+        self._min_size = min_size
+        self._min_sizes = sorted({*MIN_SIZES, min_size})
+        self._table = ResourceTable(keyspace, make)
+
+    def _no_savings(self) -> dict[int, Saving]:
+        return {min_size: Saving() for min_size in self._min_sizes}
+
+    @property
+    def rows(self) -> dict[str, ResourceEstimate]:
+        """What a policy could select, by name."""
+        return {name: row for name, row in self._table.rows.items() if row.included}
+
+    @property
+    def savings(self) -> dict[int, Saving]:
+        """Over all resources, by `minSize`."""
+        found = self._no_savings()
+        for row in self.rows.values():
+            for min_size, saving in row.savings.items():
+                found[min_size].values += saving.values
+                found[min_size].bare += saving.bare
+                found[min_size].framed += saving.framed
+        return found
+
+    @property
+    def secrets_left_out(self) -> int:
+        """How many Secrets were not compressed."""
+        row = self._table.rows.get(SECRETS)
+        return 0 if row is None or row.included else row.values
+
+    def add(self, entries: Iterable[KeyValue]) -> None:
+        """Compress these. Raises KmsUnavailable."""
+        for key, value, *_ in entries:
+            row, bare = self._table.row(key), len(value)
+            then = bare
+            if not row.included:
+                row.values += 1
+            elif (plaintext := self._plaintext(row, key, value)) is not None:
+                size = len(plaintext)
+                # Encryption adds the same to either.
+                framed = bare - size + len(encode(plaintext))
+                for min_size, saving in row.savings.items():
+                    if size >= min_size:
+                        saving.values += 1
+                        saving.bare += bare
+                        saving.framed += framed
+                if size >= self._min_size:
+                    then = framed
+                    self.written.add(len(key) + framed)
+            self.live.add(len(key) + bare)
+            self.then.add(len(key) + then)
+
+    def _plaintext(self, row: ResourceEstimate, key: bytes, value: bytes) -> bytes | None:
+        """What could be framed, None for all others; counted either way."""
+        form, plaintext, _ = examine(value, key, row.decrypt)
+        if plaintext is None:
+            row.unread += 1
+            return None
+        size = len(plaintext)
+        row.values += 1
+        row.bytes += size
+        row.sizes.append(size)
+        if form.content in FRAMED:
+            row.framed += 1
+        elif size > MAX_PLAINTEXT_BYTES:
+            row.above += 1
+        elif size >= self._min_sizes[0]:
+            return plaintext
+        return None
+
+
+@dataclass(frozen=True, slots=True)
+class Fill:
+    """The fullest member. `quota` None: it has none, or it is not known (`quota_known` False)."""
+
+    used: int
+    in_use: int
+    quota: int | None
+    quota_known: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class FileForecast:
+    """What becomes of etcd's file, in bytes. `batches`: 0 it fits as it is; None it cannot fit.
+
+    `peak` before anything is compacted; `then` is the file's size once it is compacted and
+    defragmented, and the least that is in use before that: pages that are half empty count in full.
+    `live` is what the file would be now, compacted and defragmented.
+    """
+
+    fill: Fill
+    live: int
+    written: int
+    peak: int
+    then: int
+    batches: int | None
+
+    @property
+    def fits(self) -> bool | None:
+        """Whether it fits as it is; None where the quota is not known."""
+        known = self.fill.quota is not None or self.fill.quota_known
+        return self.batches == 0 if known else None
+
+    @property
+    def conclusion(self) -> str:
+        """One sentence."""
+        if self.fits is None:
+            return "the quota is not known: give it with --quota-backend-bytes"
+        if self.batches == 0:
+            return "fits"
+        if self.batches is None:
+            return (
+                "does not fit: compacted and defragmented it is still nearly full; "
+                "raise the quota first"
+            )
+        more = "batch" if self.batches == 1 else "batches, compacting after each"
+        return f"does not fit: compact and defragment first, then {self.batches} {more}"
+
+
+def forecast_file(fill: Fill, *, live: int, written: int, then: int) -> FileForecast:
+    """What all live revisions take now, what the frames take, and all live revisions with them."""
+    peak = max(fill.used, fill.in_use + written)
+    batches: int | None = 0
+    if fill.quota is not None and written > 0 and peak > fill.quota * FULL:
+        room = fill.quota * FULL - live
+        batches = math.ceil(written / room) if room > 0 else None
+    return FileForecast(
+        fill=fill, live=live, written=written, peak=peak, then=then, batches=batches
+    )

@@ -1,0 +1,218 @@
+"""What fills etcd, in a second instead of minutes: exact numbers of keys, and sizes from some of their values.
+
+etcd counts the keys of a range in memory. So every resource is counted, and some values of each are read, from
+places that are spread over its keys. Who cannot wait for a scan is told so: sizes are estimates.
+"""
+
+from __future__ import annotations
+
+import random
+import re
+from collections import Counter
+from collections.abc import AsyncIterator, Callable
+from dataclasses import dataclass
+from itertools import cycle, islice
+from typing import Final
+
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.types import KeyValue, RangeResult, common_prefix, prefix_end
+from etcdmaint.storage.estimate import Packer
+from etcdmaint.storage.groups import By, Group, Grouper
+from etcdmaint.storage.scan import Span
+
+# Of a resource with more keys, so many places are looked at, with so many values each.
+_PLACES: Final = 16
+_VALUES: Final = 12
+# So many values are packed into pages that the last one, half empty, does not matter.
+_PACKED: Final = 500
+# More are not asked for to find those places; and beyond the first, no more keys are counted for it.
+_REQUESTS: Final = 64
+_COUNTED: Final = 300_000
+_NO_END: Final = b"\0"
+_AFTER_LETTERS: Final = ord("z") + 1
+_END_OF_WORD: Final = re.compile(rb".*[-.:/]", re.DOTALL)
+
+
+@dataclass(frozen=True, slots=True)
+class ResourceSample:
+    """A resource: the number of its `values`, and about how many `bytes` of etcd's file they take.
+
+    `group` has the namespace of most, which has `in_group` of them, and who is behind most: `share` of them.
+    """
+
+    group: Group
+    share: float
+    values: int
+    in_group: int
+    bytes: int
+
+
+async def sample(
+    client: MemberClient,
+    keyspace: Keyspace,
+    decrypt_for: Callable[[str, str], Decrypt | None],
+) -> list[ResourceSample]:
+    """Count every resource, and estimate its size; the largest first. Raises EtcdError, KmsUnavailable.
+
+    Reads are the member's own, so that they are answered without a majority. etcd writes nothing while it
+    counts, so each key is counted once, as kube-apiserver does every minute.
+    """
+    grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+    found = []
+    async for start, end in _ranges(client, keyspace):
+        first = await client.range(start, end, limit=_VALUES, serializable=True)
+        if first.count:
+            read = await _some_of(client, end, first)
+            found.append(await _sampled(client, grouper, (start, end), first.count, read))
+    return sorted(found, key=lambda each: -each.bytes)
+
+
+async def _sampled(
+    client: MemberClient, grouper: Grouper, span: Span, count: int, read: list[KeyValue]
+) -> ResourceSample:
+    groups = [grouper.group(entry) for entry in read]
+    # One operator may write in many namespaces, and many in one.
+    ((namespace, inside),) = Counter(group.namespace for group in groups).most_common(1)
+    ((by, number),) = Counter(group.by for group in groups).most_common(1)
+    # What they take in the file: a value of 2 KB nearly has a page of 4 KiB to itself.
+    pages = Packer()
+    for entry in islice(cycle(read), _PACKED):
+        pages.add(len(entry.key) + len(entry.value))
+    in_group = count
+    if namespace:
+        # Of very many keys, few places were looked at.
+        most = inside > len(read) // 2 and count <= _COUNTED
+        in_group = await _in_namespace(client, span, count, namespace, most)
+    size = pages.bytes * count // _PACKED
+    group = Group(groups[0].resource, namespace, by)
+    return ResourceSample(group, number / len(read), count, in_group, size)
+
+
+async def _in_namespace(
+    client: MemberClient, span: Span, count: int, namespace: str, most: bool
+) -> int:
+    """Count the keys in a namespace; if it has `most` of them, by counting the others."""
+    start, end = span
+    prefix = start + namespace.encode() + b"/"
+    inside = (prefix, prefix_end(prefix))
+    spans = ((start, inside[0]), (inside[1], end)) if most else (inside,)
+    found = 0
+    for each in spans:
+        if each[0] != each[1]:
+            found += (await client.range(*each, count_only=True, serializable=True)).count
+    return count - found if most else found
+
+
+async def _ranges(client: MemberClient, keyspace: Keyspace) -> AsyncIterator[Span]:
+    """The keys of each resource. What lies between the built-in ones is found by asking for the next key."""
+    position = b"\0"
+    for prefix in [*keyspace.built_in_prefixes(), _NO_END]:
+        while key := await _next_key(client, position, prefix, keyspace.root):
+            start = keyspace.beginning(key)
+            position = prefix_end(start)
+            yield start, position
+            if position == _NO_END:
+                return
+        if prefix != _NO_END:
+            position = prefix_end(prefix)
+            yield prefix, position
+
+
+async def _next_key(client: MemberClient, position: bytes, end: bytes, root: bytes) -> bytes | None:
+    """The first key from `position` on; None if there is none before `end`.
+
+    It is looked for near by first, since etcd counts all keys that it is asked for: those of the same group of
+    resources, then letter by letter.
+    """
+    while end == _NO_END or position < end:
+        inner = position[len(root) :]
+        if not position.startswith(root):
+            near = root if position < root else end
+        elif b"/" in inner:
+            near = prefix_end(root + inner[: inner.index(b"/") + 1])
+        elif inner[:1] < b"a":
+            near = root + b"a"
+        else:
+            near = prefix_end(root + inner[:1]) if inner[:1] <= b"z" else prefix_end(root)
+        if end != _NO_END and (near == _NO_END or near > end):
+            near = end
+        answer = await client.range(position, near, limit=1, keys_only=True, serializable=True)
+        if answer.kvs:
+            return answer.kvs[0].key
+        if near == _NO_END:
+            break
+        position = near
+    return None
+
+
+@dataclass(slots=True)
+class _Part:
+    """Neighbouring keys before `end`: how many there are, and the first of them."""
+
+    end: bytes
+    count: int
+    read: list[KeyValue]
+    narrowed: bool = False
+
+    @property
+    def unread(self) -> int:
+        return self.count - len(self.read)
+
+    def split_at(self) -> bytes:
+        """A key between what was read and the end."""
+        last = self.read[-1].key
+        if self.narrowed:
+            # Nothing was behind the middle: perhaps all names begin with the same words.
+            self.narrowed = False
+            words = _END_OF_WORD.match(common_prefix(self.read[0].key, last))
+            if words and last < (behind := prefix_end(words[0])) < self.end:
+                return behind
+        return _middle(last, self.end)
+
+
+async def _some_of(client: MemberClient, end: bytes, first: RangeResult) -> list[KeyValue]:
+    """All values of a few; else so many that each place among the keys has its share of them, some repeatedly.
+
+    Names are seldom spread evenly, so the part with the most keys is divided, again and again.
+    """
+    read = list(first.kvs)
+    if first.count <= _PLACES * _VALUES:
+        while len(read) < first.count:
+            answer = await client.range(read[-1].key + b"\0", end, limit=_VALUES, serializable=True)
+            if not answer.kvs:
+                break
+            read += answer.kvs
+        return read
+    parts = [_Part(end, first.count, read)]
+    counted = 0
+    for _ in range(_REQUESTS):
+        part = max(parts, key=lambda each: each.unread)
+        too_many = counted and counted + part.unread > _COUNTED
+        if len(parts) == _PLACES or part.unread <= 0 or too_many:
+            break
+        middle = part.split_at()
+        answer = await client.range(middle, part.end, limit=_VALUES, serializable=True)
+        counted += answer.count
+        if answer.kvs:
+            parts.append(_Part(part.end, answer.count, list(answer.kvs)))
+            part.count = max(part.count - answer.count, len(part.read))
+        else:
+            part.narrowed = True
+        part.end = middle
+    weighted = [(entry, part.count / len(part.read)) for part in parts for entry in part.read]
+    entries, weights = zip(*weighted, strict=True)
+    chance = random.Random(first.count)  # noqa: S311  # the same values each time
+    return chance.choices(entries, weights, k=_PACKED)
+
+
+def _middle(low: bytes, high: bytes) -> bytes:
+    """A key between two, about half way as names have letters."""
+    kept = len(common_prefix(low, high))
+    bound = high[kept]
+    for position in range(kept, len(low)):
+        if low[position] + 1 < bound:
+            return low[:position] + bytes([(low[position] + bound) // 2])
+        bound = _AFTER_LETTERS
+    return low + b"\0"

@@ -1,0 +1,158 @@
+"""Counts what is stored: values and bytes by resource and form, and the values that are worth a look.
+
+Takes entries in any order, and memory for each resource but not for each value, whatever the keys and
+the values are.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from etcdmaint.compression.resources import Keyspace, ResourceTable
+from etcdmaint.compression.rule import CompressionRule
+from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Decrypt, Form, examine
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.groups import ValueCount
+
+# More than any cluster has; hostile values could make up any number.
+_MOST_FORMS: Final = 200
+_NO_OBJECT: Final = frozenset({Content.OPAQUE, Content.EMPTY})
+NEAR_LIMIT: Final = 1 << 20
+"""Bytes. etcd takes 1.5 MiB in a request: an object at that limit can be neither changed nor deleted."""
+
+
+class KeyRecord(NamedTuple):
+    """One value of those that are worth a look; without its bytes."""
+
+    key: bytes
+    size: int
+    version: int
+    mod_revision: int
+    lease: int
+    form: Form
+
+
+@dataclass(slots=True)
+class ResourceStatistics:
+    """One resource (`deployments.apps`), or the beginning of keys that belong to none that is known.
+
+    `writes`: how often its keys were written since they were created. `near_limit`: values above NEAR_LIMIT.
+    `stale`: what the policy, or the encryption configuration, would have written otherwise; of `undecided`
+    values that cannot be told, since they were not decrypted or are damaged.
+    """
+
+    name: str
+    located: bool
+    rule: CompressionRule | None = None
+    decrypt: Decrypt | None = None
+    forms: dict[Form, ValueCount] = field(default_factory=dict)
+    key_bytes: int = 0
+    writes: int = 0
+    near_limit: int = 0
+    stale: ValueCount = field(default_factory=ValueCount)
+    undecided: int = 0
+
+    @property
+    def total(self) -> ValueCount:
+        """Of all forms."""
+        return sum(self.forms.values(), ValueCount())
+
+    def of(self, *contents: Content) -> int:
+        """How many values have these contents, whatever they are encrypted with."""
+        return sum(each.values for form, each in self.forms.items() if form.content in contents)
+
+    @property
+    def damaged(self) -> int:
+        """Values that cannot be read. No object is opaque or empty: under an object's key it is damage."""
+        return self.of(*DAMAGED, *(_NO_OBJECT if self.located else ()))
+
+
+def none_for(_group: str, _resource: str) -> None:
+    """For a caller without a policy, or without keys."""
+
+
+class StorageStatistics:
+    """The counts. `rule_for` and `decrypt_for` take a group and a resource; None is none.
+
+    `keep` is how many damaged values are remembered, and how many that are `near_limit`; `top` how many of the
+    `largest` and of the `busiest`, which were written most often since they were created. One thread at a time
+    may add.
+    """
+
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        *,
+        rule_for: Callable[[str, str], CompressionRule | None] = none_for,
+        decrypt_for: Callable[[str, str], Decrypt | None] = none_for,
+        keep: int = 20,
+        top: int = 0,
+    ) -> None:
+        def make(name: str, found: tuple[str, str] | None) -> ResourceStatistics:
+            if found is None:
+                return ResourceStatistics(name, located=False)
+            return ResourceStatistics(name, True, rule_for(*found), decrypt_for(*found))
+
+        self.damaged: list[KeyRecord] = []
+        self.near_limit: list[KeyRecord] = []
+        self.largest: list[KeyRecord] = []
+        self.busiest: list[KeyRecord] = []
+        self.compressed_away = 0
+        """Bytes that etcd would hold more if every frame were stored as it was."""
+        self._table = ResourceTable(keyspace, make)
+        self._keep = keep
+        self._top = top
+
+    @property
+    def rows(self) -> dict[str, ResourceStatistics]:
+        """By name."""
+        return self._table.rows
+
+    def __iter__(self) -> Iterator[ResourceStatistics]:
+        """The rows, the one with the most bytes first."""
+        return iter(sorted(self.rows.values(), key=lambda row: (-row.total.bytes, row.name)))
+
+    @property
+    def total(self) -> ValueCount:
+        """Over all rows."""
+        return sum((row.total for row in self.rows.values()), ValueCount())
+
+    def add(self, entries: Iterable[KeyValue]) -> None:
+        """Count these. Raises KmsUnavailable; what came before is then counted."""
+        records = []
+        for key, value, version, _, mod_revision, lease in entries:
+            row, size = self._table.row(key), len(value)
+            form, plaintext, stale = examine(value, key, row.decrypt)
+            content = form.content
+            count = row.forms.get(form)
+            if count is None:
+                known = form if len(row.forms) < _MOST_FORMS else Form(content)
+                count = row.forms.setdefault(known, ValueCount())
+            count.values += 1
+            count.bytes += size
+            if content in FRAMED and plaintext is not None:
+                self.compressed_away += len(plaintext) - size
+            row.key_bytes += len(key)
+            row.writes += version
+            if row.rule is not None or stale:
+                if plaintext is None:
+                    row.undecided += 1
+                elif stale or (row.rule and row.rule.stale(content in FRAMED, plaintext)):
+                    row.stale += ValueCount(1, size)
+            damaged = content in DAMAGED or (row.located and content in _NO_OBJECT)
+            if self._top or damaged or size > NEAR_LIMIT:
+                record = KeyRecord(key, size, version, mod_revision, lease, form)
+                records.append(record)
+                if damaged and len(self.damaged) < self._keep:
+                    self.damaged.append(record)
+                if size > NEAR_LIMIT:
+                    row.near_limit += 1
+                    if len(self.near_limit) < self._keep:
+                        self.near_limit.append(record)
+        if self._top:
+            largest, busiest = [*self.largest, *records], [*self.busiest, *records]
+            self.largest = heapq.nlargest(self._top, largest, key=lambda each: each.size)
+            self.busiest = heapq.nlargest(self._top, busiest, key=lambda each: each.version)

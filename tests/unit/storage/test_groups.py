@@ -1,0 +1,76 @@
+"""Who is behind an object, by what it says of itself; and counts that stay bounded."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdmaint.compression.resources import Location
+from etcdmaint.storage.groups import Attribution, Heaviest, attribution_of, metadata_of
+from tests.unit.compression import objects
+from tests.unit.compression.objects import field
+
+POD = Location("", "pods", "a", "p")
+OWNED = field(13, field(1, b"Shop") + field(3, b"s")) + field(
+    13, field(1, b"ReplicaSet") + field(3, b"web") + b"\x30\x01"
+)
+WIDGET = {
+    "metadata": {
+        "name": "w",
+        "labels": {"a": "b"},
+        "managedFields": [
+            {"manager": "old", "time": "2026-01-01T00:00:00Z"},
+            {"manager": "new", "time": "2026-02-01T00:00:00Z"},
+            {"manager": "timeless"},
+        ],
+    }
+}
+
+
+@pytest.mark.parametrize(
+    ("value", "at", "owner", "writer"),
+    [
+        (objects.protobuf(more=OWNED + objects.managed("kubelet")), POD, "ReplicaSet/web", "kubelet"),
+        (objects.protobuf(), POD, "", ""),
+        (objects.event("e", "scheduler"), Location("", "events", "a", "e"), "", "scheduler"),
+        (json.dumps(WIDGET).encode(), Location("x.y", "widgets", "a", "w"), "", "new"),
+        (None, POD, "", ""),
+        (None, Location("", "secrets", "a", "sh.helm.release.v1.my.vault.v12"),
+         "Helm release my.vault", "helm"),
+        (objects.protobuf(more=objects.managed("\x1b[31mred")), POD, "", "\\x1b[31mred"),
+    ],
+)  # fmt: skip
+def test_an_object_tells_who_is_behind_it(
+    value: bytes | None, at: Location, owner: str, writer: str
+) -> None:
+    assert attribution_of(value, at) == Attribution(owner, writer)
+
+
+def test_metadata_are_read_in_every_form() -> None:
+    label = field(11, field(1, b"a") + field(2, b"b"))
+    assert (metadata_of(objects.protobuf(more=label)) or {})["labels"] == {"a": "b"}
+    assert (metadata_of(json.dumps(WIDGET).encode()) or {})["labels"] == {"a": "b"}
+    assert metadata_of(None) is None
+    assert metadata_of(b"k8s\0 damaged") is None
+
+
+@given(st.binary(max_size=60), st.sampled_from(["pods", "events", "leases"]), st.booleans())
+def test_no_bytes_make_it_fail(value: bytes, resource: str, magic: bool) -> None:
+    stored = b"k8s\0" + value if magic else value
+    at = Location("", resource, "a", "n")
+    assert all(isinstance(text, str) for text in attribution_of(stored, at))
+    metadata_of(stored)
+
+
+def test_the_heavier_names_are_kept_and_nothing_is_lost() -> None:
+    counts = Heaviest[str](most=100)
+    for number in range(1_000):
+        counts.add(f"light-{number}", 1, 1)
+        counts.add("heavy", 1, 50)
+    assert len(counts.counts) <= 100
+    assert counts.sorted()[0][0] == "heavy"
+    assert counts.counts["heavy"].values == 1_000
+    assert (counts.total.values, counts.total.bytes) == (2_000, 51_000)
