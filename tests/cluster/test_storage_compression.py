@@ -260,7 +260,7 @@ def test_what_is_published_stays_as_it_is_and_goes_with_its_object(
     assert operator.complaints() == []
 
 
-def test_what_a_release_that_has_the_kep_will_get(
+def test_what_a_release_that_has_the_kep_gets(
     plane: ControlPlane,
     namespace: str,
     policies: Policies,
@@ -288,13 +288,15 @@ def test_what_a_release_that_has_the_kep_will_get(
     assert policies.file() == first
     assert "keeps the file that it has" in policies.message("Published")
     api.version = version("1.39", "1.38")
+    policies.change(resources=[{**DEFLATE, "rewrite": "Eager"}])
     policies.wait("Published", "True", "Published")
     second = policies.file()
-    assert b'rewrite: "OnWrite"\n' in second
+    assert second != first
+    assert b"rewrite" not in second
     api.version = version("1.39", "1.37", emulation="1.38")
     policies.wait("Published", "False", "MinCompatibilityTooLow")
     policies.change(resources=[{**DEFLATE, "minSize": 64}])
-    until(lambda: policies.get()["status"]["observedGeneration"] == 3, "looked at")
+    until(lambda: policies.get()["status"]["observedGeneration"] == 4, "looked at")
     assert policies.file() == second
     reasons = events_of(plane, namespace, "policy")
     assert reasons.count("SecretsSelected") == 1

@@ -150,43 +150,51 @@ class Field:
 
 def parse(data: bytes) -> Field | Problem:
     """The root of the file, or why it cannot be read at all."""
+    roots = parse_all(data)
+    if isinstance(roots, Problem):
+        return roots
+    # Kubernetes reads the first document alone, so a `---` at the end does no harm.
+    if extra := [root for root in roots[1:] if not root.absent]:
+        return Problem(extra[0].line, "", "has more than one YAML document")
+    return roots[0]
+
+
+def parse_all(data: bytes) -> tuple[Field, ...] | Problem:
+    """The root of each document of the file, or why it cannot be read at all."""
     if len(data) > MAX_BYTES:
         return Problem(0, "", f"is larger than {MAX_BYTES} bytes")
     try:
-        root = _compose(data)
+        roots = _compose(data)
     except yaml.MarkedYAMLError as error:
         return _unreadable(error.problem_mark, error.problem)
     except (yaml.YAMLError, ValueError):
         # Not UTF-8, a control character, or a scalar that no loader takes.
         return _unreadable(None, None)
-    if isinstance(root, Problem):
-        return root
-    return Field("", root.start_mark.line + 1, root)
+    if isinstance(roots, Problem):
+        return roots
+    return tuple(Field("", root.start_mark.line + 1, root) for root in roots)
 
 
-def _compose(data: bytes) -> yaml.Node | Problem:
-    depth = nodes = documents = 0
+def _compose(data: bytes) -> list[yaml.Node] | Problem:
+    depth = nodes = 0
     # Counted before a tree is built: building one recurses.
     for event in yaml.parse(data, Loader=_LOADER):
         if isinstance(event, yaml.CollectionStartEvent):
             depth += 1
         elif isinstance(event, yaml.CollectionEndEvent):
             depth -= 1
-        documents += isinstance(event, yaml.DocumentStartEvent)
         nodes += isinstance(event, yaml.NodeEvent)
         line = event.start_mark.line + 1 if event.start_mark else 0
         if depth > _MAX_DEPTH:
             return Problem(line, "", "is nested too deeply")
         if nodes > _MAX_NODES:
             return Problem(line, "", "has too many values")
-        if documents > 1:
-            return Problem(line, "", "has more than one YAML document")
-    root = yaml.compose(data, Loader=_LOADER)
-    if root is None or root.tag == f"{_TAG}null":
+    roots = list(yaml.compose_all(data, Loader=_LOADER))
+    if all(root.tag == f"{_TAG}null" for root in roots):
         return Problem(0, "", "is empty")
-    if _expanded(root, {}) > _MAX_NODES:
+    if sum(_expanded(root, {}) for root in roots) > _MAX_NODES:
         return Problem(0, "", "has too many values behind its aliases")
-    return root
+    return roots
 
 
 def _expanded(node: yaml.Node, known: dict[int, int]) -> int:

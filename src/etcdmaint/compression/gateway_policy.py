@@ -14,17 +14,17 @@ from typing import Final, Self
 from etcdmaint.api.vocabulary import CompressionStage
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, decode
 from etcdmaint.compression.metrics import Metrics
-from etcdmaint.compression.policy import Policy
+from etcdmaint.compression.policy import ANY_RELEASE, Policy
+from etcdmaint.compression.policy_file import DRAFT_FIELD, RELEASED_FIELD
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.compression.transformer import Identity, Transformer, Transformers
 from etcdmaint.errors import InvalidInput, MalformedFrame
 
 FRAME_FORMAT: Final = 1
-"""The frame of KEP-6264's draft. A gateway that does not know the format of a policy compresses nothing."""
+"""The frame of Kubernetes 1.38. A gateway that does not know the format of a policy compresses nothing."""
 PROBE: Final = "etcdmaint-probe"
 """The name of an object that does not exist. The operator asks API servers for it, and gateways count that."""
 
-_ANY_RELEASE: Final = "999999.0"
 # JSON may be nested too deeply, and has infinite numbers.
 _UNREADABLE: Final = (
     ValueError,
@@ -112,7 +112,7 @@ class GatewayPolicy:
             fault = f"is {known!r}, and this release knows {FRAME_FORMAT} alone"
             raise InvalidInput("policy: frameFormat", fault)
         policy = Policy.load(
-            file, stage=CompressionStage.ALPHA, min_compatibility_version=_ANY_RELEASE
+            file, stage=CompressionStage.ALPHA, min_compatibility_version=ANY_RELEASE
         )
         selected = {
             selector: replace(rule, ceiling=min(rule.ceiling, largest))
@@ -127,7 +127,8 @@ class GatewayPolicy:
             "compress": self.compress,
             "owner": self.owner,
             "largestValue": self.largest_value,
-            "file": self.file.decode(),
+            # Gateways of earlier releases know only the draft's name for the list of entries.
+            "file": self.file.decode().replace(f"\n{RELEASED_FIELD}:", f"\n{DRAFT_FIELD}:"),
         }
         return json.dumps(found, indent=1).encode()
 

@@ -13,13 +13,18 @@ from pathlib import Path
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
 from etcdmaint.compression.document import MAX_BYTES, Problem
-from etcdmaint.compression.policy_file import SECRETS, PolicyReader, Selector, covering
+from etcdmaint.compression.policy_file import PolicyReader, render
+from etcdmaint.compression.policy_selectors import SECRETS, Selector, covering, well_formed, written
 from etcdmaint.compression.resources import INTERNAL
 from etcdmaint.compression.rule import INERT, UNSELECTED, CompressionRule
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
 
-__all__ = ["Policy", "Stage", "judge", "problems"]
+__all__ = ["Policy", "Stage", "convert", "file_hash", "judge", "problems"]
+
+ANY_RELEASE = "999999.0"
+"""A minimum compatibility version that allows every algorithm."""
+UNRELEASED = "Kubernetes 1.38 has no such setting, so no file for an API server can have it"
 
 _SIDE_CHANNEL = (
     "secrets are selected for compression: the stored length of a Secret then tells how well its "
@@ -37,11 +42,13 @@ class Policy:
     `hash` is `sha256:` and the digest of the file's bytes, "" without a file: every process in
     front of one etcd has to have the same. `rules` has one rule for each entry, in their order;
     `selected` has the one of each selector, of which none lies behind another that covers it.
+    `draft` is true for a file in the format of the KEP's draft, with which no API server starts.
     """
 
     rules: tuple[CompressionRule, ...] = ()
     hash: str = ""
     selected: dict[Selector, CompressionRule] = field(default_factory=dict, repr=False)
+    draft: bool = False
 
     @classmethod
     def absent(cls) -> Policy:
@@ -78,7 +85,9 @@ class Policy:
     def warnings(self) -> tuple[str, ...]:
         """What ought to be thought about twice."""
         secrets = self.selected.get(SECRETS)
-        return (_SIDE_CHANNEL,) if secrets is not None and secrets.compresses else ()
+        found = [_SIDE_CHANNEL] if secrets is not None and secrets.compresses else []
+        unmatched = (written(each) for each in self.selected if not well_formed(each))
+        return (*found, *(f"{name!a} matches no resource" for name in unmatched))
 
     def rule_for(self, group: str, resource: str) -> CompressionRule:
         """The rule of one resource, in constant time. The group of core is "".
@@ -101,10 +110,29 @@ def judge(
     """
     reader = PolicyReader(stage, min_compatibility_version)
     rules = reader.read(data)
-    digest = f"sha256:{hashlib.sha256(data).hexdigest()}"
-    return Policy(rules, digest, reader.selected), reader.problems.all()
+    policy = Policy(rules, file_hash(data), reader.selected, reader.draft is not None)
+    return policy, reader.problems.all()
 
 
 def problems(data: bytes, *, stage: Stage, min_compatibility_version: str) -> tuple[Problem, ...]:
     """Everything that is wrong with a file; empty for a good one."""
     return judge(data, stage=stage, min_compatibility_version=min_compatibility_version)[1]
+
+
+def convert(data: bytes) -> bytes:
+    """The file of the same meaning that API servers load; `data` itself if they load it already.
+
+    Raises InvalidInput for an invalid file, and for one with a setting that Kubernetes does not have.
+    """
+    reader = PolicyReader(Stage.BETA, ANY_RELEASE)
+    reader.read(data)
+    for at in reader.unreleased:
+        reader.problems.add(at, UNRELEASED)
+    if found := reader.problems.all():
+        raise InvalidInput(found[0].field, found[0].fault)
+    return render(reader.written) if reader.draft else data
+
+
+def file_hash(data: bytes) -> str:
+    """The hash that an API server reports after it has loaded this file."""
+    return f"sha256:{hashlib.sha256(data).hexdigest()}"

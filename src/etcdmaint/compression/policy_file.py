@@ -1,17 +1,20 @@
 """The StorageCompressionConfiguration file, read strictly (KEP-6264, Proposal), and written.
 
-All faults of a file are found at once: an author who learns of one a restart gives up after the third. No
-selector may lie behind one that covers it, so the most specific one is always the first, and looking up
-is a matter of dictionaries. A resource that is served under two groups is stored once: either name selects
-what is stored. Everything that could be read two ways (octal numbers, a merge, half a wildcard) is refused.
+The top field decides the rules. `compressionResources` is the file of Kubernetes 1.38. `resources` is the KEP's
+draft, which no API server loads, and which custom resources and gateways use.
+
+All faults of a file are found at once. No selector may follow one that covers it, so the most specific one is
+always the first. YAML that could be read in two ways (octal numbers, merge keys) is refused.
 """
 
 from __future__ import annotations
 
 import json
+import math
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from decimal import Decimal
 from enum import StrEnum
 from typing import Final, TypeVar
 
@@ -20,6 +23,16 @@ import yaml
 from etcdmaint.api.vocabulary import CompressionStage
 from etcdmaint.compression.document import Field, Problem, Problems, parse
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
+from etcdmaint.compression.policy_selectors import (
+    EVERYTHING,
+    SECRETS,
+    Selector,
+    covering,
+    parse_selector,
+    released_names,
+    selector_fault,
+    written,
+)
 from etcdmaint.compression.resources import stored_as
 from etcdmaint.compression.rule import (
     FIRST_READER,
@@ -31,12 +44,26 @@ from etcdmaint.compression.rule import (
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import parse_quantity
 
-Selector = tuple[str, str]
-"""Group and resource; "*" in either place stands for all of them."""
+__all__ = [
+    "API_VERSION",
+    "DEFAULT_MIN_SIZE",
+    "DRAFT_FIELD",
+    "EVERYTHING",
+    "KIND",
+    "RELEASED_FIELD",
+    "REQUEST_HEADROOM_BYTES",
+    "SECRETS",
+    "SMALLEST_MIN_SIZE",
+    "PolicyEntry",
+    "PolicyReader",
+    "Selector",
+    "covering",
+    "render",
+    "render_draft",
+]
 
-EVERYTHING: Final = ("*", "*")
-SECRETS: Final = ("", "secrets")
-
+RELEASED_FIELD: Final = "compressionResources"
+DRAFT_FIELD: Final = "resources"
 API_VERSION: Final = "apiserver.config.k8s.io/v1alpha1"
 KIND: Final = "StorageCompressionConfiguration"
 DEFAULT_MIN_SIZE: Final = 1024
@@ -46,21 +73,14 @@ REQUEST_HEADROOM_BYTES: Final = 64 * 1024
 
 _Choice = TypeVar("_Choice", bound=StrEnum)
 
-_RESOURCE = re.compile(r"\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?", re.ASCII)
-_GROUP = re.compile(
-    r"\*?|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*", re.ASCII
-)
 _VERSION = re.compile(r"(0|[1-9][0-9]{0,5})\.(0|[1-9][0-9]{0,5})", re.ASCII)
-
-
-def covering(selector: Selector) -> tuple[Selector, ...]:
-    """The selectors that cover this one, itself first. No wildcard covers core `secrets`."""
-    return (selector,) if selector == SECRETS else (selector, (selector[0], "*"), EVERYTHING)
 
 
 class PolicyReader:
     """One pass over one file, collecting faults, and the rule of each selector.
 
+    `draft` is a top field that only the draft has. `written` has the entries, to be rendered again, and
+    `unreleased` the settings that no file for an API server can express.
     Raises InvalidInput for a `min_compatibility_version` that is none.
     """
 
@@ -70,6 +90,10 @@ class PolicyReader:
             raise InvalidInput("min_compatibility_version", "must be a release such as 1.38")
         self.problems = Problems()
         self.selected: dict[Selector, CompressionRule] = {}
+        self.draft: Field | None = None
+        self.written: list[PolicyEntry] = []
+        self.unreleased: list[Field] = []
+        self._field: str = DRAFT_FIELD
         self._beta = stage is CompressionStage.BETA
         self._oldest = int(version[1]), int(version[2])
         self._ceiling = MAX_PLAINTEXT_BYTES
@@ -80,7 +104,12 @@ class PolicyReader:
         if isinstance(root, Problem):
             self.problems.note(root)
             return ()
-        top = self._mapping(root, ("apiVersion", "kind", "resources"), "maxRequestBytes")
+        given = root.mapping((RELEASED_FIELD, DRAFT_FIELD, "maxRequestBytes"), Problems())
+        if given[RELEASED_FIELD].node is None:
+            self.draft = next((at for at in given.values() if at.node is not None), None)
+        if self.draft is None:
+            self._field, self._beta = RELEASED_FIELD, False
+        top = self._mapping(root, ("apiVersion", "kind", self._field), "maxRequestBytes")
         if not top:
             return ()
         for name, wanted in (("apiVersion", API_VERSION), ("kind", KIND)):
@@ -89,12 +118,14 @@ class PolicyReader:
         limit = self._bytes(top["maxRequestBytes"])
         if limit is not None:
             # A reader takes no more than the frame's own ceiling, whatever etcd would.
-            self._ceiling = min(limit - REQUEST_HEADROOM_BYTES, MAX_PLAINTEXT_BYTES)
+            self._ceiling = min(int(limit) - REQUEST_HEADROOM_BYTES, MAX_PLAINTEXT_BYTES)
             if self._ceiling <= DEFAULT_MIN_SIZE:
                 fault = "leaves no room for a value: 64Ki of a request are set aside"
                 self.problems.add(top["maxRequestBytes"], fault)
                 self._ceiling = MAX_PLAINTEXT_BYTES
-        return self.entries(top["resources"])
+            if self._ceiling < MAX_PLAINTEXT_BYTES:
+                self.unreleased.append(top["maxRequestBytes"])
+        return self.entries(top[self._field])
 
     def entries(self, listed: Field) -> tuple[CompressionRule, ...]:
         """The same for a list of entries alone, wherever it stands."""
@@ -104,8 +135,9 @@ class PolicyReader:
         fields = self._mapping(at, ("resources", "algorithm", "minSize"), "rewrite")
         if not fields:
             return UNSELECTED
-        min_size = self._bytes(fields["minSize"])
-        if min_size is not None and not SMALLEST_MIN_SIZE <= min_size < self._ceiling:
+        size = self._bytes(fields["minSize"])
+        min_size = None if size is None else math.ceil(size)
+        if size is not None and not SMALLEST_MIN_SIZE <= size <= self._ceiling - 1:
             fault = f"must be at least {SMALLEST_MIN_SIZE} and below {self._ceiling} bytes"
             self.problems.add(fields["minSize"], fault)
         rule = CompressionRule(
@@ -120,6 +152,10 @@ class PolicyReader:
         if not names and (listed.absent or isinstance(listed.node, yaml.SequenceNode)):
             self.problems.add(listed, "must name at least one resource")
         self._select(names, rule)
+        texts = tuple(name.text(Problems()) for name in names)
+        self.written.append(PolicyEntry(texts, rule.algorithm, min_size))
+        if rule.rewrite is not Rewrite.EAGER:
+            self.unreleased.append(fields["rewrite"])
         return rule
 
     def _select(self, names: Iterable[Field], rule: CompressionRule) -> None:
@@ -132,10 +168,10 @@ class PolicyReader:
             if cover is None:
                 self.selected[selector] = rule
             elif self.selected[cover] is rule:
-                self.problems.add(at, f"is covered by {_written(cover)} of the same entry")
+                self.problems.add(at, f"is covered by {written(cover)} of the same entry")
             else:
-                entry = f"resources[{self.selected[cover].entry}]"
-                self.problems.add(at, f"never takes effect: {entry} has {_written(cover)}")
+                entry = f"{self._field}[{self.selected[cover].entry}]"
+                self.problems.add(at, f"never takes effect: {entry} has {written(cover)}")
         for at, selector in chosen:
             # After the entry's own names: the proposal's sample has `events` beside its alias.
             stored = stored_as(*selector)
@@ -143,8 +179,8 @@ class PolicyReader:
             if stored and cover is None:
                 self.selected[stored] = rule
             elif stored and cover and self.selected[cover] is not rule:
-                entry = f"resources[{self.selected[cover].entry}]"
-                fault = f"it is stored as {_written(stored)}, and {entry} has {_written(cover)}"
+                entry = f"{self._field}[{self.selected[cover].entry}]"
+                fault = f"it is stored as {written(stored)}, and {entry} has {written(cover)}"
                 self.problems.add(at, f"never takes effect: {fault}")
 
     def _cover(self, selector: Selector) -> Selector | None:
@@ -155,11 +191,10 @@ class PolicyReader:
         own = Problems()
         text = at.text(own)
         faults = [problem.fault for problem in own.all()]
-        if fault := faults[0] if faults else _selector_fault(text):
+        if fault := faults[0] if faults else selector_fault(text, draft=self._field == DRAFT_FIELD):
             self.problems.add(at, fault)
             return None
-        resource, _, group = text.partition(".")
-        return group, resource
+        return parse_selector(text)
 
     def _algorithm(self, at: Field) -> CompressionAlgorithm:
         if at.absent:
@@ -174,7 +209,7 @@ class PolicyReader:
             )
         return algorithm
 
-    def _bytes(self, at: Field) -> int | None:
+    def _bytes(self, at: Field) -> Decimal | None:
         """A number of bytes; None where it is absent or no such number."""
         if at.absent:
             return None
@@ -192,8 +227,8 @@ class PolicyReader:
             except InvalidInput as error:
                 self.problems.add(at, error.fault)
             else:
-                if size == int(size):
-                    return int(size)
+                if size == int(size) or self._field == RELEASED_FIELD:
+                    return size
                 self.problems.add(at, "must be a whole number of bytes")
         return None
 
@@ -216,27 +251,6 @@ class PolicyReader:
         return {beta: Field(beta, at.line, None), **fields}
 
 
-def _selector_fault(text: str) -> str:
-    """What is wrong with a selector as it is written, "" for nothing; the first fault counts."""
-    resource, _, group = text.partition(".")
-    if not text:
-        return "is empty"
-    if text != text.lower():
-        return "must not contain capital letters"
-    if text == "*":
-        return "use '*.' for the core group, or '*.*' for everything"
-    if group == "*" and resource != "*":
-        return "one resource of every group cannot be selected"
-    if not _RESOURCE.fullmatch(resource) or not _GROUP.fullmatch(group):
-        return "must be <resource>, <resource>.<group>, *.<group>, *. or *.*"
-    return ""
-
-
-def _written(selector: Selector) -> str:
-    group, resource = selector
-    return f"{resource}.{group}" if group or resource == "*" else resource
-
-
 @dataclass(frozen=True, slots=True)
 class PolicyEntry:
     """One entry as its author wrote it; None for what was left out."""
@@ -248,13 +262,26 @@ class PolicyEntry:
 
 
 def render(entries: Iterable[PolicyEntry]) -> bytes:
-    """The file with these entries in this order; rubbish is written too, for `read` to refuse.
+    """The file for API servers of Kubernetes 1.38 that selects what these valid entries select.
 
-    The same bytes for the same entries for ever: they are hashed, and every API server in front of one
-    etcd has to load the same (R127). What was left out is not written: a release may have another default,
-    and a strict loader refuses a field that it does not know.
+    The same entries always give the same bytes, because API servers are compared by their hash (R127).
+    `rewrite` is never written: API servers do not know it, and behave as with `Eager`.
     """
-    lines = [f"apiVersion: {API_VERSION}", f"kind: {KIND}", "resources:"]
+    released = (
+        replace(entry, resources=names, rewrite=None)
+        for entry in entries
+        if (names := released_names(entry.resources))
+    )
+    return _render(RELEASED_FIELD, released)
+
+
+def render_draft(entries: Iterable[PolicyEntry]) -> bytes:
+    """The entries as they are, also invalid ones, for `PolicyReader` to check. No API server loads this."""
+    return _render(DRAFT_FIELD, entries)
+
+
+def _render(top: str, entries: Iterable[PolicyEntry]) -> bytes:
+    lines = [f"apiVersion: {API_VERSION}", f"kind: {KIND}", f"{top}:"]
     for entry in entries:
         lines += ["- resources:", *(f"  - {json.dumps(name)}" for name in entry.resources)]
         lines.append(f"  algorithm: {json.dumps(entry.algorithm)}")
@@ -267,10 +294,10 @@ def render(entries: Iterable[PolicyEntry]) -> bytes:
     return ("\n".join(lines) + "\n").encode("ascii")
 
 
-def _size(written: int | str) -> str:
+def _size(given: int | str) -> str:
     """A whole number, which every form that the field could take accepts."""
     try:
-        size = parse_quantity(written)
+        size = parse_quantity(given)
     except InvalidInput:
-        return json.dumps(written)
-    return str(int(size)) if size == int(size) else json.dumps(written)
+        return json.dumps(given)
+    return str(int(size)) if size == int(size) else json.dumps(given)

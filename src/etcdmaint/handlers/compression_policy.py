@@ -18,9 +18,9 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.names import POLICY_HASH_ANNOTATION
-from etcdmaint.compression.policy import judge
-from etcdmaint.compression.policy_file import PolicyEntry, render
-from etcdmaint.compression.rule import FIRST_READER, CompressionAlgorithm
+from etcdmaint.compression.policy import ANY_RELEASE, file_hash, judge
+from etcdmaint.compression.policy_file import PolicyEntry, render, render_draft
+from etcdmaint.compression.rule import FIRST_READER, CompressionAlgorithm, Rewrite
 from etcdmaint.errors import InvalidInput
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import CONFIG_MAPS, FIELD_MANAGER, ObjectRef
@@ -28,15 +28,14 @@ from etcdmaint.kube.resources import CONFIG_MAPS, FIELD_MANAGER, ObjectRef
 Release = tuple[int, int]
 
 FIRST_WITH_POLICY: Final[Release] = (1, 38)
+"""The first release that knows the file."""
 FIRST_WITH_REWRITE: Final[Release] = (1, 39)
-"""KEP-6264, Graduation criteria: the first releases that know the file, and the field of the beta."""
+"""The release for which the KEP plans `rewrite`. Nothing is published because of this number."""
 
 FILE_NAME: Final = "storage-compression.yaml"
 SECRETS_SELECTED: Final = "SecretsSelected"
 """The reason of Valid where the warning of R121 is due."""
 
-# Whether a release may load the file is asked later, and of that release.
-_ANY_RELEASE: Final = "999999.0"
 _RELEASE = re.compile(r"v?([0-9]{1,4})\.([0-9]{1,4})", re.ASCII)
 
 
@@ -59,11 +58,14 @@ def read_policy(obj: Mapping[str, Any]) -> PolicyFile:
         spec = StorageCompressionConfiguration.parse(obj).spec
     except InvalidInput as error:
         return PolicyFile(Condition(False, error.reason, str(error)))
-    data = render(
+    entries = [
         PolicyEntry(entry.resources, entry.algorithm, entry.min_size, entry.rewrite)
         for entry in spec.resources
+    ]
+    # Whether a release may load the file is asked later, and of that release.
+    policy, found = judge(
+        render_draft(entries), stage=spec.stage, min_compatibility_version=ANY_RELEASE
     )
-    policy, found = judge(data, stage=spec.stage, min_compatibility_version=_ANY_RELEASE)
     if found:
         # The lines are those of the rendered file; the paths are the object's.
         faults = [f"spec.{each.field or 'resources'}: {each.fault}" for each in found]
@@ -74,7 +76,8 @@ def read_policy(obj: Mapping[str, Any]) -> PolicyFile:
     else:
         count = "1 entry" if len(spec.resources) == 1 else f"{len(spec.resources)} entries"
         valid = Condition(True, "Valid", f"the policy has {count}")
-    return PolicyFile(valid, spec, data, policy.hash)
+    data = render(entries)
+    return PolicyFile(valid, spec, data, file_hash(data))
 
 
 def read_version(answer: Mapping[str, Any]) -> ApiServerStatus | None:
@@ -124,14 +127,20 @@ def _told(server: ApiServerStatus) -> str:
 def load_refusal(
     spec: StorageCompressionSpec, server: ApiServerStatus | Condition
 ) -> Condition | None:
-    """Why an API server of this version would not start with the file; None where it would.
+    """Why an API server of this version cannot apply the policy; None where it can.
 
     `server` is a Condition where it is not known whose release counts.
     """
+    for index, entry in enumerate(spec.resources):
+        if entry.rewrite == Rewrite.ON_WRITE:
+            message = (
+                f"spec.resources[{index}].rewrite is OnWrite, and no tested release of Kubernetes has this "
+                "field: an API server would not start with it. Remove the field to publish the file"
+            )
+            return Condition(False, "FieldTooNew", message)
     algorithms = [CompressionAlgorithm(entry.algorithm) for entry in spec.resources]
     compresses = next((i for i, each in enumerate(algorithms) if each in FIRST_READER), None)
-    rewrites = next((i for i, each in enumerate(spec.resources) if each.rewrite is not None), None)
-    if compresses is None and rewrites is None:
+    if compresses is None:
         return None
     if isinstance(server, Condition):
         message = (
@@ -141,25 +150,20 @@ def load_refusal(
         return Condition(None, server.reason, message)
     refused = f"{_told(server)}; it would not start with this file: "
     others = " Behind a load balancer other replicas may differ"
-    if compresses is not None:
-        reader = FIRST_READER[algorithms[compresses]]
-        # It can never be newer than what is emulated (R118).
-        oldest = _release(server.min_compatibility) if server.min_compatibility else _known(server)
-        if oldest < reader:
-            first = _dotted(reader)
-            why = (
-                f"spec.resources[{compresses}].algorithm compresses, which needs a minimum compatibility "
-                f"version of {first} or newer (release {first} with --min-compatibility-version={first}; "
-                "the default of a later one will do)."
-            )
-            return Condition(False, "MinCompatibilityTooLow", refused + why + others)
-        if not server.min_compatibility:
-            message = f"{_told(server)}, and does not report its minimum compatibility version"
-            return Condition(None, "VersionUnknown", message)
-    if rewrites is not None and _known(server) < FIRST_WITH_REWRITE:
-        first = _dotted(FIRST_WITH_REWRITE)
-        why = f"spec.resources[{rewrites}].rewrite is known from release {first} on."
-        return Condition(False, "FieldTooNew", refused + why + others)
+    reader = FIRST_READER[algorithms[compresses]]
+    # It can never be newer than what is emulated (R118).
+    oldest = _release(server.min_compatibility) if server.min_compatibility else _known(server)
+    if oldest < reader:
+        first = _dotted(reader)
+        why = (
+            f"spec.resources[{compresses}].algorithm compresses, which needs a minimum compatibility "
+            f"version of {first} or newer (release {first} with --min-compatibility-version={first}; "
+            "the default of a later one will do)."
+        )
+        return Condition(False, "MinCompatibilityTooLow", refused + why + others)
+    if not server.min_compatibility:
+        message = f"{_told(server)}, and does not report its minimum compatibility version"
+        return Condition(None, "VersionUnknown", message)
     return None
 
 

@@ -14,13 +14,14 @@ from .commandline import CommandLine, one_sentence
 POLICY = """\
 apiVersion: apiserver.config.k8s.io/v1alpha1
 kind: StorageCompressionConfiguration
-resources:
+compressionResources:
   - resources: [events]
     algorithm: None
   - resources: ["*.*"]
     algorithm: Deflate
     minSize: 2Ki
 """
+DRAFT = POLICY.replace("compressionResources", "resources")
 ENCRYPTION = """\
 apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
@@ -89,10 +90,10 @@ def test_every_fault_of_a_policy_is_told_with_its_line(etcdmaint: CommandLine, f
     told = json.loads(etcdmaint("storage", "validate", str(file), "-o", "json").out)
     assert not told["valid"]
     assert [(each["line"], each["field"]) for each in told["problems"]] == [
-        (5, "resources[0].algorithm"),
-        (8, "resources[1].minSize"),
-        (9, "resources[2].resources[0]"),
-        (11, "resources[2].level"),
+        (5, "compressionResources[0].algorithm"),
+        (8, "compressionResources[1].minSize"),
+        (9, "compressionResources[2].resources[0]"),
+        (11, "compressionResources[2].level"),
     ]
 
 
@@ -116,11 +117,17 @@ def test_the_stage_and_the_oldest_reader_decide(etcdmaint: CommandLine, file: Pa
     """A20, R116."""
     file.write_text(POLICY + "    rewrite: OnWrite\n")
     assert etcdmaint("storage", "validate", str(file)).code == 1
-    assert etcdmaint("storage", "validate", str(file), "--stage=beta").code == 0
+    assert etcdmaint("storage", "validate", str(file), "--stage=beta").code == 1
+    file.write_text(OBJECT + "      rewrite: OnWrite\n")
+    assert etcdmaint("storage", "validate", str(file)).code == 1
+    for flags, code in (([], 0), (["--render"], 1)):
+        said = etcdmaint("storage", "validate", str(file), "--stage=beta", *flags)
+        assert said.code == code
+        assert "line 11: spec.resources[1].rewrite: Kubernetes 1.38 has no such" in said.out
     file.write_text(POLICY)
     said = etcdmaint("storage", "validate", str(file), "--min-compatibility-version=1.37")
     assert said.code == 1
-    assert "line 7: resources[1].algorithm" in said.out
+    assert "line 7: compressionResources[1].algorithm" in said.out
     assert etcdmaint("storage", "validate", str(file), "--min-compatibility-version=x").code == 2
 
 
@@ -178,8 +185,12 @@ def test_an_object_with_faults_is_not_rendered_and_they_are_told_by_its_own_line
     assert said.out.startswith(f"{file}: line 10: spec.resources[1].minSize")
     file.write_text(OBJECT + "  stage: gamma\n")
     assert "line 11: spec.stage" in etcdmaint("storage", "validate", str(file)).out
-    file.write_text(POLICY)
-    assert "etcdmaint.io" in one_sentence(etcdmaint("storage", "validate", "--render", str(file)))
+    file.write_text(OBJECT.replace("\n  resources:", "\n  compressionResources:"))
+    assert "in spec.resources" in etcdmaint("storage", "validate", "--render", str(file)).out
+    file.write_text(ENCRYPTION)
+    assert "is not a Storage" in one_sentence(
+        etcdmaint("storage", "validate", "--render", str(file))
+    )
 
 
 @pytest.mark.parametrize("value", ["2024-01-01", "[1]", "{a: b}", "2024-01-01T00:00:00Z"])
@@ -194,10 +205,39 @@ def test_what_no_json_can_hold_is_a_fault_of_the_file(
     assert f".{name}: must be " in said.out, said.everything
 
 
-def test_an_object_that_is_not_alone_in_its_file_is_not_said_to_be_missing(
-    etcdmaint: CommandLine, file: Path
-) -> None:
-    file.write_text(f"kind: Other\n---\n{OBJECT}")
+def test_the_drafts_file_is_refused_and_converted(etcdmaint, file):
+    file.write_text(DRAFT.replace("[events]", "[events.events.k8s.io]"))
+    said = etcdmaint("storage", "validate", str(file))
+    assert said.code == 1
+    assert "line 3: resources: an API server will not start" in said.out
+    converted = etcdmaint("storage", "validate", "--render", str(file)).out
+    file.write_text(OBJECT)
+    assert converted == etcdmaint("storage", "validate", "--render", str(file)).out
+    file.write_text(POLICY)
+    assert etcdmaint("storage", "validate", "--render", str(file)).out == POLICY
+
+
+def test_a_name_that_api_servers_accept_and_no_resource_has_gets_a_warning(etcdmaint, file):
+    file.write_text(POLICY.replace("[events]", "[pods/status]"))
+    said = etcdmaint("storage", "validate", str(file))
+    assert said.code == 0
+    assert "warning: 'pods/status' matches no resource" in said.out
+
+
+def test_the_objects_of_a_manifest_are_found_among_its_documents(etcdmaint, file):
+    file.write_text(OBJECT)
+    alone = etcdmaint("storage", "validate", "--render", str(file)).out
+    file.write_text(f"kind: Other\n---\n{OBJECT}---\n", encoding="utf-8-sig", newline="\r\n")
+    assert etcdmaint("storage", "validate", "--render", str(file)).out == alone
+    file.write_text(f"{OBJECT}---\n{OBJECT}")
+    assert etcdmaint("storage", "validate", str(file)).code == 0
+    assert "takes one" in one_sentence(etcdmaint("storage", "validate", "--render", str(file)))
+    file.write_text(f"{OBJECT}---\n{OBJECT.replace('2Ki', '1')}")
+    assert "line 21: spec.resources[1].minSize" in etcdmaint("storage", "validate", str(file)).out
+
+
+def test_a_file_for_an_api_server_has_one_document(etcdmaint, file):
+    file.write_text(f"kind: Other\n---\n{POLICY}")
     said = etcdmaint("storage", "validate", "--render", str(file))
     assert said.code == 1
     assert "more than one YAML document" in said.out

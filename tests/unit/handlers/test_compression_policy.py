@@ -39,10 +39,9 @@ def file_of(spec: Any) -> PolicyFile:
 GOLDEN = b"""\
 apiVersion: apiserver.config.k8s.io/v1alpha1
 kind: StorageCompressionConfiguration
-resources:
+compressionResources:
 - resources:
   - "events"
-  - "events.events.k8s.io"
   algorithm: "None"
 - resources:
   - "customwidgets.example.com"
@@ -59,7 +58,7 @@ def test_the_keps_sample_is_these_bytes_for_ever() -> None:
     file = file_of(KEP_SAMPLE)
     assert file.data == GOLDEN
     assert file.hash == f"sha256:{hashlib.sha256(GOLDEN).hexdigest()}"
-    assert file_of({}).data.endswith(b"\nresources: []\n")
+    assert file_of({}).data.endswith(b"\ncompressionResources: []\n")
 
 
 @pytest.mark.parametrize(
@@ -67,18 +66,16 @@ def test_the_keps_sample_is_these_bytes_for_ever() -> None:
 )
 def test_a_size_is_a_whole_number_in_the_file(written: Any, size: int) -> None:
     """A11: which the field takes, whether it is a quantity there or an integer."""
-    (only,) = yaml.safe_load(file_of(entry(minSize=written)).data)["resources"]
+    (only,) = yaml.safe_load(file_of(entry(minSize=written)).data)["compressionResources"]
     assert only["minSize"] == size
 
 
 def test_only_what_was_written_is_in_the_file() -> None:
     """A20: a strict loader refuses what its release does not know."""
-    (only,) = yaml.safe_load(file_of(entry()).data)["resources"]
+    (only,) = yaml.safe_load(file_of(entry()).data)["compressionResources"]
     assert set(only) == {"resources", "algorithm"}
     spec = entry(rewrite="Eager") | {"stage": "beta", "clusterRef": {"name": "etcd"}}
-    loaded = yaml.safe_load(file_of(spec).data)
-    assert set(loaded) == {"apiVersion", "kind", "resources"}
-    assert loaded["resources"][0]["rewrite"] == "Eager"
+    assert file_of(spec).data == file_of(entry()).data
 
 
 @pytest.mark.parametrize(
@@ -105,7 +102,7 @@ def test_no_text_gets_out_of_its_quotes(names: list[str], algorithm: str, size: 
     spec = policy({"resources": names, "algorithm": algorithm, "minSize": size})
     reading = read_policy(stored(spec))
     if reading.data:
-        assert [list(each) for each in yaml.safe_load(reading.data)["resources"]] == [
+        assert [list(each) for each in yaml.safe_load(reading.data)["compressionResources"]] == [
             ["resources", "algorithm", "minSize"]
         ]
     else:
@@ -199,8 +196,9 @@ def test_what_an_api_server_says_of_itself_is_read(answer: Any, found: Any) -> N
         (NOTHING, UNKNOWN, None),
         (REWRITES, server(38, 38), "FieldTooNew"),
         (REWRITES, server(39, 37, emulation=38), "FieldTooNew"),
-        (REWRITES, server(39, 38), None),
-        (REWRITES, UNKNOWN, "NotThisCluster"),
+        (REWRITES, server(39, 38), "FieldTooNew"),
+        (entry(rewrite="Eager") | {"stage": "beta"}, server(38, 38), None),
+        (REWRITES, UNKNOWN, "FieldTooNew"),
     ],
 )
 def test_a_file_waits_for_a_release_that_starts_with_it(

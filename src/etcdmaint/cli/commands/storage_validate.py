@@ -6,7 +6,6 @@ an encryption configuration, which contains keys.
 
 from __future__ import annotations
 
-import hashlib
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -22,17 +21,22 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
 
 if TYPE_CHECKING:
-    from etcdmaint.compression.document import Problem
+    from etcdmaint.compression.document import Field, Problem
 
 _COMPRESSION = "StorageCompressionConfiguration"
 _ENCRYPTION = ("EncryptionConfiguration", "EncryptionConfig")
+_DRAFT = (
+    "an API server will not start with this field of the KEP's draft: Kubernetes 1.38 lists the entries in "
+    "compressionResources. Convert the file with --render"
+)
 
 
 @dataclass(frozen=True, slots=True)
 class Validation(console.CommandResult):
     """What is wrong with a file, and what should be thought about twice.
 
-    `hash` is of the bytes that API servers load: of an object, those that the operator publishes.
+    `hash` is of the bytes that API servers load: of an object, those that the operator publishes. It is
+    empty for a file with several objects.
     """
 
     file: str
@@ -49,7 +53,21 @@ class Validation(console.CommandResult):
         for warning in self.warnings:
             console.print_line(f"{self.file}: warning: {warning}")
         if self.valid:
-            console.print_line(f"{self.file}: a valid {self.kind}, {self.hash}")
+            console.print_line(
+                f"{self.file}: a valid {self.kind}, {self.hash}"
+                if self.hash
+                else f"{self.file}: every {self.kind} is valid"
+            )
+
+
+@dataclass(frozen=True, slots=True)
+class _Checked:
+    """The result for one document. `loaded` is the policy file for API servers, if it makes one."""
+
+    kind: str
+    problems: Sequence[Problem] = ()
+    warnings: Sequence[str] = ()
+    loaded: bytes | None = None
 
 
 @click.command("validate")
@@ -57,7 +75,7 @@ class Validation(console.CommandResult):
 @click.option(
     "--stage",
     type=click.Choice(["alpha", "beta"]),
-    help="Stage of KEP-6264; beta has more fields. Default: the custom resource's, or alpha.",
+    help="Stage of the KEP's draft; beta has more fields. Default: the custom resource's, or alpha.",
 )
 @click.option(
     "--min-compatibility-version",
@@ -69,82 +87,97 @@ class Validation(console.CommandResult):
 @click.option(
     "--render",
     is_flag=True,
-    help="Write the file that the operator publishes for this custom resource.",
+    help="Write the file for API servers, from a custom resource or from a file in the KEP's draft format.",
 )
 @output_option()
 def validate(file: str, stage: str | None, oldest: str, render: bool, style: str) -> int:
     """Validate an EncryptionConfiguration or a StorageCompressionConfiguration, also as a custom resource.
 
-    FILE may be -. Lists all problems, and exits with 1 if there are any.
+    FILE may be -, or a manifest with several documents. Lists all problems, and exits with 1 if there are any.
     """
     from etcdmaint.compression.document import MAX_BYTES
+    from etcdmaint.compression.policy import file_hash
 
     source = sys.stdin.buffer if file == "-" else Path(file)
     data = read_whole(source, field=file, most=MAX_BYTES)
-    kind, problems, warnings, loaded = _check(data, stage, oldest)
+    checked = _check(data, stage, oldest, render)
+    first, several = checked[0], len(checked) > 1
+    problems = [problem for each in checked for problem in each.problems]
     if render and not problems:
-        if loaded is data:
-            raise InvalidInput(file, f"is not a {_COMPRESSION} of etcdmaint.io")
-        console.print_bytes(loaded)
+        if several:
+            raise InvalidInput(file, f"has {len(checked)} {_COMPRESSION}s, and --render takes one")
+        if first.loaded is None:
+            raise InvalidInput(file, f"is not a {_COMPRESSION}")
+        console.print_bytes(first.loaded)
         return ExitCode.DONE
-    digest = f"sha256:{hashlib.sha256(loaded).hexdigest()}"
-    console.show(Validation(file, not problems, kind, digest, problems, warnings), style)
+    digest = "" if several else file_hash(first.loaded or data)
+    warnings = [warning for each in checked for warning in each.warnings]
+    console.show(Validation(file, not problems, first.kind, digest, problems, warnings), style)
     return ExitCode.FAILED if problems else ExitCode.DONE
 
 
-def _check(
-    data: bytes, stage: str | None, oldest: str
-) -> tuple[str, Sequence[Problem], Sequence[str], bytes]:
-    """Return the kind, the problems, the warnings, and the bytes that an API server loads."""
-    from etcdmaint.compression import policy
-    from etcdmaint.compression.document import Problem, Problems, parse
+def _check(data: bytes, stage: str | None, oldest: str, render: bool) -> list[_Checked]:
+    """Check each custom resource of a manifest, or else the whole as one file for an API server."""
+    from etcdmaint.compression.document import Problem, parse, parse_all
     from etcdmaint.compression.encryption import configuration
-    from etcdmaint.compression.policy_file import PolicyReader
 
-    root = parse(data)
-    if isinstance(root, Problem):
-        return "", [root], [], data
-    top = root.mapping(("apiVersion", "kind", "spec"), Problems())
-    kind, version = top["kind"].text(Problems()), top["apiVersion"].text(Problems())
-    if kind in _ENCRYPTION:
-        if found := configuration.problems(data):
-            return kind, found, [], data
-        encryption = configuration.EncryptionConfiguration.load(data)
-        return kind, [], list(map(str, encryption.warnings)), data
-    if kind != _COMPRESSION:
-        wanted = f"must be {_COMPRESSION} or {_ENCRYPTION[0]}"
-        return "", [Problem(0, "kind", wanted)], [], data
-    if version.startswith("etcdmaint.io/"):
-        spec = top["spec"].mapping(("resources", "stage"), Problems())
-        stage = stage or spec["stage"].text(Problems()) or "alpha"
-        if stage not in set(policy.Stage):
-            fault = Problem(spec["stage"].line, "spec.stage", "must be alpha or beta")
-            return kind, [fault], [], data
-        reader = PolicyReader(policy.Stage(stage), oldest)
-        reader.entries(spec["resources"])
-        if found := reader.problems.all():
-            return kind, found, [], data
-        data = _render(data)
-    at = policy.Stage(stage or "alpha")
-    if found := policy.problems(data, stage=at, min_compatibility_version=oldest):
-        return kind, found, [], data
-    loaded = policy.Policy.load(data, stage=at, min_compatibility_version=oldest)
-    return kind, [], loaded.warnings, data
+    roots = parse_all(data)
+    if isinstance(roots, Problem):
+        return [_Checked("", [roots])]
+    if objects := [
+        root
+        for root in roots
+        if _text(root, "kind") == _COMPRESSION
+        and _text(root, "apiVersion").startswith("etcdmaint.io/")
+    ]:
+        return [_check_policy(root, stage, oldest, render) for root in objects]
+    if not any(_text(root, "kind") in (_COMPRESSION, *_ENCRYPTION) for root in roots):
+        return [_Checked("", [Problem(0, "kind", f"must be {_COMPRESSION} or {_ENCRYPTION[0]}")])]
+    only = parse(data)
+    if isinstance(only, Problem):
+        return [_Checked("", [only])]
+    kind = _text(only, "kind")
+    if kind == _COMPRESSION:
+        return [_check_policy(data, stage, oldest, render)]
+    if found := configuration.problems(data):
+        return [_Checked(kind, found)]
+    encryption = configuration.EncryptionConfiguration.load(data)
+    return [_Checked(kind, warnings=list(map(str, encryption.warnings)))]
 
 
-def _render(data: bytes) -> bytes:
-    """Write the file that the operator publishes for a valid custom resource."""
-    import yaml
-
+def _check_policy(source: bytes | Field, stage: str | None, oldest: str, render: bool) -> _Checked:
+    """Check the bytes of a policy file, or the root of a custom resource."""
     from etcdmaint.compression import policy_file
+    from etcdmaint.compression.document import Problem, Problems
+    from etcdmaint.compression.policy import UNRELEASED, Policy, Stage
 
-    return policy_file.render(
-        policy_file.PolicyEntry(
-            tuple(entry["resources"]),
-            entry["algorithm"],
-            # As it may be written: 1Ki, 1024 or 1.024e+3.
-            str(size) if (size := entry.get("minSize")) is not None else None,
-            entry.get("rewrite"),
-        )
-        for entry in yaml.safe_load(data)["spec"]["resources"]
-    )
+    if isinstance(source, bytes):
+        reader = policy_file.PolicyReader(Stage(stage or "alpha"), oldest)
+        reader.read(source)
+        if reader.draft and not render:
+            reader.problems.add(reader.draft, _DRAFT)
+    else:
+        names = ("resources", "stage", policy_file.RELEASED_FIELD)
+        spec = source.mapping(("spec",), Problems())["spec"].mapping(names, Problems())
+        stage = stage or spec["stage"].text(Problems()) or "alpha"
+        if stage not in set(Stage):
+            return _Checked(
+                _COMPRESSION, [Problem(spec["stage"].line, "spec.stage", "must be alpha or beta")]
+            )
+        reader = policy_file.PolicyReader(Stage(stage), oldest)
+        reader.entries(spec["resources"])
+        if not (misplaced := spec[policy_file.RELEASED_FIELD]).absent:
+            reader.problems.add(misplaced, "a custom resource lists its entries in spec.resources")
+    unreleased = [Problem(at.line, at.path, UNRELEASED) for at in reader.unreleased]
+    if found := sorted([*reader.problems.all(), *(unreleased if render else ())]):
+        return _Checked(_COMPRESSION, found)
+    warnings = [*Policy(selected=reader.selected).warnings, *map(str, unreleased)]
+    if isinstance(source, bytes) and not reader.draft:
+        return _Checked(_COMPRESSION, (), warnings, source)
+    return _Checked(_COMPRESSION, (), warnings, policy_file.render(reader.written))
+
+
+def _text(root: Field, name: str) -> str:
+    from etcdmaint.compression.document import Problems
+
+    return root.mapping((name,), Problems())[name].text(Problems())

@@ -1,0 +1,88 @@
+"""The names by which a compression policy selects resources, in the KEP's draft and in Kubernetes 1.38."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from etcdmaint.compression.resources import stored_as
+
+Selector = tuple[str, str]
+"""Group and resource; "*" in either place stands for all of them."""
+
+EVERYTHING: Final = ("*", "*")
+SECRETS: Final = ("", "secrets")
+
+_RESOURCE = re.compile(r"\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?", re.ASCII)
+_GROUP = re.compile(
+    r"\*?|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*", re.ASCII
+)
+# k8s.io/apiserver v0.38.0, pkg/internal/storagecompression.
+_WITHOUT_API: Final = ("apiserveripinfo", "serviceipallocations", "servicenodeportallocations")
+_REFUSED_GROUPS: Final = {
+    "events.k8s.io": "API servers refuse the group events.k8s.io: 'events' selects the Events of both APIs",
+    "extensions": "API servers refuse the group extensions, which Kubernetes no longer has",
+}
+
+
+def parse_selector(text: str) -> Selector:
+    """Split a name such as `deployments.apps`."""
+    resource, _, group = text.partition(".")
+    return group, resource
+
+
+def written(selector: Selector) -> str:
+    """The selector as a file has it."""
+    group, resource = selector
+    return f"{resource}.{group}" if group or resource == "*" else resource
+
+
+def covering(selector: Selector) -> tuple[Selector, ...]:
+    """The selectors that cover this one, itself first. No wildcard covers core `secrets`."""
+    return (selector,) if selector == SECRETS else (selector, (selector[0], "*"), EVERYTHING)
+
+
+def well_formed(selector: Selector) -> bool:
+    """Whether a resource can have a name that this selector matches."""
+    return bool(_GROUP.fullmatch(selector[0]) and _RESOURCE.fullmatch(selector[1]))
+
+
+def selector_fault(text: str, *, draft: bool) -> str:
+    """The first fault of a selector, or "" if it has none."""
+    group, resource = parse_selector(text)
+    if text != text.lower():
+        return "must not contain capital letters"
+    if text == "*":
+        return "use '*.' for the core group, or '*.*' for everything"
+    if group == "*" and resource != "*":
+        return "one resource of every group cannot be selected"
+    if not draft:
+        return _draft_only(text)
+    if not text:
+        return "is empty"
+    if not well_formed((group, resource)):
+        return "must be <resource>, <resource>.<group>, *.<group>, *. or *.*"
+    return ""
+
+
+def released_names(names: Sequence[str]) -> tuple[str, ...]:
+    """Names that Kubernetes 1.38 accepts for the stored resources that one entry selects.
+
+    A name that it refuses is replaced by the resource that stores those objects, or dropped if there is none.
+    """
+    selected = set(map(parse_selector, names))
+    kept = []
+    for name in names:
+        if not _draft_only(name):
+            kept.append(name)
+        elif (stored := stored_as(*parse_selector(name))) and selected.isdisjoint(covering(stored)):
+            selected.add(stored)
+            kept.append(written(stored))
+    return tuple(kept)
+
+
+def _draft_only(text: str) -> str:
+    if text in _WITHOUT_API:
+        return "API servers refuse this resource, because it has no REST API"
+    return _REFUSED_GROUPS.get(parse_selector(text)[0], "")
