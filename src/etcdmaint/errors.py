@@ -265,6 +265,10 @@ class KmsRefused(EncryptionKeyMissing):
     """The KMS plugin answers, but does not open this value's data key: gone, or disabled."""
 
 
+class EncryptionUnsupported(EncryptionKeyMissing):
+    """The provider that would have to write is kms v1, which can only be read."""
+
+
 class DecryptionFailed(EncryptionError):
     """A key that is meant for this value does not open it.
 

@@ -1,4 +1,4 @@
-"""A KMS plugin for tests: a real gRPC server on a unix socket that speaks v2.
+"""A KMS plugin for tests: a real gRPC server on a unix socket that speaks v2 and v1beta1.
 
 It wraps a key as the plugin behind the vectors does: `wrap1:` ‖ key id ‖ `:` ‖ (plaintext XOR
 SHA-256(key id)). That hides nothing and is made to be undone. Everything about it may be changed
@@ -65,6 +65,14 @@ class KmsPlugin(Startable):
                         "Decrypt": self._handler("Decrypt", pb.DecryptRequest, self._decrypt),
                     },
                 ),
+                grpc.method_handlers_generic_handler(
+                    "v1beta1.KeyManagementService",
+                    {
+                        "Version": self._handler("Version", pb.V1VersionRequest, self._v1_version),
+                        "Encrypt": self._handler("Encrypt", pb.V1EncryptRequest, self._v1_encrypt),
+                        "Decrypt": self._handler("Decrypt", pb.V1DecryptRequest, self._v1_decrypt),
+                    },
+                ),
             )
         )
         scheme = "unix-abstract" if self.socket.startswith("@") else "unix"
@@ -121,6 +129,16 @@ class KmsPlugin(Startable):
         if request.annotations.get(ANNOTATION, key_id.encode()) != key_id.encode():
             context.abort(grpc.StatusCode.INVALID_ARGUMENT, "the annotation does not match")
         return pb.DecryptResponse(plaintext=plaintext)
+
+    def _v1_version(self, _request: Any, _context: grpc.ServicerContext) -> Any:
+        version = "v1beta1" if self.version == "v2" else self.version
+        return pb.V1VersionResponse(version=version, runtime_name="test", runtime_version="1")
+
+    def _v1_encrypt(self, request: Any, _context: grpc.ServicerContext) -> Any:
+        return pb.V1EncryptResponse(cipher=self.wrap(request.plain, self.keys[0]))
+
+    def _v1_decrypt(self, request: Any, context: grpc.ServicerContext) -> Any:
+        return pb.V1DecryptResponse(plain=self._unwrap(request.cipher, context)[0])
 
     def _unwrap(self, ciphertext: bytes, context: grpc.ServicerContext) -> tuple[bytes, str]:
         for key_id in self.keys:

@@ -10,15 +10,18 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
+from click.core import ParameterSource
 
 from etcdmaint.cli import console
-from etcdmaint.cli.options import FILE, KEY, KEYSPACE, RATE, Parsed, grouped, option
+from etcdmaint.cli.options import DURATION, FILE, KEY, KEYSPACE, RATE, Parsed, grouped, option
 from etcdmaint.cli.resource_names import resource_named
 from etcdmaint.clock import SystemClock
+from etcdmaint.errors import EncryptionKeyMissing, InvalidInput
 from etcdmaint.quantities import format_bytes, format_duration
 
 if TYPE_CHECKING:
@@ -26,7 +29,7 @@ if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import EncryptionChain
     from etcdmaint.compression.policy import Policy
     from etcdmaint.compression.resources import Keyspace
-    from etcdmaint.compression.stored_value import Decrypt
+    from etcdmaint.compression.stored_value import Decrypt, Decrypted
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.database_file import DatabaseFile
     from etcdmaint.etcd.types import KeyValue
@@ -75,6 +78,8 @@ class Scope:
     resources: tuple[tuple[str, str] | bytes, ...] = ()
     bytes_per_second: int | None = None
     chain: EncryptionChain | None = None
+    decrypt_kms: bool = False
+    patience: float = 30.0
 
     @property
     def spans(self) -> tuple[Span, ...]:
@@ -95,7 +100,28 @@ class Scope:
 
     def decrypt_for(self, group: str, resource: str) -> Decrypt | None:
         """Return what decrypts the values of a resource, or None."""
-        return self.chain.for_resource(group, resource).decrypt if self.chain else None
+        if self.chain is None:
+            return None
+        decrypt = self.chain.for_resource(group, resource).decrypt
+        return decrypt if self.decrypt_kms else partial(_except_kms_v1, decrypt)
+
+
+def _except_kms_v1(decrypt: Decrypt, value: bytes, key: bytes) -> Decrypted:
+    if value.startswith(b"k8s:enc:kms:v1:"):
+        raise EncryptionKeyMissing("decrypting kms v1 needs --decrypt-kms", provider="kms:v1")
+    return decrypt(value, key)
+
+
+def _scope(kms_rate: float, **values: Any) -> Scope:
+    from etcdmaint.compression.encryption.pace import Pace
+
+    if not kms_rate > 0:
+        raise InvalidInput("--kms-rate", "must be more than 0")
+    scope = Scope(**values)
+    source = click.get_current_context().get_parameter_source("kms_rate")
+    if scope.chain and (scope.decrypt_kms or source is ParameterSource.COMMANDLINE):
+        scope.chain.pace = Pace(kms_rate)
+    return scope
 
 
 def _resource(text: str) -> tuple[str, str] | bytes:
@@ -104,7 +130,7 @@ def _resource(text: str) -> tuple[str, str] | bytes:
 
 with_scope = grouped(
     "scope",
-    Scope,
+    _scope,
     option(
         "--resource",
         "Read only this resource, such as pods or deployments.apps, or only keys with this prefix, such "
@@ -121,7 +147,25 @@ with_scope = grouped(
         type=RATE,
         default="20Mi",
     ),
+    option(
+        "--patience",
+        "How long to keep trying when no member can be read from during a scan.",
+        type=DURATION,
+        default="30s",
+    ),
     encryption_config,
+    option(
+        "--decrypt-kms",
+        "Also decrypt KMS v1 values. Each one takes a call to the KMS plugin.",
+        is_flag=True,
+    ),
+    option(
+        "--kms-rate",
+        "Make at most N Decrypt calls per second. The default applies only with --decrypt-kms.",
+        type=float,
+        default=10.0,
+        metavar="N",
+    ),
 )
 
 
@@ -254,6 +298,7 @@ async def reading_cluster(
             clock=SystemClock(),
             lock=ClusterLockObserver(cluster),
             bytes_per_second=scope.bytes_per_second,
+            patience=scope.patience,
         )
         yield ClusterReading(cluster, scanner, timeout)
 

@@ -62,3 +62,57 @@ class Metrics(Protocol):
 
     def observe(self, family: Family, seconds: float, *labels: str) -> None:
         """For a histogram."""
+
+
+Outcome = ValueOutcome
+"""The name that the first release used."""
+
+
+class Operation(StrEnum):
+    """The values of the label `operation`."""
+
+    COMPRESS = "compress"
+    DECOMPRESS = "decompress"
+
+
+class Direction(StrEnum):
+    """The values of the label `direction`."""
+
+    TO_FRAMED = "to_framed"
+    TO_BARE = "to_bare"
+
+
+def adapted(metrics: Metrics | None, config_hash: str | None = None) -> Metrics | None:
+    """Wrap an object that has a method for each family, as the first release required; return others as is."""
+    count = getattr(type(metrics), "count", Metrics.count)
+    if count is not Metrics.count or not hasattr(metrics, "operation"):
+        return metrics
+    return _MethodPerFamily(metrics, config_hash)
+
+
+class _MethodPerFamily:
+    def __init__(self, target: object, config_hash: str | None) -> None:
+        self._target = target
+        if config_hash:
+            self._call("config_loaded", config_hash)
+
+    def count(self, family: Family, *labels: str) -> None:
+        if family is Family.OPERATIONS:
+            self._call("operation", labels[0], Operation(labels[1]), Outcome(labels[2]))
+        elif family is Family.REWRITES_NEEDED:
+            self._call("rewrite_needed", labels[0], Direction(labels[1]))
+        elif family is Family.UNSUPPORTED_ALGORITHM:
+            self._call("unsupported_algorithm", labels[0])
+        elif family is Family.FORMAT_ERRORS:
+            self._call("format_error", labels[0])
+
+    def observe(self, family: Family, seconds: float, *labels: str) -> None:
+        if family is Family.DURATION:
+            self._call("duration", Operation(labels[0]), seconds)
+        elif family is Family.INFLATION_WAIT:
+            self._call("inflation_wait", seconds)
+
+    def _call(self, name: str, *arguments: object) -> None:
+        # A subclass of the protocol could leave out the methods that it did not need.
+        if method := getattr(self._target, name, None):
+            method(*arguments)

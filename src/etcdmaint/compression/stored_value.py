@@ -32,8 +32,8 @@ from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing
 class Decrypted(NamedTuple):
     """A plaintext and how it was come by.
 
-    `provider` is `identity`, `aescbc`, `aesgcm`, `secretbox` or `kms:v2`; `key_name` the
-    key's name, or the provider's for kms; `key_id` the plugin's key, for kms alone.
+    `provider` is `identity`, `aescbc`, `aesgcm`, `secretbox`, `kms:v1` or `kms:v2`; `key_name` the
+    key's name, or the provider's for kms; `key_id` the plugin's key, for kms v2 alone.
     """
 
     plaintext: bytes
@@ -103,6 +103,10 @@ class Form(NamedTuple):
         return f"{self.content} in {told}" if told else str(self.content)
 
 
+# Keeps `identify(value).form is Form.FRAME` working: in the first release, Form was the enumeration.
+for _each in Content:
+    setattr(Form, _each.name, _each)
+
 _BARE: Final = {content: Form(content) for content in Content}
 _FRAME: Final = {Algorithm.STORED: Content.STORED, Algorithm.DEFLATE: Content.DEFLATE}
 # What a real writer leaves at the end of an envelope: no encoding, no type of content.
@@ -128,6 +132,11 @@ class StoredValue:
     version: str = ""
     key_name: str = ""
     key_id: str = ""
+
+    @property
+    def form(self) -> Content:
+        """The same as `content`."""
+        return self.content
 
     @property
     def is_secret(self) -> bool:

@@ -25,7 +25,7 @@ from etcdmaint.compression.frame import (
     encode,
 )
 from etcdmaint.compression.inflation import LIMITER, InflationLimiter
-from etcdmaint.compression.metrics import Family, Metrics, ValueOutcome
+from etcdmaint.compression.metrics import Family, Metrics, ValueOutcome, adapted
 from etcdmaint.compression.resources import INTERNAL, Keyspace, named, shown
 from etcdmaint.compression.rule import CompressionRule
 
@@ -66,10 +66,10 @@ class Transformer:
     """The compression of one resource. Synchronous and safe for threads.
 
     `resource` is the label of the metrics (`deployments.apps`). Errors and logs tell the etcd key, that of
-    a Secret up to its namespace.
+    a Secret up to its namespace; `redact` replaces that with its own text for a key.
     """
 
-    __slots__ = ("_counting", "_delegate", "_limiter", "_metrics", "resource", "rule")
+    __slots__ = ("_counting", "_delegate", "_limiter", "_metrics", "_redact", "resource", "rule")
 
     def __init__(
         self,
@@ -79,11 +79,13 @@ class Transformer:
         resource: str = "",
         metrics: Metrics | None = None,
         limiter: InflationLimiter = LIMITER,
+        redact: Callable[[bytes], str] | None = None,
     ) -> None:
         self.rule = rule
         self.resource = resource
         self._delegate = delegate
-        self._metrics = metrics
+        self._metrics = metrics = adapted(metrics)
+        self._redact = redact or (_redacted if resource == "secrets" else shown)
         self._limiter = limiter
         # A process without a file counts nothing before it meets a frame (R137).
         self._counting = None if rule.inert else metrics
@@ -152,7 +154,7 @@ class Transformer:
         metrics.count(Family.OPERATIONS, self.resource, operation, outcome)
 
     def _failure(self, error: FrameError, key: bytes) -> FrameError:
-        where = _redacted(key) if self.resource == "secrets" else shown(key)
+        where = self._redact(key)
         family = Family.FORMAT_ERRORS
         if isinstance(error, UnsupportedAlgorithm):
             family = Family.UNSUPPORTED_ALGORITHM
@@ -192,7 +194,7 @@ def _redacted(key: bytes) -> str:
 class Transformers:
     """The transformers of a process: one policy, and for each resource its own delegate."""
 
-    __slots__ = ("_delegate_for", "_known", "_limiter", "_metrics", "_policy", "keys")
+    __slots__ = ("_delegate_for", "_known", "_limiter", "_metrics", "_policy", "_redact", "keys")
 
     def __init__(
         self,
@@ -202,11 +204,13 @@ class Transformers:
         metrics: Metrics | None = None,
         prefix: bytes = b"/registry",
         limiter: InflationLimiter = LIMITER,
+        redact: Callable[[bytes], str] | None = None,
     ) -> None:
         self.keys = Keyspace(prefix)
         self._policy = policy
         self._delegate_for = delegate_for
-        self._metrics = metrics
+        self._metrics = adapted(metrics, policy.hash)
+        self._redact = redact
         self._limiter = limiter
         self._known: dict[tuple[str, str], Transformer] = {}
 
@@ -231,6 +235,7 @@ class Transformers:
             resource=named(group, resource),
             metrics=self._metrics,
             limiter=self._limiter,
+            redact=self._redact,
         )
         if len(self._known) < _MOST_TRANSFORMERS:
             self._known[group, resource] = transformer

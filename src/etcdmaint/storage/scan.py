@@ -93,7 +93,8 @@ class ScanProgress:
 class Scanner:
     """Reads one etcd; scans that run side by side share its rate.
 
-    `bytes_per_second` None: as fast as it goes, whatever etcd's latency.
+    `bytes_per_second` None: as fast as it goes, whatever etcd's latency. `patience`: for how many seconds
+    of pauses a read that fails is tried again.
     """
 
     def __init__(
@@ -103,7 +104,9 @@ class Scanner:
         clock: Clock,
         lock: LockObserver,
         bytes_per_second: float | None = None,
+        patience: float = MOST_FAILURES,
     ) -> None:
+        self._patience = patience
         self.source = source
         self._clock = clock
         self._lock = lock
@@ -168,7 +171,7 @@ class Scanner:
             except PASSING:
                 failures += 1
                 # A scan that cannot even begin says so at once.
-                if not begun or failures > MOST_FAILURES:
+                if not begun or failures > self._patience:
                     raise
                 await self._clock.sleep(1.0)
 

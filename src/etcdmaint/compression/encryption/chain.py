@@ -11,10 +11,13 @@ Source: apiserver's `storage/value` (PrefixTransformers) and `encryptionconfig`.
 from __future__ import annotations
 
 import asyncio
+import logging
+import threading
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, NoReturn, Self
+from typing import TYPE_CHECKING, Self
 
 from etcdmaint.clock import Clock, SystemClock
 from etcdmaint.compression.encryption.ciphers import Box, Cbc, Cipher, Gcm
@@ -38,6 +41,7 @@ from etcdmaint.errors import (
 )
 
 if TYPE_CHECKING:
+    from etcdmaint.compression.encryption.kms import Plugin
     from etcdmaint.compression.encryption.kms_v2 import KmsV2
 
 _CIPHERS: dict[Kind, Callable[[EncryptionKey], Cipher]] = {
@@ -48,6 +52,10 @@ _CIPHERS: dict[Kind, Callable[[EncryptionKey], Cipher]] = {
 # Of several failures the one that says most about the value, or what to do, is raised.
 _WORST = (KmsUnavailable, DecryptionFailed, KmsRefused, EncryptionKeyMissing)
 _MAX_SHOWN = 64
+# Less than the minute after which a reader would ask for the status itself.
+_POLL_SECONDS = 45.0
+
+_log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +88,11 @@ class ResourceChain:
         self._links = links
 
     @property
+    def writes(self) -> tuple[str, str]:
+        """The provider and the key name that new values are written with."""
+        return self._links[0].provider, self._links[0].key_name
+
+    @property
     def prefix(self) -> bytes:
         """What every value that is written begins with; empty for identity."""
         return self._links[0].prefix
@@ -87,7 +100,7 @@ class ResourceChain:
     def to_storage(self, plaintext: bytes, key: bytes) -> bytes:
         """The value to store under the etcd key `key`, which is authenticated where the cipher can.
 
-        Raises KmsUnavailable, and EncryptionKeyMissing for kms v1.
+        Raises KmsUnavailable, and EncryptionUnsupported for kms v1.
         """
         writer = self._links[0]
         return writer.prefix + writer.seal(plaintext, key) if writer.seal else plaintext
@@ -134,12 +147,21 @@ _PLAIN = ResourceChain((_IDENTITY,))
 class EncryptionChain:
     """The chains of every resource, and the KMS plugins behind them.
 
-    Without a configuration everything is plain. No plugin is dialled before it is needed.
+    Without a configuration everything is plain. No plugin is dialled before it is needed. `pace` is
+    called before each Decrypt call to a plugin, and may block to limit their rate.
     """
 
     def __init__(
-        self, configuration: EncryptionConfiguration | None = None, *, clock: Clock | None = None
+        self,
+        configuration: EncryptionConfiguration | None = None,
+        *,
+        clock: Clock | None = None,
+        pace: Callable[[], None] | None = None,
     ) -> None:
+        self.pace = pace
+        self._calls: Counter[str] = Counter()
+        self._counting = threading.Lock()
+        self._plugins: list[Plugin] = []
         self._clock = clock or SystemClock()
         self._kms: list[KmsV2] = []
         chosen: dict[tuple[str, str], tuple[_Link, ...]] = {}
@@ -163,21 +185,41 @@ class EncryptionChain:
                     return self._chains[at]
         return _PLAIN
 
+    @property
+    def kms_calls(self) -> Counter[str]:
+        """How often each method of the KMS plugins was called, such as `Decrypt`."""
+        with self._counting:
+            return self._calls.copy()
+
     async def connect(self) -> None:
-        """Ask every KMS plugin for its status. Raises KmsUnavailable when one has none."""
+        """Ask every KMS v2 plugin for its status. Raises KmsUnavailable when one has none."""
         for kms in self._kms:
             await asyncio.to_thread(kms.refresh)
 
+    async def poll(self) -> None:
+        """Refresh the status of KMS v2 plugins until cancelled, so that no reader has to wait for it."""
+        while True:
+            await self._clock.sleep(_POLL_SECONDS)
+            async with asyncio.TaskGroup() as group:
+                for kms in self._kms:
+                    group.create_task(_refresh(kms))
+
     def close(self) -> None:
         """Hang up on every plugin; nothing may follow."""
-        for kms in self._kms:
-            kms.plugin.close()
+        for plugin in self._plugins:
+            plugin.close()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _before_call(self, method: str) -> None:
+        if method == "Decrypt" and self.pace is not None:
+            self.pace()
+        with self._counting:
+            self._calls[method] += 1
 
     def _links(
         self, provider: Provider, ciphers: dict[tuple[Kind, EncryptionKey], Cipher]
@@ -198,14 +240,17 @@ class EncryptionChain:
     def _kms_link(self, provider: Kms) -> _Link:
         version = f"kms:v{provider.version}"
         prefix = f"k8s:enc:{version}:{provider.name}:".encode()
-        if provider.version == 1:
-            refused = partial(_refuse_v1, provider.name)
-            return _Link(prefix, version, provider.name, refused, refused)
         # gRPC is loaded for those who have a plugin.
         from etcdmaint.compression.encryption.kms import Plugin
+        from etcdmaint.compression.encryption.kms_v1 import KmsV1
         from etcdmaint.compression.encryption.kms_v2 import KmsV2
 
-        kms = KmsV2(Plugin(provider), self._clock)
+        plugin = Plugin(provider, before_call=self._before_call)
+        self._plugins.append(plugin)
+        if provider.version == 1:
+            old = KmsV1(plugin, provider.cache_size)
+            return _Link(prefix, version, provider.name, old.encrypt, old.decrypt)
+        kms = KmsV2(plugin, self._clock)
         self._kms.append(kms)
         return _Link(prefix, version, provider.name, kms.encrypt, kms.decrypt)
 
@@ -214,13 +259,11 @@ def _opened(cipher: Cipher, body: bytes, key: bytes) -> tuple[bytes, bool, str]:
     return cipher.decrypt(body, key), False, ""
 
 
-def _refuse_v1(name: str, _value: bytes, _key: bytes) -> NoReturn:
-    """Kubernetes has it off by default since 1.29."""
-    raise EncryptionKeyMissing(
-        "kms v1 is not supported: have kube-apiserver rewrite these values with another provider",
-        provider="kms:v1",
-        key_name=name,
-    )
+async def _refresh(kms: KmsV2) -> None:
+    try:
+        await asyncio.to_thread(kms.refresh)
+    except KmsUnavailable as error:
+        _log.warning("kms status is not known: %s", error)
 
 
 def _missing(stored: bytes, *, alone: bool) -> EncryptionKeyMissing:

@@ -34,6 +34,7 @@ _WITHOUT_API = NEVER_ENCRYPTED - {"apiserverpeeripinfo"}
 _CONTROL = re.compile(r"[\x00-\x1f\x7f]")
 _HALF_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 _DEFAULT_TIMEOUT = 3.0
+_DEFAULT_CACHE_SIZE = 1000
 
 # (group, resource) of `secrets`, `deployments.apps`, `*.apps`, `*.` (the core group), `*.*`.
 Selector = tuple[str, str]
@@ -79,13 +80,14 @@ class Keyed:
 class Kms:
     """A plugin behind a unix socket. `socket` begins with `@` where it is an abstract one.
 
-    `timeout` is seconds for one call. Version 1 is loaded, and its values are refused.
+    `timeout` is seconds for one call. Version 1 is only read; `cache_size` counts its data keys.
     """
 
     version: int
     name: str
     socket: str
     timeout: float
+    cache_size: int = _DEFAULT_CACHE_SIZE
 
     kind = Kind.KMS
 
@@ -99,6 +101,12 @@ class EncryptionEntry:
 
     selectors: tuple[Selector, ...]
     providers: tuple[Provider, ...]
+
+
+# The names that the first release used.
+Key = EncryptionKey
+Identity = IdentityProvider
+Entry = EncryptionEntry
 
 
 @dataclass(frozen=True, slots=True)
@@ -256,7 +264,8 @@ class _ConfigurationReader:
         elif size == 0:
             self.found.add(fields["cachesize"], "must be positive, or negative to keep nothing")
         socket = _socket(fields["endpoint"], self.found, self.warnings)
-        return Kms(version, name, socket, _timeout(fields["timeout"], self.found))
+        timeout = _timeout(fields["timeout"], self.found)
+        return Kms(version, name, socket, timeout, size or _DEFAULT_CACHE_SIZE)
 
 
 def _selector_fault(text: str) -> str:

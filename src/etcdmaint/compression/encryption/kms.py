@@ -1,10 +1,10 @@
-"""A KMS plugin (v2) behind its unix socket: the calls, and the message that is stored.
+"""A KMS plugin behind its unix socket: the calls, and the message that is stored.
 
 The one module of this package that knows gRPC and protobuf, imported only when a configuration
 names a plugin. It must not know what the bytes are for, and lets none of them into a message: of a
 plugin's own error text only printable characters come through, and none where a plaintext was sent.
 
-Source: k8s.io/kms, service v2.KeyManagementService.
+Source: k8s.io/kms, KeyManagementService of v2 and v1beta1.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _pb: Any = kms_pb2
 SOURCE_KEY: int = _pb.AES_GCM_KEY
 SOURCE_SEED: int = _pb.HKDF_SHA256_XNONCE_AES_GCM_SEED
 
-_SERVICE = "/v2.KeyManagementService/"
+_V1 = "v1beta1"
 _OPTIONS = (
     ("grpc.enable_http_proxy", 0),
     # A plugin that was restarted is found again at once: within the timeout of a call.
@@ -105,10 +105,12 @@ def dump_object(value: EncryptedObject) -> bytes:
 class Plugin:
     """One socket. Every call may block for the provider's timeout; all are thread-safe.
 
-    Nothing is dialled before the first call.
+    Nothing is dialled before the first call. `before_call` gets the name of each method, and may block.
     """
 
-    def __init__(self, provider: Kms) -> None:
+    def __init__(self, provider: Kms, *, before_call: Callable[[str], None] | None = None) -> None:
+        self._api = _V1 if provider.version == 1 else "v2"
+        self._before_call = before_call
         self.name = provider.name
         self._timeout = provider.timeout
         self._socket = provider.socket
@@ -148,12 +150,26 @@ class Plugin:
         answer = self._call("Decrypt", request, _pb.DecryptResponse.FromString, opens=True)
         return bytes(answer.plaintext)
 
+    def check_v1(self) -> None:
+        """Check that the plugin serves KMS v1. Raises KmsUnavailable."""
+        request = _pb.V1VersionRequest(version=_V1)
+        if self._call("Version", request, _pb.V1VersionResponse.FromString).version != _V1:
+            raise KmsUnavailable(f"the KMS plugin {self.name!a} does not serve {_V1}")
+
+    def decrypt_v1(self, wrapped: bytes) -> bytes:
+        """Unwrap a data key of KMS v1. Raises KmsRefused, KmsUnavailable."""
+        request = _pb.V1DecryptRequest(version=_V1, cipher=wrapped)
+        answer = self._call("Decrypt", request, _pb.V1DecryptResponse.FromString, opens=True)
+        return bytes(answer.plain)
+
     def _call(
         self, method: str, request: Message, answer: Callable[[bytes], Any], *, opens: bool = False
     ) -> Any:
         """One RPC. What `opens` a data key may be refused; any other error means unavailable."""
+        if self._before_call is not None:
+            self._before_call(method)
         rpc = self._channel.unary_unary(
-            _SERVICE + method,
+            f"/{self._api}.KeyManagementService/{method}",
             request_serializer=lambda m: m.SerializeToString(),
             response_deserializer=answer,
         )

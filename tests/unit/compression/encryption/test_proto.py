@@ -38,7 +38,7 @@ def test_the_checked_in_module_is_what_the_proto_says() -> None:
     }
 
     assert generated == written
-    assert len(written) == 7
+    assert len(written) == 13
     assert dict(kms_pb2.DekSourceType.items()) == {
         name: int(number)
         for name, number in re.findall(r"(\w+) = (\d);", SOURCE.partition("enum")[2])

@@ -44,10 +44,13 @@ NO_KEY = {
     "crypto/aes: invalid key size 31",
     "invalid seed length 31 used for key generation",
 }
-STORED = parameters("encryption", operation="read")
-KMS_V1 = [case for case in STORED if b"kms:v1" in octets(case.values[0]["stored"])[:16]]
-READS = [case for case in STORED if case not in KMS_V1]
-WRITES = [case for case in READS if case.values[0].get("random")]
+READS = parameters("encryption", operation="read")
+WRITES = [
+    case
+    for case in READS
+    # kms v1 is only read.
+    if case.values[0].get("random") and b"kms:v1" not in octets(case.values[0]["stored"])[:16]
+]
 LOADS = parameters("encryption", operation="load")
 
 
@@ -136,18 +139,6 @@ def test_a_value_that_kube_apiserver_refuses_is_refused(
     assert refusal.value.__suppress_context__ or refusal.value.__context__ is None
 
 
-@pytest.mark.parametrize("case", KMS_V1)
-def test_a_value_of_kms_v1_is_refused_by_name(case: dict[str, Any]) -> None:
-    """R31: its configuration loads, no plugin is asked, and nothing is called damaged."""
-    with EncryptionChain(EncryptionConfiguration.load(case["config"].encode())) as chain:
-        one = chain.for_resource(case["group"], case["resource"])
-        with pytest.raises(EncryptionKeyMissing) as refusal:
-            one.from_storage(octets(case["stored"]), case["etcd_key"].encode())
-
-    assert refusal.value.provider == "kms:v1"
-    assert refusal.value.key_name
-
-
 @pytest.mark.parametrize("case", WRITES)
 def test_a_writer_with_the_same_randomness_stores_the_same_bytes(
     plugins: Plugins, case: dict[str, Any], monkeypatch: pytest.MonkeyPatch
@@ -174,7 +165,7 @@ def use_the_seed_of(
     """The seed that was drawn when the vector was made, as the plugin of the vectors opens it."""
     body = stored.split(b":", 5)[5]
     wrapped = kms_v2.parse_object(body).wrapped
-    seed = chain._kms[0].plugin.decrypt(wrapped)
+    seed = chain._plugins[0].decrypt(wrapped)
     with monkeypatch.context() as patch:
         patch.setattr(kms_v2.os, "urandom", lambda size: seed[:size].ljust(size, b"\0"))
         one.to_storage(b"", b"")

@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n0etcdmaint/compression/encryption/proto/kms.proto\x12\retcdmaint.kms\"\x0f\n\rStatusRequest\"B\n\x0eStatusResponse\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x0f\n\x07healthz\x18\x02 \x01(\t\x12\x0e\n\x06key_id\x18\x03 \x01(\t\"\xba\x01\n\x0e\x44\x65\x63ryptRequest\x12\x12\n\nciphertext\x18\x01 \x01(\x0c\x12\x0b\n\x03uid\x18\x02 \x01(\t\x12\x0e\n\x06key_id\x18\x03 \x01(\t\x12\x43\n\x0b\x61nnotations\x18\x04 \x03(\x0b\x32..etcdmaint.kms.DecryptRequest.AnnotationsEntry\x1a\x32\n\x10\x41nnotationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"$\n\x0f\x44\x65\x63ryptResponse\x12\x11\n\tplaintext\x18\x01 \x01(\x0c\"0\n\x0e\x45ncryptRequest\x12\x11\n\tplaintext\x18\x01 \x01(\x0c\x12\x0b\n\x03uid\x18\x02 \x01(\t\"\xaf\x01\n\x0f\x45ncryptResponse\x12\x12\n\nciphertext\x18\x01 \x01(\x0c\x12\x0e\n\x06key_id\x18\x02 \x01(\t\x12\x44\n\x0b\x61nnotations\x18\x03 \x03(\x0b\x32/.etcdmaint.kms.EncryptResponse.AnnotationsEntry\x1a\x32\n\x10\x41nnotationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"\x92\x02\n\x0f\x45ncryptedObject\x12\x16\n\x0e\x65ncrypted_data\x18\x01 \x01(\x0c\x12\x0e\n\x06key_id\x18\x02 \x01(\t\x12\x1c\n\x14\x65ncrypted_dek_source\x18\x03 \x01(\x0c\x12\x44\n\x0b\x61nnotations\x18\x04 \x03(\x0b\x32/.etcdmaint.kms.EncryptedObject.AnnotationsEntry\x12?\n\x19\x65ncrypted_dek_source_type\x18\x05 \x01(\x0e\x32\x1c.etcdmaint.kms.DekSourceType\x1a\x32\n\x10\x41nnotationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01*E\n\rDekSourceType\x12\x0f\n\x0b\x41\x45S_GCM_KEY\x10\x00\x12#\n\x1fHKDF_SHA256_XNONCE_AES_GCM_SEED\x10\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n0etcdmaint/compression/encryption/proto/kms.proto\x12\retcdmaint.kms\"\x0f\n\rStatusRequest\"B\n\x0eStatusResponse\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x0f\n\x07healthz\x18\x02 \x01(\t\x12\x0e\n\x06key_id\x18\x03 \x01(\t\"\xba\x01\n\x0e\x44\x65\x63ryptRequest\x12\x12\n\nciphertext\x18\x01 \x01(\x0c\x12\x0b\n\x03uid\x18\x02 \x01(\t\x12\x0e\n\x06key_id\x18\x03 \x01(\t\x12\x43\n\x0b\x61nnotations\x18\x04 \x03(\x0b\x32..etcdmaint.kms.DecryptRequest.AnnotationsEntry\x1a\x32\n\x10\x41nnotationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"$\n\x0f\x44\x65\x63ryptResponse\x12\x11\n\tplaintext\x18\x01 \x01(\x0c\"0\n\x0e\x45ncryptRequest\x12\x11\n\tplaintext\x18\x01 \x01(\x0c\x12\x0b\n\x03uid\x18\x02 \x01(\t\"\xaf\x01\n\x0f\x45ncryptResponse\x12\x12\n\nciphertext\x18\x01 \x01(\x0c\x12\x0e\n\x06key_id\x18\x02 \x01(\t\x12\x44\n\x0b\x61nnotations\x18\x03 \x03(\x0b\x32/.etcdmaint.kms.EncryptResponse.AnnotationsEntry\x1a\x32\n\x10\x41nnotationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01\"#\n\x10V1VersionRequest\x12\x0f\n\x07version\x18\x01 \x01(\t\"S\n\x11V1VersionResponse\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x14\n\x0cruntime_name\x18\x02 \x01(\t\x12\x17\n\x0fruntime_version\x18\x03 \x01(\t\"3\n\x10V1DecryptRequest\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x0e\n\x06\x63ipher\x18\x02 \x01(\x0c\"\"\n\x11V1DecryptResponse\x12\r\n\x05plain\x18\x01 \x01(\x0c\"2\n\x10V1EncryptRequest\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\r\n\x05plain\x18\x02 \x01(\x0c\"#\n\x11V1EncryptResponse\x12\x0e\n\x06\x63ipher\x18\x01 \x01(\x0c\"\x92\x02\n\x0f\x45ncryptedObject\x12\x16\n\x0e\x65ncrypted_data\x18\x01 \x01(\x0c\x12\x0e\n\x06key_id\x18\x02 \x01(\t\x12\x1c\n\x14\x65ncrypted_dek_source\x18\x03 \x01(\x0c\x12\x44\n\x0b\x61nnotations\x18\x04 \x03(\x0b\x32/.etcdmaint.kms.EncryptedObject.AnnotationsEntry\x12?\n\x19\x65ncrypted_dek_source_type\x18\x05 \x01(\x0e\x32\x1c.etcdmaint.kms.DekSourceType\x1a\x32\n\x10\x41nnotationsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c:\x02\x38\x01*E\n\rDekSourceType\x12\x0f\n\x0b\x41\x45S_GCM_KEY\x10\x00\x12#\n\x1fHKDF_SHA256_XNONCE_AES_GCM_SEED\x10\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -27,8 +27,8 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_ENCRYPTRESPONSE_ANNOTATIONSENTRY']._serialized_options = b'8\001'
   _globals['_ENCRYPTEDOBJECT_ANNOTATIONSENTRY']._options = None
   _globals['_ENCRYPTEDOBJECT_ANNOTATIONSENTRY']._serialized_options = b'8\001'
-  _globals['_DEKSOURCETYPE']._serialized_start=884
-  _globals['_DEKSOURCETYPE']._serialized_end=953
+  _globals['_DEKSOURCETYPE']._serialized_start=1184
+  _globals['_DEKSOURCETYPE']._serialized_end=1253
   _globals['_STATUSREQUEST']._serialized_start=67
   _globals['_STATUSREQUEST']._serialized_end=82
   _globals['_STATUSRESPONSE']._serialized_start=84
@@ -45,8 +45,20 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _globals['_ENCRYPTRESPONSE']._serialized_end=605
   _globals['_ENCRYPTRESPONSE_ANNOTATIONSENTRY']._serialized_start=289
   _globals['_ENCRYPTRESPONSE_ANNOTATIONSENTRY']._serialized_end=339
-  _globals['_ENCRYPTEDOBJECT']._serialized_start=608
-  _globals['_ENCRYPTEDOBJECT']._serialized_end=882
+  _globals['_V1VERSIONREQUEST']._serialized_start=607
+  _globals['_V1VERSIONREQUEST']._serialized_end=642
+  _globals['_V1VERSIONRESPONSE']._serialized_start=644
+  _globals['_V1VERSIONRESPONSE']._serialized_end=727
+  _globals['_V1DECRYPTREQUEST']._serialized_start=729
+  _globals['_V1DECRYPTREQUEST']._serialized_end=780
+  _globals['_V1DECRYPTRESPONSE']._serialized_start=782
+  _globals['_V1DECRYPTRESPONSE']._serialized_end=816
+  _globals['_V1ENCRYPTREQUEST']._serialized_start=818
+  _globals['_V1ENCRYPTREQUEST']._serialized_end=868
+  _globals['_V1ENCRYPTRESPONSE']._serialized_start=870
+  _globals['_V1ENCRYPTRESPONSE']._serialized_end=905
+  _globals['_ENCRYPTEDOBJECT']._serialized_start=908
+  _globals['_ENCRYPTEDOBJECT']._serialized_end=1182
   _globals['_ENCRYPTEDOBJECT_ANNOTATIONSENTRY']._serialized_start=289
   _globals['_ENCRYPTEDOBJECT_ANNOTATIONSENTRY']._serialized_end=339
 # @@protoc_insertion_point(module_scope)
