@@ -82,6 +82,11 @@ class Policy:
         return cls.load(data, stage=stage, min_compatibility_version=min_compatibility_version)
 
     @property
+    def compresses(self) -> bool:
+        """Whether any entry compresses."""
+        return any(rule.compresses for rule in self.rules)
+
+    @property
     def warnings(self) -> tuple[str, ...]:
         """What ought to be thought about twice."""
         secrets = self.selected.get(SECRETS)

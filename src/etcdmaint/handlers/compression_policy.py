@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from etcdmaint.api.compression import (
@@ -18,7 +18,7 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.names import POLICY_HASH_ANNOTATION
-from etcdmaint.compression.policy import ANY_RELEASE, file_hash, judge
+from etcdmaint.compression.policy import ANY_RELEASE, Policy, judge
 from etcdmaint.compression.policy_file import PolicyEntry, render, render_draft
 from etcdmaint.compression.rule import FIRST_READER, CompressionAlgorithm, Rewrite
 from etcdmaint.errors import InvalidInput
@@ -50,6 +50,7 @@ class PolicyFile:
     spec: StorageCompressionSpec | None = None
     data: bytes = b""
     hash: str = ""
+    policy: Policy = field(default_factory=Policy.absent)
 
 
 def read_policy(obj: Mapping[str, Any]) -> PolicyFile:
@@ -58,6 +59,11 @@ def read_policy(obj: Mapping[str, Any]) -> PolicyFile:
         spec = StorageCompressionConfiguration.parse(obj).spec
     except InvalidInput as error:
         return PolicyFile(Condition(False, error.reason, str(error)))
+    return render_policy(spec)
+
+
+def render_policy(spec: StorageCompressionSpec) -> PolicyFile:
+    """Validate the entries of a spec, and render their file."""
     entries = [
         PolicyEntry(entry.resources, entry.algorithm, entry.min_size, entry.rewrite)
         for entry in spec.resources
@@ -77,7 +83,8 @@ def read_policy(obj: Mapping[str, Any]) -> PolicyFile:
         count = "1 entry" if len(spec.resources) == 1 else f"{len(spec.resources)} entries"
         valid = Condition(True, "Valid", f"the policy has {count}")
     data = render(entries)
-    return PolicyFile(valid, spec, data, file_hash(data))
+    rendered, _ = judge(data, stage=spec.stage, min_compatibility_version=ANY_RELEASE)
+    return PolicyFile(valid, spec, data, rendered.hash, rendered)
 
 
 def read_version(answer: Mapping[str, Any]) -> ApiServerStatus | None:
@@ -124,13 +131,13 @@ def _told(server: ApiServerStatus) -> str:
     return told
 
 
-def load_refusal(
-    spec: StorageCompressionSpec, server: ApiServerStatus | Condition
-) -> Condition | None:
-    """Why an API server of this version cannot apply the policy; None where it can.
+def can_compress(server: ApiServerStatus) -> bool:
+    """Whether the release that an API server runs, or emulates, has compression."""
+    return _known(server) >= FIRST_WITH_POLICY
 
-    `server` is a Condition where it is not known whose release counts.
-    """
+
+def unreleased_field(spec: StorageCompressionSpec) -> Condition | None:
+    """Why no release can apply the policy; None where 1.38 can."""
     for index, entry in enumerate(spec.resources):
         if entry.rewrite == Rewrite.ON_WRITE:
             message = (
@@ -138,6 +145,18 @@ def load_refusal(
                 "field: an API server would not start with it. Remove the field to publish the file"
             )
             return Condition(False, "FieldTooNew", message)
+    return None
+
+
+def load_refusal(
+    spec: StorageCompressionSpec, server: ApiServerStatus | Condition
+) -> Condition | None:
+    """Why an API server of this version cannot apply the policy; None where it can.
+
+    `server` is a Condition where it is not known whose release counts.
+    """
+    if refusal := unreleased_field(spec):
+        return refusal
     algorithms = [CompressionAlgorithm(entry.algorithm) for entry in spec.resources]
     compresses = next((i for i, each in enumerate(algorithms) if each in FIRST_READER), None)
     if compresses is None:
