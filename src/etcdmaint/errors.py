@@ -108,18 +108,26 @@ class EtcdError(EtcdmaintError):
     """An RPC failed.
 
     `code` is gRPC's status code name (`UNAVAILABLE`), `details` etcd's own text without anything that
-    a peer which is not etcd may have sent, `endpoint` who was asked.
+    a peer which is not etcd may have sent, `endpoint` who was asked. `observed` is what the connection
+    showed, if the class does not say it: `etcd.reachability.why_unreachable` reads it.
     """
 
     reason = "RPCFailed"
 
     def __init__(
-        self, message: str, *, code: str = "", details: str = "", endpoint: str = ""
+        self,
+        message: str,
+        *,
+        code: str = "",
+        details: str = "",
+        endpoint: str = "",
+        observed: str = "",
     ) -> None:
         super().__init__(message)
         self.code = code
         self.details = details
         self.endpoint = endpoint
+        self.observed = observed
 
 
 class MemberUnreachable(EtcdError, retryable=True):

@@ -29,6 +29,7 @@ from etcdmaint.etcd.connection import MemberConnection
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.faults import NOT_ETCD, fault
 from etcdmaint.etcd.proto import etcd_pb2 as pb
+from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import format_id
 
 # Seconds that the server has longer than we wait: its own deadline would end a call in other words.
@@ -327,6 +328,7 @@ class Caller:
         raise WrongMember(
             f"{rpc.method} at {self.endpoint}: {what} {format_id(got)} answered, "
             f"not {format_id(expected)}",
+            observed=Unreachable.OTHER_CLUSTER if what == "cluster" else Unreachable.OTHER_MEMBER,
             endpoint=str(self.endpoint),
         )
 

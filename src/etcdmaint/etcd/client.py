@@ -22,6 +22,7 @@ from etcdmaint.etcd.types import (
     DeleteResult,
     Header,
     KeyValue,
+    KeyValueHash,
     MemberList,
     MemberStatus,
     Op,
@@ -43,10 +44,12 @@ _WATCH = Rpc("/etcdserverpb.Watch/Watch", pb.WatchResponse)
 _LEASE_GRANT = Rpc("/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantResponse)
 _LEASE_REVOKE = Rpc("/etcdserverpb.Lease/LeaseRevoke", pb.LeaseRevokeResponse)
 _LEASE_KEEP_ALIVE = Rpc("/etcdserverpb.Lease/LeaseKeepAlive", pb.LeaseKeepAliveResponse)
+_LEASE_LEASES = Rpc("/etcdserverpb.Lease/LeaseLeases", pb.LeaseLeasesResponse)
 _MEMBER_LIST = Rpc("/etcdserverpb.Cluster/MemberList", pb.MemberListResponse)
 _ALARM = Rpc("/etcdserverpb.Maintenance/Alarm", pb.AlarmResponse)
 _STATUS = Rpc("/etcdserverpb.Maintenance/Status", pb.StatusResponse)
 _DEFRAGMENT = Rpc("/etcdserverpb.Maintenance/Defragment", pb.DefragmentResponse)
+_HASH_KV = Rpc("/etcdserverpb.Maintenance/HashKV", pb.HashKVResponse)
 _MOVE_LEADER = Rpc("/etcdserverpb.Maintenance/MoveLeader", pb.MoveLeaderResponse)
 
 
@@ -107,7 +110,7 @@ class MemberClient(Caller):
     async def alarms(self, *, timeout: float | None = None) -> tuple[Alarm, ...]:
         """Maintenance/Alarm GET: all armed alarms of the cluster. It needs a quorum."""
         request = pb.AlarmRequest(action=pb.AlarmRequest.GET)
-        return messages.alarms(await self.unary(_ALARM, request, timeout))
+        return messages.alarms(await self._alarm(request, timeout))
 
     async def disarm(
         self, member_id: int, kind: AlarmKind, *, timeout: float | None = None
@@ -118,7 +121,24 @@ class MemberClient(Caller):
             member_id=member_id,
             alarm=messages.alarm_type(kind),
         )
-        await self.unary(_ALARM, request, timeout)
+        await self._alarm(request, timeout)
+
+    async def _alarm(self, request: Any, timeout: float | None) -> Any:
+        def accept(answer: Any) -> None:
+            if answer.header.cluster_id:
+                self.verify(_ALARM, answer.header)
+
+        answers, answer = await self.open(_ALARM, request, timeout, accept)
+        answers.cancel()
+        if not answer.header.cluster_id:
+            # etcd 3.4 sends no header here, so another call has to prove who answers.
+            await self.member_list(linearizable=False, timeout=timeout)
+        return answer
+
+    async def hash_kv(self, revision: int, *, timeout: float | None = None) -> KeyValueHash:
+        """Maintenance/HashKV up to a revision. The member reads its whole file, and writes wait for it."""
+        answer = await self.unary(_HASH_KV, pb.HashKVRequest(revision=revision), timeout)
+        return KeyValueHash(answer.hash, answer.compact_revision)
 
     # Cluster
 
@@ -253,6 +273,10 @@ class MemberClient(Caller):
     async def lease_revoke(self, lease_id: int, *, timeout: float | None = None) -> None:
         """Lease/LeaseRevoke: its keys are deleted. LeaseNotFound where it is gone already."""
         await self.unary(_LEASE_REVOKE, pb.LeaseRevokeRequest(id=lease_id), timeout)
+
+    async def lease_count(self, *, timeout: float | None = None) -> int:
+        """Lease/LeaseLeases: how many leases the member has."""
+        return len((await self.unary(_LEASE_LEASES, pb.LeaseLeasesRequest(), timeout)).leases)
 
     async def lease_keep_alive(self, lease_id: int, *, timeout: float | None = None) -> int:
         """Lease/LeaseKeepAlive, one beat: the seconds left. LeaseNotFound where it has expired."""

@@ -8,7 +8,7 @@ are asked, and never lets one member answer for another.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Self, TypeVar
@@ -21,6 +21,7 @@ from etcdmaint.etcd.client import MemberClient, MemberIdentity, RpcObserver
 from etcdmaint.etcd.discovery import ANSWERS, MemberLists, advertised
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import MemberMetrics, read_metrics
+from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import Member, MemberList, MemberStatus, format_id
 
 __all__ = ["ANSWERS", "ClusterClient", "ask_any", "voters_of"]
@@ -52,6 +53,7 @@ class ClusterClient:
         )
         self._members: dict[int, Member] = {}
         self._clients: dict[int, MemberClient] = {}
+        self._others: dict[Endpoint, MemberClient] = {}
         self._faults: dict[int, EtcdError] = {}
         self._metrics_at: dict[int, Endpoint] = {}
         self._refreshing = asyncio.Lock()
@@ -105,6 +107,7 @@ class ClusterClient:
         """Close every channel; a refresh that is under way opens no other."""
         self._closed = True
         await self._forget(list(self._clients))
+        await _close(self._others.values())
 
     @property
     def members(self) -> tuple[Member, ...]:
@@ -128,6 +131,21 @@ class ClusterClient:
             for endpoint in advertised(self._members[member_id])[0]:
                 return endpoint
         return self.client(member_id).endpoint
+
+    def other_endpoints(self, skip: Collection[int] = ()) -> list[MemberClient]:
+        """Clients of the seeds at which no member is reached, except the addresses of those in `skip`.
+
+        Any member of any cluster may answer there: they are only for comparing.
+        """
+        if self._closed:
+            return []
+        known = {client.endpoint for client in self._clients.values()}
+        known.update(e for m in self.members if m.id in skip for e in advertised(m)[0])
+        seeds = [seed for seed in self._seeds if seed not in known]
+        for seed in seeds:
+            if seed not in self._others:
+                self._others[seed] = self._new_client(seed)
+        return [self._others[seed] for seed in seeds]
 
     async def statuses(self, timeout: float | None = None) -> dict[int, MemberStatus | EtcdError]:
         """Ask all members at once: each one's status, or why there is none.
@@ -241,7 +259,9 @@ class ClusterClient:
         and lead elsewhere the next time.
         """
         if not member.started:
-            self._faults[member.id] = MemberUnreachable(f"member {member} has not started yet")
+            self._faults[member.id] = MemberUnreachable(
+                f"member {member} has not started yet", observed=Unreachable.NOT_STARTED
+            )
             return
         identity = MemberIdentity(self.cluster_id, member.id)
         endpoints, unusable = advertised(member)

@@ -15,8 +15,9 @@ from grpc import aio
 
 from etcdmaint.errors import EtcdError, MemberUnreachable, TLSFailed
 from etcdmaint.etcd.access import Access
-from etcdmaint.etcd.diagnosis import diagnose
+from etcdmaint.etcd.diagnosis import accepts_connections, diagnose
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.reachability import Unreachable
 
 # More than etcd will hold, but a bound for a peer that is not etcd.
 _LARGEST_ANSWER = 512 * 1024 * 1024
@@ -36,6 +37,7 @@ class MemberConnection:
         # A channel that was replaced may still have a call on it, which keeps it alive until its end.
         self._channels: weakref.WeakSet[aio.Channel] = weakref.WeakSet()
         self._connecting = asyncio.Lock()
+        self._silence = Unreachable.CONNECT_TIMEOUT
         self.closed = False
 
     @property
@@ -54,25 +56,35 @@ class MemberConnection:
         try:
             async with asyncio.timeout_at(deadline), self._connecting:
                 if self.channel is None:
-                    await self._connect()
+                    await self._connect(deadline - begun)
                 return self._channel
         except TimeoutError:
             why: EtcdError = MemberUnreachable(
-                f"no connection within {round(max(deadline - begun, 0), 2):g} s"
+                f"no connection within {round(max(deadline - begun, 0), 2):g} s",
+                observed=self._silence,
             )
         except EtcdError as fault:
             why = fault
         where = str(self._endpoint)
-        raise type(why)(f"{where}: {why}", code="UNAVAILABLE", endpoint=where)
+        raise type(why)(
+            f"{where}: {why}", code="UNAVAILABLE", endpoint=where, observed=why.observed
+        )
 
-    async def _connect(self) -> None:
+    async def _connect(self, seconds: float) -> None:
         if self._tls is not None and not self._endpoint.secure:
-            raise TLSFailed("http:// is not dialled where TLS is configured")
+            raise TLSFailed(
+                "http:// is not dialled where TLS is configured",
+                observed=Unreachable.TLS_NOT_SERVED,
+            )
         if self._tls is None and self._endpoint.secure:
-            raise TLSFailed("https:// needs a CA to verify it with")
+            raise TLSFailed(
+                "https:// needs a CA to verify it with", observed=Unreachable.TLS_REQUIRED
+            )
         self._channel = None
         channel = self._open()
         self._channels.add(channel)
+        self._silence = Unreachable.CONNECT_TIMEOUT
+        probe_after: float | None = seconds / 2
         try:
             while not self.closed:
                 state = channel.get_state(try_to_connect=True)
@@ -81,7 +93,14 @@ class MemberConnection:
                     return
                 if state in _FAILED:
                     raise await diagnose(self._dialled, self._tls, self._server_name)
-                await channel.wait_for_state_change(state)
+                try:
+                    async with asyncio.timeout(probe_after):
+                        await channel.wait_for_state_change(state)
+                except TimeoutError:
+                    # gRPC does not tell a host that drops packets from a process that hangs.
+                    probe_after = None
+                    if await accepts_connections(self._dialled, seconds / 4):
+                        self._silence = Unreachable.NOT_RESPONDING
             raise MemberUnreachable("this client is closed")
         finally:
             if self._channel is not channel:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import ipaddress
 import os
 import re
@@ -21,6 +22,7 @@ from functools import partial
 from etcdmaint.errors import EtcdError, InvalidInput, MemberUnreachable, NotEtcd, TLSFailed
 from etcdmaint.etcd.access import Tls
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.reachability import Unreachable
 
 # An HTTP/2 client's first words (RFC 9113, 3.4) with an empty SETTINGS frame, which is also the answer.
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\x00\x00\x00\x04\x00\x00\x00\x00\x00"
@@ -34,6 +36,24 @@ _CLOSED = (
 # A resolver that hangs hangs for long, and nothing ends it. asyncio's own threads would then be waited for at
 # the end of the loop, and be missing to all others.
 _RESOLVERS = ThreadPoolExecutor(8, "etcd-names")
+
+_BY_ERRNO = {
+    errno.ECONNREFUSED: Unreachable.REFUSED,
+    errno.ECONNRESET: Unreachable.CLOSED,
+    errno.EPIPE: Unreachable.CLOSED,
+    errno.EHOSTDOWN: Unreachable.NO_ROUTE,
+    errno.EHOSTUNREACH: Unreachable.NO_ROUTE,
+    errno.ENETUNREACH: Unreachable.NO_ROUTE,
+    errno.ETIMEDOUT: Unreachable.CONNECT_TIMEOUT,
+}
+# OpenSSL's X509_V_ERR_* numbers.
+_BY_VERIFY_CODE = {
+    9: Unreachable.CERTIFICATE_NOT_YET_VALID,
+    10: Unreachable.CERTIFICATE_EXPIRED,
+    26: Unreachable.TLS_FAILED,  # trusted, but not issued for a server
+    62: Unreachable.CERTIFICATE_NAME,
+    64: Unreachable.CERTIFICATE_NAME,
+}
 
 _Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
@@ -67,8 +87,20 @@ async def diagnose(dialled: Endpoint, tls: Tls | None, server_name: str) -> Etcd
     blind.check_hostname, blind.verify_mode = False, ssl.CERT_NONE
     with contextlib.suppress(OSError):
         async with connection(dialled, blind, dialled.host):
-            return TLSFailed("this port speaks TLS: use https:// and give the CA")
-    return MemberUnreachable("it closes connections at once")
+            return TLSFailed(
+                "this port speaks TLS: use https:// and give the CA",
+                observed=Unreachable.TLS_REQUIRED,
+            )
+    return MemberUnreachable("it closes connections at once", observed=Unreachable.CLOSED)
+
+
+async def accepts_connections(dialled: Endpoint, timeout: float) -> bool:
+    """Whether a TCP connection is made within `timeout` seconds, as it is to a process that hangs."""
+    try:
+        async with asyncio.timeout(timeout), connection(dialled, None, ""):
+            return True
+    except OSError:
+        return False
 
 
 async def _first_words(
@@ -93,34 +125,47 @@ def refusal(fault: Exception, *, secure: bool) -> EtcdError:
         case InvalidInput():
             return TLSFailed(f"the {fault.field} {fault.fault}")
         case ssl.SSLError():
-            return TLSFailed(_handshake_fault(fault))
+            observed, text = _handshake_fault(fault)
+            return TLSFailed(text, observed=observed)
         case socket.gaierror():
-            return MemberUnreachable("the name does not resolve")
+            return MemberUnreachable(
+                "the name does not resolve", observed=Unreachable.NAME_NOT_RESOLVED
+            )
         case ConnectionResetError() if secure:
             return TLSFailed(_CLOSED)
         case OSError(errno=None):
-            return MemberUnreachable("it does not answer")
+            return MemberUnreachable("it does not answer", observed=Unreachable.CONNECT_TIMEOUT)
         case OSError():
             # asyncio puts the address into strerror.
-            return MemberUnreachable(os.strerror(fault.errno or 0).lower())
+            number = fault.errno or 0
+            return MemberUnreachable(
+                os.strerror(number).lower(), observed=_BY_ERRNO.get(number, "")
+            )
         case _:
             return NotEtcd("what answers there is not etcd")
 
 
-def _handshake_fault(fault: ssl.SSLError) -> str:
+def _handshake_fault(fault: ssl.SSLError) -> tuple[Unreachable, str]:
     if isinstance(fault, ssl.SSLCertVerificationError):
         # Python's text names the name that *we* asked for, and nothing that the peer has sent.
-        return f"its certificate is refused: {fault.verify_message.rstrip('.')}"
+        observed = _BY_VERIFY_CODE.get(fault.verify_code, Unreachable.CERTIFICATE_UNTRUSTED)
+        return observed, f"its certificate is refused: {fault.verify_message.rstrip('.')}"
     reason = (fault.reason or "").upper()
     if alert := re.search(r"ALERT_(\w*(?:CERTIFICATE|UNKNOWN_CA)\w*)", reason):
         # A fixed vocabulary (RFC 8446, 6.2), not the peer's own words.
         what = alert[1].replace("_", " ").lower()
-        return f"it refuses our client certificate, or the lack of one: {what}"
+        return (
+            Unreachable.CLIENT_CERTIFICATE,
+            f"it refuses our client certificate, or the lack of one: {what}",
+        )
     if reason in {"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"}:
-        return "this port does not speak TLS"
+        return Unreachable.TLS_NOT_SERVED, "this port does not speak TLS"
     if isinstance(fault, ssl.SSLEOFError):
-        return _CLOSED
-    return f"the TLS handshake failed: {reason.replace('_', ' ').lower() or 'no reason given'}"
+        return Unreachable.TLS_FAILED, _CLOSED
+    return (
+        Unreachable.TLS_FAILED,
+        f"the TLS handshake failed: {reason.replace('_', ' ').lower() or 'no reason given'}",
+    )
 
 
 @contextlib.asynccontextmanager

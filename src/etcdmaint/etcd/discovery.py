@@ -13,6 +13,7 @@ from etcdmaint import errors
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import Member, MemberList, format_id
 
 T = TypeVar("T")
@@ -143,6 +144,7 @@ def check_one_cluster(answers: MemberLists, cluster_id: int) -> None:
             raise errors.WrongMember(
                 f"{at} is now of cluster {format_id(other)}, not {format_id(cluster_id)}",
                 endpoint=str(at),
+                observed=Unreachable.OTHER_CLUSTER,
             )
 
 
@@ -161,7 +163,15 @@ def unreachable(what: str, faults: Sequence[Exception], endpoint: str = "") -> M
     """One error that names every address tried and what was wrong there."""
     all_tls = bool(faults) and all(isinstance(fault, errors.TLSFailed) for fault in faults)
     kind = errors.TLSFailed if all_tls else MemberUnreachable
-    return kind(f"{what}: {'; '.join(map(str, faults))}", code="UNAVAILABLE", endpoint=endpoint)
+    shown = sorted(why_unreachable(fault) for fault in faults if isinstance(fault, EtcdError))
+    # An address at which something answers tells more than a silent one.
+    observed = min(shown, key=lambda why: why.may_be_down, default=Unreachable.BAD_ADDRESS)
+    return kind(
+        f"{what}: {'; '.join(map(str, faults))}",
+        code="UNAVAILABLE",
+        endpoint=endpoint,
+        observed=observed,
+    )
 
 
 def advertised(member: Member) -> tuple[list[Endpoint], list[InvalidInput]]:

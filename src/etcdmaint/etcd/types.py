@@ -78,6 +78,14 @@ class MemberStatus:
     downgrade_enabled: bool = False
 
 
+@dataclass(frozen=True, slots=True)
+class KeyValueHash:
+    """A member's checksum of its keys and history. Only those of one `compact_revision` are comparable."""
+
+    hash: int
+    compact_revision: int
+
+
 class AlarmKind(StrEnum):
     """The alarms that etcd knows."""
 

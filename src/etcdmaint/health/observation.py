@@ -180,7 +180,7 @@ def judge(
     for check in (
         _presence(observation),
         _agreement(observation, desired),
-        _leadership(observation),
+        leadership_objections(observation),
         _corruption(observation),
         _activities(observation),
         _lag(observation, lag),
@@ -212,7 +212,8 @@ def _agreement(seen: Observation, desired: Collection[DesiredMember] | None) -> 
             yield "MembersDisagree", f"member {wanted.name} is desired, but etcd does not list it"
 
 
-def _leadership(seen: Observation) -> Objections:
+def leadership_objections(seen: Observation) -> Objections:
+    """What shows that the voters have no quorum, or no single leader."""
     answering = len(seen.voters)
     voters = answering + sum(not member.is_learner for member in seen.down)
     if 2 * answering <= voters:

@@ -34,7 +34,7 @@ def described() -> dict[str, Field]:
     return found
 
 
-SCALARS = {3: "int64", 4: "uint64", 8: "bool", 9: "string", 12: "bytes"}
+SCALARS = {3: "int64", 4: "uint64", 8: "bool", 9: "string", 12: "bytes", 13: "uint32"}
 
 
 def values(enum) -> dict[str, Field]:

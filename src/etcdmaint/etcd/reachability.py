@@ -1,0 +1,111 @@
+"""Classifies why a member does not answer, by what the connection to it showed.
+
+No reason proves that a member is down: its address may lead nowhere from this host alone.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from etcdmaint import errors
+from etcdmaint.errors import EtcdError
+
+
+class Unreachable(StrEnum):
+    """Why a member does not answer."""
+
+    REFUSED = "ConnectionRefused"
+    NO_ROUTE = "NoRoute"
+    NAME_NOT_RESOLVED = "NameNotResolved"
+    CONNECT_TIMEOUT = "ConnectTimeout"
+    NOT_RESPONDING = "NotResponding"
+    CLOSED = "ConnectionClosed"
+    NOT_STARTED = "NotStarted"
+    BAD_ADDRESS = "BadAddress"
+    CERTIFICATE_EXPIRED = "CertificateExpired"
+    CERTIFICATE_NOT_YET_VALID = "CertificateNotYetValid"
+    CERTIFICATE_NAME = "CertificateNameMismatch"
+    CERTIFICATE_UNTRUSTED = "CertificateUntrusted"
+    CLIENT_CERTIFICATE = "ClientCertificateRefused"
+    TLS_REQUIRED = "TLSRequired"
+    TLS_NOT_SERVED = "TLSNotServed"
+    TLS_FAILED = "TLSFailed"
+    NOT_ETCD = "NotEtcd"
+    OTHER_MEMBER = "OtherMember"
+    OTHER_CLUSTER = "OtherCluster"
+    AUTH = "AccessDenied"
+    UNKNOWN = "Unknown"
+
+    @property
+    def advice(self) -> str:
+        """What to do about it, in whole sentences."""
+        return _ADVICE[self]
+
+    @property
+    def may_be_down(self) -> bool:
+        """Whether a member that does not run can look like this."""
+        return self in _SILENT
+
+
+_SILENT = frozenset(
+    {
+        Unreachable.REFUSED,
+        Unreachable.NO_ROUTE,
+        Unreachable.NAME_NOT_RESOLVED,
+        Unreachable.CONNECT_TIMEOUT,
+        Unreachable.NOT_RESPONDING,
+        Unreachable.CLOSED,
+        Unreachable.NOT_STARTED,
+        Unreachable.UNKNOWN,
+    }
+)
+_ADDRESSES = "list an address of every member in --endpoints, or use --etcd-address-map."
+_IF_IT_RUNS = f"If the member runs, {_ADDRESSES}"
+_ADVICE = {
+    Unreachable.REFUSED: f"Start the member if it is stopped. {_IF_IT_RUNS}",
+    Unreachable.NO_ROUTE: f"Check the member's host and the route to it. {_IF_IT_RUNS}",
+    Unreachable.NAME_NOT_RESOLVED: f"Check the DNS record of the member. {_IF_IT_RUNS}",
+    Unreachable.CONNECT_TIMEOUT: f"Check the member's host and the firewall. {_IF_IT_RUNS}",
+    Unreachable.NOT_RESPONDING: "The address accepts connections. Read the member's log before you "
+    "restart it: it may be starting, defragmenting, or waiting for its disk or its peers.",
+    Unreachable.CLOSED: "Check whether the member restarts, and any proxy or port-forward before it.",
+    Unreachable.NOT_STARTED: "Start the member, or remove it with `etcdctl member remove`.",
+    Unreachable.BAD_ADDRESS: "Correct the member's --advertise-client-urls, or list its address in "
+    "--endpoints.",
+    Unreachable.CERTIFICATE_EXPIRED: "Renew the member's server certificate, or its CA if that has "
+    "expired.",
+    Unreachable.CERTIFICATE_NOT_YET_VALID: "Check the clocks of this host and of the certificate's issuer.",
+    Unreachable.CERTIFICATE_NAME: "Use an address that the member's certificate names, or issue a "
+    "certificate for this address.",
+    Unreachable.CERTIFICATE_UNTRUSTED: "Add the CA that signed the member's certificate to --cacert.",
+    Unreachable.CLIENT_CERTIFICATE: "Give --cert and --key a certificate that has not expired and that "
+    "the member's --trusted-ca-file accepts.",
+    Unreachable.TLS_REQUIRED: "Use https:// endpoints, and give the CA with --cacert.",
+    Unreachable.TLS_NOT_SERVED: "Use an address at which the member serves TLS, or use http:// without "
+    "--cacert, --cert and --key.",
+    Unreachable.TLS_FAILED: "Check --cacert, --cert and --key. The member's log names what it refused.",
+    Unreachable.NOT_ETCD: f"Another program answers at this address: {_ADDRESSES}",
+    Unreachable.OTHER_MEMBER: f"Another member answers at this address: {_ADDRESSES}",
+    Unreachable.OTHER_CLUSTER: "Another cluster answers at this address. Check whether the member was "
+    f"restored or started anew on its own. Otherwise {_ADDRESSES}",
+    Unreachable.AUTH: "Give --user and the password of a user with the role root.",
+    Unreachable.UNKNOWN: "Try again, and read the member's log.",
+}
+_BY_CLASS: dict[type[EtcdError], Unreachable] = {
+    errors.TLSFailed: Unreachable.TLS_FAILED,
+    errors.RPCTimeout: Unreachable.NOT_RESPONDING,
+    errors.ConnectionLost: Unreachable.CLOSED,
+    errors.NotEtcd: Unreachable.NOT_ETCD,
+    errors.WrongMember: Unreachable.OTHER_MEMBER,
+    errors.AuthenticationFailed: Unreachable.AUTH,
+    errors.AuthenticationRequired: Unreachable.AUTH,
+    errors.PermissionDenied: Unreachable.AUTH,
+    errors.TokenExpired: Unreachable.AUTH,
+}
+
+
+def why_unreachable(error: EtcdError) -> Unreachable:
+    """Classify the error of a connection or a call."""
+    if error.observed:
+        return Unreachable(error.observed)
+    return _BY_CLASS.get(type(error), Unreachable.UNKNOWN)

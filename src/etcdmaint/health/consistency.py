@@ -1,0 +1,251 @@
+"""Checks that the members are one cluster and hold the same data.
+
+Status is not atomic, and a healthy member may lag, so only what raft rules out counts as a difference:
+a linearizable read that is behind one that was answered before it began, or two answers for one revision.
+A difference is reported when it shows twice. A member that does not answer is not checked.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import operator
+from collections.abc import Awaitable, Callable, Collection, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TypeVar
+
+from etcdmaint.api.vocabulary import LOCK_KEY
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, LearnerRefused
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.types import RangeResult, format_id
+
+T = TypeVar("T")
+
+MIXED_CLUSTERS = "MixedClusters"
+SPLIT_CLUSTER = "SplitCluster"
+MEMBERS_DIFFER = "MembersDiffer"
+DIFFERENCES = frozenset({MIXED_CLUSTERS, SPLIT_CLUSTER, MEMBERS_DIFFER})
+"""The reasons that a difference can have."""
+
+# Written often, so their revisions show even a gap that is smaller than the writes during one read.
+_RECENT_KEYS = (LOCK_KEY, b"compact_rev_key")
+
+
+@dataclass(frozen=True, slots=True)
+class Difference:
+    """How members differ. `member_ids` differ from a majority; empty if there is no majority."""
+
+    reason: str
+    message: str
+    member_ids: tuple[int, ...] = ()
+
+    @property
+    def advice(self) -> str:
+        """What to do about it, in whole sentences."""
+        if self.reason == MIXED_CLUSTERS:
+            return "Give only the endpoints of one cluster."
+        save = "Save a snapshot of each member"
+        again = "again with an empty data directory."
+        if self.reason == SPLIT_CLUSTER or not self.member_ids:
+            return f"{save}, decide which has the right data, stop the others and add them {again}"
+        remove = ", ".join(f"`etcdctl member remove {each:x}`" for each in self.member_ids)
+        return (
+            f"{save}. If the majority has the right data, run {remove} and add the member {again}"
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Comparison:
+    """The confirmed differences, and why a part was not checked. It has passed if both are empty."""
+
+    differences: tuple[Difference, ...] = ()
+    unchecked: str = ""
+
+
+class MembersDiffer(ClusterNotHealthy):
+    """The members are shown to differ: a change could destroy the only good copy, or the evidence."""
+
+    def __init__(self, difference: Difference) -> None:
+        super().__init__(difference.reason, f"{difference.message}. {difference.advice}")
+        self.difference = difference
+
+
+@dataclass(slots=True, eq=False)
+class Replica:
+    """A voter, or with `member_id` 0 a given endpoint that is no member's own address."""
+
+    name: str
+    client: MemberClient
+    member_id: int = 0
+
+
+async def compare_members(
+    cluster: ClusterClient,
+    *,
+    timeout: float,
+    skip: Collection[int] = (),
+    names: Mapping[int, str] | None = None,
+    thorough: bool = True,
+) -> Comparison:
+    """Compare the voters and all given endpoints, except the members in `skip`. Raises no EtcdError.
+
+    A member that is silent for `timeout` seconds is not asked again. Revisions cost two reads of one key.
+    `thorough` also compares member lists and the number of keys, for which each member walks its index.
+    """
+    voters = [member for member in cluster.members if not member.is_learner]
+    others = [Replica(str(each.endpoint), each) for each in cluster.other_endpoints(skip)]
+    if len(voters) + len(others) < 2:
+        return Comparison()
+    reads = _Reads(len(voters), timeout)
+    for member in voters:
+        name = (names or {}).get(member.id, str(member))
+        try:
+            if member.id in skip:
+                reads.unchecked.append(f"{name} does not answer")
+            else:
+                reads.replicas.append(Replica(name, cluster.client(member.id), member.id))
+        except EtcdError as error:
+            reads.unchecked.append(str(error))
+    reads.replicas += others
+    if first := await reads.compare(thorough=thorough):
+        for _ in range(2):
+            if again := await reads.compare(thorough=True):
+                return Comparison((again,), "; ".join(reads.unchecked))
+        reads.unchecked.append(f"seen once and not confirmed: {first.message}")
+    return Comparison(unchecked="; ".join(reads.unchecked))
+
+
+async def require_same_data(
+    cluster: ClusterClient,
+    *,
+    timeout: float,
+    skip: Collection[int] = (),
+    names: Mapping[int, str] | None = None,
+    thorough: bool = True,
+) -> Comparison:
+    """Compare as `compare_members` before a change, and raise MembersDiffer. "Not checked" passes."""
+    found = await compare_members(
+        cluster, timeout=timeout, skip=skip, names=names, thorough=thorough
+    )
+    if found.differences:
+        raise MembersDiffer(found.differences[0])
+    return found
+
+
+def difference_of(
+    answers: Mapping[Replica, T],
+    what: str,
+    *,
+    voters: int,
+    show: Callable[[T], object] = str,
+    agree: Callable[[T, T], bool] = operator.eq,
+) -> Difference | None:
+    """Describe the answers if any two of them disagree; `voters` is how many the cluster has."""
+    if all(agree(one, other) for one in answers.values() for other in answers.values()):
+        return None
+    members = {replica: answer for replica, answer in answers.items() if replica.member_id}
+    minority = [
+        replica
+        for replica, answer in members.items()
+        if 2 * sum(agree(answer, other) for other in members.values()) <= voters
+    ]
+    told = ", ".join(sorted(f"{each.name} has {show(answer)}" for each, answer in answers.items()))
+    if not 0 < 2 * len(minority) < len(members):
+        return Difference(MEMBERS_DIFFER, f"the members differ in {what}: {told}")
+    who = " and ".join(sorted(replica.name for replica in minority))
+    verb = "differs" if len(minority) == 1 else "differ"
+    message = f"{who} {verb} from the other members in {what}: {told}"
+    return Difference(MEMBERS_DIFFER, message, tuple(sorted(r.member_id for r in minority)))
+
+
+class _Reads:
+    """Reads from all replicas at once, and leaves out those that have failed."""
+
+    def __init__(self, voters: int, timeout: float) -> None:
+        self.replicas: list[Replica] = []
+        self.unchecked: list[str] = []
+        self._voters = voters
+        self._timeout = timeout
+
+    async def compare(self, *, thorough: bool) -> Difference | None:
+        """Return the first difference that shows."""
+        first = await self._ask(self._read)
+        if len(first) < 2:
+            return None
+        clusters = {replica: format_id(found.header.cluster_id) for replica, found in first.items()}
+        if mixed := difference_of(clusters, "their cluster ID", voters=self._voters):
+            return replace(mixed, reason=MIXED_CLUSTERS)
+        revisions = {replica: found.header.revision for replica, found in first.items()}
+        behind = await self._revisions(revisions)
+        if not thorough:
+            return behind
+        return await self._member_lists() or behind or await self._keys(min(revisions.values()))
+
+    async def _revisions(self, first: Mapping[Replica, int]) -> Difference | None:
+        """Every second read begins after all first ones have ended, so it cannot be behind any."""
+        if len(set(first.values())) == 1:
+            return None
+        second = await self._ask(self._read)
+        return difference_of(
+            {each: (first[each], found.header.revision) for each, found in second.items()},
+            "the revision of a linearizable read",
+            voters=self._voters,
+            show=lambda span: span[1],
+            agree=lambda one, other: one[1] >= other[0] and other[1] >= one[0],
+        )
+
+    async def _member_lists(self) -> Difference | None:
+        """Find parts that each have a quorum of their own, as after --force-new-cluster."""
+
+        async def listed(client: MemberClient) -> list[str]:
+            found = await client.member_list(linearizable=False, timeout=self._timeout)
+            return sorted(format_id(member.id) for member in found.members)
+
+        first = await self._ask(listed)
+        split = difference_of(first, "their member list", voters=self._voters, show="+".join)
+        if split is None:
+            return None
+        # After this read each has applied every change that another had listed. etcd 3.4 has no
+        # linearizable MemberList.
+        await self._ask(self._read)
+        return replace(split, reason=SPLIT_CLUSTER) if await self._ask(listed) == first else None
+
+    async def _keys(self, revision: int) -> Difference | None:
+        """Compare keys at a revision that all have reached."""
+
+        async def written(key: bytes, client: MemberClient) -> int:
+            found = await client.range(key, revision=revision, timeout=self._timeout)
+            return found.kvs[0].mod_revision if found.kvs else 0
+
+        async def count(client: MemberClient) -> int:
+            found = await client.range(
+                b"\0", b"\0", revision=revision, count_only=True, timeout=self._timeout
+            )
+            return found.count
+
+        for key in _RECENT_KEYS:
+            answers = await self._ask(partial(written, key))
+            what = f"the last write of {key.decode()} up to revision {revision}"
+            if found := difference_of(answers, what, voters=self._voters):
+                return found
+        what = f"the number of keys at revision {revision}"
+        return difference_of(await self._ask(count), what, voters=self._voters)
+
+    async def _read(self, client: MemberClient) -> RangeResult:
+        return await client.range(LOCK_KEY, timeout=self._timeout)
+
+    async def _ask(self, question: Callable[[MemberClient], Awaitable[T]]) -> dict[Replica, T]:
+        answers: dict[Replica, T] = {}
+
+        async def ask(replica: Replica) -> None:
+            try:
+                answers[replica] = await question(replica.client)
+            except LearnerRefused:
+                pass  # a given endpoint that leads to a learner
+            except EtcdError as error:
+                self.unchecked.append(f"{replica.name} was not compared: {error}")
+
+        await asyncio.gather(*map(ask, self.replicas))
+        self.replicas = [replica for replica in self.replicas if replica in answers]
+        return answers
