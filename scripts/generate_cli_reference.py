@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from etcdmaint.cli.app import etcdmaint
+from etcdmaint.cli.app import Commands, etcdmaint
 from etcdmaint.cli.connection import CONNECTION_OPTIONS
 from etcdmaint.cli.exits import MEANINGS
 
@@ -123,7 +123,7 @@ def page() -> str:
 def _commands(command: click.Command, path: str) -> Iterator[tuple[str, click.Command]]:
     """Every command below this one, with the words that call it."""
     path = f"{path} {command.name}".strip()
-    if not isinstance(command, click.Group):
+    if not isinstance(command, Commands):
         yield path, command
         return
     context = click.Context(command, info_name=command.name)
@@ -131,7 +131,8 @@ def _commands(command: click.Command, path: str) -> Iterator[tuple[str, click.Co
         child = command.get_command(context, name)
         assert child is not None
         child.name = name
-        yield from _commands(child, path)
+        if not child.hidden:
+            yield from _commands(child, path)
 
 
 def _command(path: str, command: click.Command) -> str:

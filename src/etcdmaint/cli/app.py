@@ -20,6 +20,7 @@ from typing import Any, NoReturn
 import click
 
 from etcdmaint import __version__
+from etcdmaint.cli import aliases
 from etcdmaint.cli.connection import CONNECTION_OPTIONS, with_switches
 from etcdmaint.cli.console import print_note, program
 from etcdmaint.cli.exits import (
@@ -81,7 +82,10 @@ class Commands(click.Group):
         self.path = path
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the commands in the order of COMMANDS."""
+        """Return the commands in the order of COMMANDS, then the hidden ones of earlier releases."""
+        return [*self._shown(), *aliases.names_below(self.path)]
+
+    def _shown(self) -> list[str]:
         path = f"{self.path} ".lstrip()
         shown = [name for name, summary in COMMANDS.items() if summary and name.startswith(path)]
         return list(dict.fromkeys(name.removeprefix(path).split()[0] for name in shown))
@@ -92,12 +96,12 @@ class Commands(click.Group):
         if path in GROUPS:
             return Commands(path, name=cmd_name, help=GROUPS[path])
         if path not in COMMANDS:
-            return None
+            return aliases.old_command(path)
         name = re.sub("[ -]", "_", path)
         found = importlib.import_module(f"etcdmaint.cli.commands.{name}")
         command = getattr(found, cmd_name.replace("-", "_"))
         assert isinstance(command, click.Command)
-        return command
+        return aliases.with_old_names(path, command)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands without importing any."""
@@ -105,7 +109,7 @@ class Commands(click.Group):
             formatter.write_dl(
                 [
                     (name, GROUPS.get(name) or COMMANDS[f"{self.path} {name}".strip()])
-                    for name in self.list_commands(ctx)
+                    for name in self._shown()
                 ]
             )
 
@@ -122,7 +126,7 @@ class Commands(click.Group):
             elif rest:
                 args = [rest[0], *head, *rest[1:]]
             else:
-                commands = ", ".join(self.list_commands(ctx))
+                commands = ", ".join(self._shown())
                 raise click.UsageError(f"a command is missing: {commands}", ctx)
         return super().parse_args(ctx, args)
 

@@ -49,6 +49,7 @@ class DefragResult(CommandResult):
         state, ending = self.run.state, self.run.ending
         found = {
             "exitCode": CODES[ending],
+            "ending": ending.value,
             **document_of(state),
             "reason": REASONS.get(ending, state.reason),
             "defragmented": state.defragmented,

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass
-from pathlib import Path
 
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.saved_scan import read_earlier as read_earlier
 from etcdmaint.cli.scanning import Reading, Scope
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
 from etcdmaint.compression.stored_value import Content, Form
-from etcdmaint.errors import InvalidInput
-from etcdmaint.files import read_whole
 from etcdmaint.quantities import format_bytes
 from etcdmaint.storage.groups import By, Group, Heaviest, ValueCount
 from etcdmaint.storage.history import RevisionHistory
@@ -27,7 +24,6 @@ from etcdmaint.storage.storage_statistics import (
 _SHOWN = 16
 # Groups that people are shown.
 _ROWS = 40
-_MOST_OF_A_REPORT = 64 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,11 +56,15 @@ class ScannedResource:
     stale: int | None
     undecided: int | None
     forms: list[ScannedForm]
+    key_bytes: int = 0
 
 
 @dataclass(frozen=True, slots=True)
 class ScannedKey:
-    """A damaged, large or often written key; `writes` since it was created."""
+    """A damaged, large or often written key; `writes` since it was created.
+
+    `version` and `mod_revision` are etcd's names for `writes` and `revision`; the last three make up `form`.
+    """
 
     key: str
     size: int
@@ -72,6 +72,11 @@ class ScannedKey:
     form: str
     revision: int
     lease: str
+    version: int = 0
+    mod_revision: int = 0
+    content: str = ""
+    provider: str = ""
+    key_name: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,6 +135,8 @@ class ScanReport(console.CommandResult):
     history: str
     most_old_revisions: list[OldRevisions]
     exit_code: int
+    member: str | None = None
+    kms_calls: dict[str, int] | None = None
 
     def tell(self, *, wide: bool) -> None:
         """As tables; `wide` has each key's revision and lease."""
@@ -265,23 +272,6 @@ class Scanned:
         )
 
 
-def read_earlier(path: Path, by: By) -> dict[Group, int]:
-    """Read the bytes of each group from an earlier scan's JSON. Raises InvalidInput."""
-    data = read_whole(path, field="--since", most=_MOST_OF_A_REPORT, name=str(path))
-    try:
-        found = json.loads(data)
-        rows = {
-            Group(row["resource"], row["namespace"], row["owner"]): int(row["bytes"])
-            for row in found["groups"]
-        }
-        earlier = By(found["by"])
-    except (ValueError, TypeError, LookupError, RecursionError):
-        raise InvalidInput("--since", f"{path} is not what `storage scan -o json` writes") from None
-    if earlier is not by:
-        raise InvalidInput("--since", f"{path} was written with --by {earlier}: use the same")
-    return rows
-
-
 async def build_report(
     etcd: Reading, scope: Scope, scanned: Scanned, *, redact: bool
 ) -> ScanReport:
@@ -294,13 +284,17 @@ async def build_report(
 
     def keys(records: list[KeyRecord]) -> list[ScannedKey]:
         return [
-            ScannedKey(name(key), size, writes, str(form), revision, f"{lease:x}")
+            ScannedKey(
+                name(key), size, writes, str(form), revision, f"{lease:x}", writes, revision, *form
+            )
             for key, size, writes, revision, lease, form in records
         ]
 
     total = statistics.total
     return ScanReport(
         source=origin.name,
+        member=None if origin.cluster_id is None else origin.name.removeprefix("member "),
+        kms_calls=scope.chain.kms_calls if scope.chain else None,
         cluster_id=origin.cluster_id,
         fault=origin.fault,
         revisions=progress.revisions,
@@ -356,6 +350,7 @@ def resource_of(row: ResourceStatistics, *, redact: bool) -> ScannedResource:
         stale=row.stale.values if row.rule else None,
         undecided=row.undecided if row.rule else None,
         forms=[ScannedForm(*form, held.values, held.bytes) for form, held in row.forms.items()],
+        key_bytes=row.key_bytes,
     )
 
 

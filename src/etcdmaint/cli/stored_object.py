@@ -76,6 +76,7 @@ class Decoder:
     keyspace: Keyspace
     chain: EncryptionChain | None
     show_secrets: bool
+    to_terminal: bool = False
 
     def chain_at(self, key: bytes) -> ResourceChain | None:
         """Return the encryption of the resource that a key belongs to, if both are known."""
@@ -111,7 +112,7 @@ class Decoder:
         if document is None and self.keyspace.resource(key) is not None:
             fault = "damaged: the value is not a complete Kubernetes object"
             return Decoded(layers, None, ExitCode.CORRUPT, fault)
-        if document is not None and self._hides(value, key):
+        if document is not None and self.hides(value, key):
             found = identify(value)
             document = {
                 "apiVersion": found.api_version,
@@ -123,18 +124,18 @@ class Decoder:
 
     def print_bytes(self, value: bytes, key: bytes, *, as_hex: bool = False) -> None:
         """Write the bytes. Raises InvalidInput for a Secret's data and, unless `as_hex`, for a terminal."""
-        if self._hides(value, key):
+        if self.hides(value, key):
             raise InvalidInput("--show-secrets", "is required to write the data of a Secret")
         if as_hex:
             console.print_line(value.hex())
-        elif sys.stdout.isatty():
+        elif sys.stdout.isatty() and not self.to_terminal:
             raise InvalidInput(
                 "standard output", "is a terminal: redirect raw bytes, or use -o hex"
             )
         else:
             console.print_bytes(value)
 
-    def _hides(self, value: bytes, key: bytes) -> bool:
+    def hides(self, value: bytes, key: bytes) -> bool:
         """Whether the data of a Secret can be read out of these bytes, and is not to be shown.
 
         If the value is too damaged to tell and no key is given, any value that contains "Secret" counts.
@@ -154,6 +155,7 @@ with_decoder = grouped(
     storage_prefix,
     encryption_config,
     option("--show-secrets", "Show the data of Secrets.", is_flag=True),
+    option("--to-terminal", "Write raw bytes even if the output is a terminal.", is_flag=True),
 )
 """The options that a Decoder is made of."""
 

@@ -19,6 +19,7 @@ from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import By, Grouper
 
+_CSV = "csv"
 _OF_THE_API_SERVER = {"from_apiserver", "kubeconfig", "context", "style"}
 
 
@@ -61,7 +62,7 @@ _OF_THE_API_SERVER = {"from_apiserver", "kubeconfig", "context", "style"}
     help="Ask the API server instead of etcd, where etcd is out of reach, as on EKS, AKS and GKE.",
 )
 @click.option("--redact", is_flag=True, help="Leave out the names of objects.")
-@output_option()
+@output_option(*console.FORMATS, _CSV)
 def scan(
     connection: ConnectionOptions,
     scope: Scope,
@@ -84,13 +85,16 @@ def scan(
         raise InvalidInput(
             "--redact", f"cannot be given with --by {by}: those are names of objects"
         )
+    if style == _CSV and any((policy_file, top, history, since, from_apiserver, by != By.RESOURCE)):
+        raise InvalidInput("-o csv", "has only values and bytes by resource and form: use -o json")
     if from_apiserver:
         _refuse_others()
         return run(_from_apiserver(connection, style))
     policy = read_policy(policy_file) if policy_file else None
 
     async def work() -> int:
-        from etcdmaint.cli.scan_report import Scanned, build_report, read_earlier
+        from etcdmaint.cli.saved_scan import print_csv, read_earlier
+        from etcdmaint.cli.scan_report import Scanned, build_report
         from etcdmaint.storage.scan import ScanProgress
         from etcdmaint.storage.storage_statistics import StorageStatistics, none_for
 
@@ -123,7 +127,13 @@ def scan(
                     fault = error
             scanned = Scanned(progress, statistics, By(by), grouper.counts, past, earlier)
             report = await build_report(etcd, scope, scanned, redact=redact)
-        console.show(report, style)
+        if style == _CSV:
+            print_csv(report.resources)
+        else:
+            console.show(report, style)
+        providers = {form.provider for row in report.resources for form in row.forms}
+        if scope.chain and not scope.decrypt_kms and "kms:v1" in providers:
+            console.print_note("KMS v1 values were not decrypted: add --decrypt-kms")
         if report.fault:
             console.print_note(f"{report.source}: {report.fault}")
         root = scope.keyspace.root.decode("utf-8", "replace")
