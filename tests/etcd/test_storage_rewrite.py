@@ -9,12 +9,14 @@ from functools import partial
 import pytest
 
 from etcdmaint.cli import rewriting
+from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import encode, is_framed
 from etcdmaint.storage import rewrite
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import text
 from tests.unit.cli.commandline import CommandLine, Said
+from tests.unit.compression.encryption import files
 
 from .commandline import endpoints
 from .gateways import policy, publish
@@ -69,7 +71,7 @@ def test_what_other_clients_do_meanwhile_is_never_undone(
         door.delete(key(2))
         door.post("/v3/lease/revoke", {"ID": 7})
 
-    interfering(monkeypatch, "decode", interfere)
+    interfering(monkeypatch, "unframe", interfere)
     said = rewritten(etcdmaint, cluster, "bare")
     assert said.code == 0, said.everything
     assert said.out == "17 values were written back uncompressed.\n"
@@ -87,7 +89,7 @@ def test_a_rewrite_goes_on_when_the_leader_goes(
     """G23: it may take hours, and members are restarted."""
     cluster = etcd_cluster_factory(size=3)
     plant(cluster, [(key(number), encode(value(number))) for number in range(100)])
-    interfering(monkeypatch, "decode", cluster.leader().kill)
+    interfering(monkeypatch, "unframe", cluster.leader().kill)
     said = rewritten(etcdmaint, cluster, "bare")
     assert said.code == 0, said.everything
     door = cluster.leader().gateway
@@ -107,6 +109,26 @@ def test_a_damaged_frame_is_named_and_left(
     assert f"{key(5).decode()} cannot be read: it stays as it is\n" in said.out
     for number in range(10):
         assert door.get_value(key(number)) == (damaged if number == 5 else value(number))
+
+
+def test_a_wrong_key_of_the_right_name_changes_nothing_and_vouches_for_nothing(
+    etcd_cluster_factory, etcdmaint, tmp_path
+):
+    """G23: about 12 of these 3,000 values pass the padding check of aescbc under the wrong key."""
+    cluster, file = etcd_cluster_factory(size=1), tmp_path / "keys.json"
+    writer = EncryptionChain(files.configured(files.keyed("aescbc", "a"))).for_resource(
+        "", "secrets"
+    )
+    plant(
+        cluster, [(key(n), writer.to_storage(encode(value(n, 100)), key(n))) for n in range(3000)]
+    )
+    wrong = {"aescbc": {"keys": [files.key("b") | {"name": "a"}]}}
+    file.write_bytes(files.document(files.entry([wrong], "configmaps")))
+    said = rewritten(etcdmaint, cluster, "bare", f"--encryption-config={file}", "-o", "json")
+    result = json.loads(said.out)
+    assert (said.code, result["written"], result["complete"]) == (1, 0, False)
+    assert result["unopened"] + result["damaged"] == 3000
+    assert len(result["unopenedKeys"]) == 20
 
 
 def test_frames_are_written_only_under_the_policy_that_asks_for_them(

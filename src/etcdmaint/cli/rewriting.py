@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -15,13 +15,14 @@ from etcdmaint.cli.connection import ConnectionOptions
 from etcdmaint.cli.options import DURATION
 from etcdmaint.cli.scanning import Scope, reading_cluster, watched
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.errors import InvalidInput
+from etcdmaint.errors import EncryptionKeyMissing, InvalidInput
 
 if TYPE_CHECKING:
+    from etcdmaint.compression.encryption.chain import ResourceChain
     from etcdmaint.compression.gateway_policy import GatewayPolicy
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.types import Compare
-    from etcdmaint.storage.rewrite import Goal
+    from etcdmaint.storage.rewrite import Goal, UnopenedKey
 
 
 BARE, FRAMED = "bare", "framed"
@@ -39,25 +40,46 @@ with_history = click.option(
 
 @dataclass(frozen=True, slots=True)
 class Rewritten(console.CommandResult):
-    """How many values were written, and which cannot be read; `complete` if none is left in the old form."""
+    """How many values were written, and which cannot be read; `complete` if none is left in the old form.
+
+    `unopened` values are encrypted and could not be decrypted, so the rewrite is not complete.
+    """
 
     form: str
     written: int
     damaged: int
     complete: bool
     unreadable: Sequence[str] = ()
+    unopened: int = 0
+    unopened_keys: Sequence[UnopenedKey] = ()
 
     def tell(self, *, wide: bool) -> None:
         """A sentence, and the keys that need a person."""
         for key in self.unreadable:
             console.print_line(f"{key} cannot be read: it stays as it is")
+        if more := self.damaged - len(self.unreadable):
+            console.print_line(f"{more} more values cannot be read")
+        for each in self.unopened_keys:
+            console.print_line(f"{each.key} was not decrypted: {each.reason}")
         rest = "" if self.complete else "; other clients kept changing some of them: run it again"
+        if self.unopened:
+            rest = (
+                f". {self.unopened} encrypted values were not decrypted. They may be compressed if an API "
+                "server ever ran with --storage-compression-config: run it again with the API server's "
+                "file as --encryption-config"
+            )
         done = {BARE: "written back uncompressed", FRAMED: "compressed"}[self.form]
         console.print_line(f"{self.written} values were {done}{rest}.")
 
 
-async def rewrite_all(connection: ConnectionOptions, scope: Scope, form: str) -> Rewritten:
-    """Rewrite until a pass finds nothing left to write, five times at most. Raises EtcdError."""
+async def rewrite_all(
+    connection: ConnectionOptions, scope: Scope, form: str, *, encrypted: bool = False
+) -> Rewritten:
+    """Rewrite until a pass finds nothing left to write, five times at most. Raises EtcdError.
+
+    With `encrypted`, or with keys in `scope`, it also looks for frames in encrypted values. Only API servers
+    write those; gateways do not.
+    """
     from etcdmaint.clock import SystemClock
     from etcdmaint.storage.rewrite import Rewriter
     from etcdmaint.storage.scan import ScanProgress
@@ -69,6 +91,8 @@ async def rewrite_all(connection: ConnectionOptions, scope: Scope, form: str) ->
         rewriter = Rewriter(etcd.cluster, etcd.scanner, SystemClock(), quota, compact)
         for _ in range(_MOST_PASSES):
             goal = await _goal(scope, etcd.cluster, form)
+            if encrypted or scope.chain:
+                goal = replace(goal, chain_for=partial(_chain_for, scope))
             progress = ScanProgress(scope.below_prefix.spans)
             async with watched(progress):
                 report = await rewriter.run(progress, goal)
@@ -76,7 +100,22 @@ async def rewrite_all(connection: ConnectionOptions, scope: Scope, form: str) ->
             complete = not (report.changed or report.written)
             if complete:
                 break
-    return Rewritten(form, written, report.damaged, complete, report.unreadable)
+    return Rewritten(
+        form,
+        written,
+        report.damaged,
+        complete and not report.unopened,
+        report.unreadable,
+        report.unopened,
+        report.unopened_keys,
+    )
+
+
+def _chain_for(scope: Scope, key: bytes) -> ResourceChain:
+    if scope.chain is None:
+        raise EncryptionKeyMissing("no --encryption-config was given")
+    # A built-in resource that is newer than this release may still be encrypted by the entry for `*.*`.
+    return scope.chain.for_resource(*(scope.keyspace.resource(key) or ("*", "*")))
 
 
 async def gateway_policy(scope: Scope, cluster: ClusterClient) -> tuple[GatewayPolicy, Compare]:

@@ -11,24 +11,35 @@ import sys
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextlib import aclosing
 from dataclasses import dataclass, field, replace
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from etcdmaint.clock import Clock
-from etcdmaint.compression.frame import decode
 from etcdmaint.compression.gateway_policy import framed
 from etcdmaint.compression.resources import shown
+from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.compression.transformer import Transformers
-from etcdmaint.errors import ClusterNotHealthy, FrameError, LeaseNotFound
+from etcdmaint.compression.unframing import unframe, unframe_encrypted
+from etcdmaint.errors import (
+    ClusterNotHealthy,
+    DecryptionFailed,
+    EncryptionKeyMissing,
+    FrameError,
+    LeaseNotFound,
+)
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import Compare, KeyValue, MemberStatus, PutOp
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.storage.scan import MOST_FAILURES, PASSING, Scanner, ScanProgress
+
+if TYPE_CHECKING:
+    from etcdmaint.compression.encryption.chain import ResourceChain
 
 AT_ONCE: Final = 16
 """Concurrent writes."""
 FULL: Final = 0.7
 """Of the quota: above it no old revisions are added before a compaction has made room."""
-ROOM: Final = 0.9
+ROOM: Final = float(HEADROOM_LIMIT)
 """Of the quota: so much may be in use when everything is stored as it was."""
 
 _ROOM_SECONDS: Final = 2.0
@@ -40,34 +51,49 @@ _BATCH_BYTES: Final = 1 << 20
 _LARGEST_REQUEST: Final = 2 << 20
 
 
+@dataclass(frozen=True, slots=True)
+class UnopenedKey:
+    """The key of an encrypted value, and why it was not decrypted."""
+
+    key: str
+    reason: str
+
+
 @dataclass(slots=True)
 class RewriteReport:
     """How many values were written, were changed by other clients meanwhile, and cannot be read.
 
-    `unreadable` names the first of the latter.
+    `unreadable` names the first of the latter. `unopened` counts encrypted values that could not be
+    decrypted and may hold a frame, and `unopened_keys` has the first of them with the reason.
     """
 
     written: int = 0
     changed: int = 0
     damaged: int = 0
     unreadable: list[str] = field(default_factory=list)
+    unopened: int = 0
+    unopened_keys: list[UnopenedKey] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)
 class Goal:
     """The form to bring values into: bare, or framed for the resources in `compress`.
 
-    `condition` is what etcd has to find besides, at the revision of the policy.
+    `condition` is what etcd has to find besides, at the revision of the policy. `chain_for` gives the
+    encryption of an etcd key. Without it encrypted values are skipped, as gateways skip them.
     """
 
     transformers: Transformers | None = None
     compress: Collection[str] = ()
     condition: Compare | None = None
+    chain_for: Callable[[bytes], ResourceChain] | None = None
 
     def form_of(self, kv: KeyValue) -> bytes | None:
-        """What to store in place of this value, None for the same. Raises FrameError."""
+        """What to store in place of this value, None for the same. Raises FrameError and EncryptionError."""
         if self.transformers is None:
-            return decode(kv.value) if kv.value[:1] == b"\0" else None
+            if self.chain_for and kv.value.startswith(ENCRYPTED_MAGIC):
+                return unframe_encrypted(kv.value, kv.key, self.chain_for(kv.key))
+            return unframe(kv.value) if kv.value[:1] == b"\0" else None
         transformer = self.transformers.for_key(kv.key)
         if transformer is None or transformer.resource not in self.compress:
             return None
@@ -99,7 +125,7 @@ class Rewriter:
         self._limit = asyncio.Semaphore(AT_ONCE)
 
     async def run(self, progress: ScanProgress, goal: Goal) -> RewriteReport:
-        """Rewrite all that is left of `progress`. Raises EtcdError and ClusterNotHealthy."""
+        """Rewrite all that is left of `progress`. Raises EtcdError, ClusterNotHealthy and KmsUnavailable."""
         report = RewriteReport()
         async with aclosing(self._scanner.chunks(progress)) as chunks:
             async for chunk in chunks:
@@ -229,6 +255,11 @@ def _changes(
             report.damaged += 1
             if len(report.unreadable) < _MOST_NAMED:
                 report.unreadable.append(shown(kv.key))
+            continue
+        except (EncryptionKeyMissing, DecryptionFailed) as error:
+            report.unopened += 1
+            if len(report.unopened_keys) < _MOST_NAMED:
+                report.unopened_keys.append(UnopenedKey(shown(kv.key), str(error)))
             continue
         if value is not None:
             found.append((kv, value))

@@ -26,16 +26,19 @@ from etcdmaint.cli.signals import run
     "form",
     type=click.Choice([BARE, FRAMED]),
     required=True,
-    help="bare: as API servers write them. framed: compressed, as the policy for gateways selects them.",
+    help="bare: uncompressed. framed: compressed, as the policy for gateways selects them.",
 )
 @click.option("--yes", is_flag=True, help="Answer yes to every question.")
 @output_option()
 def rewrite(connection: ConnectionOptions, scope: Scope, form: str, yes: bool, style: str) -> int:
-    """Write stored values again, compressed or as API servers write them.
+    """Write stored values again, compressed or uncompressed.
 
     A value is written only if it has not changed since it was read, so API servers can go on. Each write costs
     etcd an old revision until the next compaction, and watchers an event. While etcd uses more than 70 % of its
     quota, the command waits for a compaction. It can be interrupted at any time, and run again.
+
+    --to bare needs --encryption-config for encrypted values, which keep their provider and key. It exits with 1
+    if it could not read or decrypt a value. API servers that still compress write compressed values again.
 
     --to bare also removes the policy from etcd, so that gateways compress nothing more. A running operator
     writes it again: where there is one, use `etcdmaint gateway disable`.
@@ -57,4 +60,4 @@ async def _rewrite(connection: ConnectionOptions, scope: Scope, form: str) -> Re
         key = policy_key(scope.keyspace.root.decode())
         async with await connection.open() as cluster:
             await ask_any(cluster, lambda member: member.delete_range(key))
-    return await rewrite_all(connection, scope, form)
+    return await rewrite_all(connection, scope, form, encrypted=True)

@@ -133,6 +133,23 @@ class ResourceChain:
                 )
         raise self._failure(stored, errors)
 
+    def open_for_rewrite(self, stored: bytes, key: bytes) -> tuple[ResourceChain, bytes]:
+        """A chain that writes with the key that opens this value, and the plaintext.
+
+        Raises as `from_storage`. With KMS v2 it writes with the plugin's current key.
+        """
+        errors = []
+        for link in self._links:
+            if link.open is not None and stored.startswith(link.prefix):
+                alone = ResourceChain((link,))
+                try:
+                    return alone, alone.decrypt(stored, key).plaintext
+                except EncryptionError as error:
+                    errors.append(error)
+        if errors:
+            raise self._failure(stored, errors)
+        return _PLAIN, self.decrypt(stored, key).plaintext
+
     def _failure(self, stored: bytes, errors: list[EncryptionError]) -> EncryptionError:
         if not errors:
             return _missing(stored, alone=self._links == (_IDENTITY,))

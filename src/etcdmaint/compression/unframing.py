@@ -1,0 +1,43 @@
+"""Removes the frame from a stored value, also where the frame is inside the encryption."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from etcdmaint.compression.frame import decode, is_framed
+from etcdmaint.compression.stored_value import Content, examine
+from etcdmaint.errors import DecryptionFailed, MalformedFrame
+
+if TYPE_CHECKING:
+    from etcdmaint.compression.encryption.chain import ResourceChain
+
+_SERIALIZATIONS: Final = (Content.PROTOBUF, Content.JSON, Content.CBOR, Content.YAML)
+
+
+def unframe(frame: bytes) -> bytes:
+    """The value to store in place of a frame. Raises FrameError."""
+    plaintext = decode(frame)
+    if is_framed(plaintext):
+        raise MalformedFrame(
+            "its content begins with a zero byte, and cannot be stored without a frame"
+        )
+    return plaintext
+
+
+def unframe_encrypted(value: bytes, key: bytes, chain: ResourceChain) -> bytes | None:
+    """The same for an encrypted value, which keeps its provider and key; None if it holds no frame.
+
+    Raises FrameError and EncryptionError. aescbc does not authenticate, and a wrong key passes its padding
+    check once in 256 values. So a plaintext counts only if it is an intact frame or a serialized object.
+    """
+    writer, plaintext = chain.open_for_rewrite(value, key)
+    if not is_framed(plaintext):
+        if examine(plaintext, key)[0].content not in _SERIALIZATIONS:
+            raise DecryptionFailed("the plaintext is not an object")
+        return None
+    bare = unframe(plaintext)
+    stored = writer.to_storage(bare, key)
+    # An earlier aescbc key of the same name may accept the new padding.
+    if chain.decrypt(stored, key).plaintext != bare:
+        raise DecryptionFailed("another key of the same name would read the new value")
+    return stored
