@@ -1,56 +1,35 @@
-"""Go's verdict on mutated streams: compress/flate must refuse and accept exactly what we do (A14)."""
+"""Mutated streams: the library of Kubernetes 1.38 must refuse and accept exactly what we do (A14)."""
 
 from __future__ import annotations
 
-import io
-import struct
-import subprocess
 from itertools import islice
-from pathlib import Path
 
-import google_crc32c
 from isal import isal_zlib
 
 from etcdmaint.compression import frame
-from tests.controlplane.gosource import go_program
+from tests.released.library import released_library
 
 from .mutation import Family, frames
 
-GO_MODULE = Path(__file__).parents[1] / "bench" / "go" / "flate"
 _VERDICTS = {
-    frame.ChecksumMismatch: "c",
-    frame.UnsupportedAlgorithm: "u",
-    frame.MalformedFrame: "m",
+    frame.ChecksumMismatch: "checksum",
+    frame.UnsupportedAlgorithm: "unsupported",
+    frame.MalformedFrame: "malformed",
 }
 
 
-def go_flate() -> Path:
-    """Go's own compress/flate and hash/crc32 behind a pipe."""
-    return go_program(GO_MODULE / "main.go", GO_MODULE)
-
-
-def ours(value: bytes) -> tuple[str, int]:
-    """Our verdict, and the checksum of what was decoded."""
-    plaintext, verdict = b"", "o"
+def ours(value: bytes) -> bytes | str:
+    """The plaintext, or the class of the error."""
     try:
-        plaintext = frame.decode(value)
+        return frame.decode(value)
     except frame.FrameError as error:
-        verdict = _VERDICTS[type(error)]
-    return verdict, google_crc32c.value(plaintext)
+        return _VERDICTS[type(error)]
 
 
 def differences(values: list[bytes]) -> list[bytes]:
     """Those that Go judges otherwise, or decodes to something else."""
-    asked = io.BytesIO()
-    for value in values:
-        asked.write(struct.pack("<I", len(value)) + value)
-    answer = subprocess.run(
-        [str(go_flate()), "judge"], input=asked.getvalue(), capture_output=True, check=True
-    ).stdout
-    if len(answer) != 5 * len(values):
-        raise AssertionError(f"{len(answer)} bytes for {len(values)} verdicts")
-    theirs = ((chr(letter), crc) for letter, crc in struct.iter_unpack("<BI", answer))
-    return [value for value, told in zip(values, theirs, strict=True) if ours(value) != told]
+    with released_library() as library:
+        return [value for value in values if ours(value) != library.decode(value)]
 
 
 def run(count: int, seed: int) -> int:
@@ -67,7 +46,7 @@ def run(count: int, seed: int) -> int:
         if found:
             raise AssertionError(f"Go differs on {len(found)} frames, {found[0].hex()} is one")
         for value in batch:
-            accepts = ours(value)[0] == "o"
+            accepts = isinstance(ours(value), bytes)
             accepted += accepts
             control += accepts is not _isal_accepts(value)
     print(
@@ -83,6 +62,10 @@ def _isal_accepts(value: bytes) -> bool:
     stream = value[len(value) - (described.body_length or 0) :]
     inflater = isal_zlib.decompressobj(-15)
     try:
-        return len(inflater.decompress(stream, declared + 1)) == declared and inflater.eof
+        return (
+            len(inflater.decompress(stream, declared + 1)) == declared
+            and inflater.eof
+            and not inflater.unused_data
+        )
     except isal_zlib.error:
         return False

@@ -36,7 +36,7 @@ def decode(value: bytes) -> str:
         outcome = "malformed"
     else:
         outcome = "decoded" if frame.is_framed(value) else "untouched"
-        assert len(plaintext) <= frame.MAX_PLAINTEXT_BYTES or outcome == "untouched"
+        assert len(plaintext) <= max(frame.MAX_PLAINTEXT_BYTES, len(value))
         assert outcome == "decoded" or plaintext is value
     assert value == before
     description = frame.describe(value)

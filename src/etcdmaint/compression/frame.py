@@ -1,4 +1,4 @@
-"""The frame of KEP-6264 (Design Details, The at-rest byte format): one value, framed and unframed.
+"""The frame of Kubernetes 1.38 (KEP-6264): one value, framed and unframed.
 
 ::
 
@@ -156,8 +156,8 @@ def decode(value: bytes, slot: AbstractContextManager[object] | None = None) -> 
     """The plaintext of a frame; a value that is no frame comes back untouched.
 
     `slot` is entered around the inflation alone, so that a caller can bound how many run at once.
-    Raises ChecksumMismatch, UnsupportedAlgorithm or MalformedFrame, decided in that order
-    (KEP-6264, Error classification), and whatever entering `slot` raises.
+    Raises ChecksumMismatch, UnsupportedAlgorithm or MalformedFrame, as kube-apiserver classifies
+    the value, and whatever entering `slot` raises.
     """
     if not value or value[0]:
         return value
@@ -186,16 +186,14 @@ def _check(value: bytes) -> tuple[int, int]:
     head = value[:5]
     if _extend_crc(_crc(head), body) != int.from_bytes(value[5:HEADER_BYTES], "little"):
         raise ChecksumMismatch("the checksum is not that of the bytes")
+    if head[1:4] != b"k8s":
+        raise MalformedFrame("the magic is not k8s")
     algorithm = head[4]
     if algorithm > Algorithm.DEFLATE:
         raise UnsupportedAlgorithm(f"algorithm {algorithm} was added by a newer release")
-    if head[1:4] != b"k8s":
-        raise MalformedFrame("the magic is not k8s")
     if algorithm == Algorithm.DEFLATE:
         declared, start = _declared_length(body)
         return declared, HEADER_BYTES + start
-    if len(body) > MAX_PLAINTEXT_BYTES:
-        raise MalformedFrame(f"{len(body)} bytes stored, above the ceiling")
     return len(body), HEADER_BYTES
 
 
@@ -256,6 +254,8 @@ def _declared_length(body: bytes) -> tuple[int, int]:
         raise MalformedFrame("the declared length is zero")
     if declared > MAX_PLAINTEXT_BYTES:
         raise MalformedFrame(f"declares {declared} bytes, above the ceiling")
+    if not body[start - 1]:
+        raise MalformedFrame("the declared length is padded")
     return declared, start
 
 
@@ -272,4 +272,6 @@ def _inflate(stream: memoryview, declared: int) -> bytes:
         raise MalformedFrame(f"the stream is {'longer' if longer else 'shorter'} than declared")
     if not inflater.eof:
         raise MalformedFrame("the DEFLATE stream has no end")
+    if inflater.unused_data:
+        raise MalformedFrame("bytes follow the end of the DEFLATE stream")
     return plaintext

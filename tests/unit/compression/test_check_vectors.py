@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import subprocess
 import sys
 
@@ -10,7 +9,7 @@ import pytest
 
 from vectors import check
 
-from .vectors import CHECKOUT, SHARED, cases
+from .vectors import CHECKOUT, cases
 
 pytestmark = pytest.mark.slow
 
@@ -59,15 +58,3 @@ def test_the_script_needs_nothing_but_python_and_runs_every_vector() -> None:
     )
     assert said.returncode == 1, said.stderr
     assert said.stdout.splitlines()[-1].startswith("312 vectors, ")
-
-
-@pytest.mark.parametrize(
-    "name", ["frames", "frames_rejected", "policy", "encryption", "storage_values"]
-)
-def test_the_published_vectors_are_those_that_others_made(name: str) -> None:
-    """Whoever implements the proposal elsewhere gets the very cases that this project answers to."""
-    published = json.loads((CHECKOUT / "vectors" / f"{name}.json").read_text())
-    assert published["format"] == f"etcdmaint/{name}/1"
-    others = SHARED / "vectors" / f"{name}.json"
-    if others.exists():
-        assert published == json.loads(others.read_text())

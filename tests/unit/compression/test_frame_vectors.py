@@ -1,4 +1,4 @@
-"""Every vector of the frame: bytes made by Go's compress/flate and hash/crc32."""
+"""Every vector of the frame: the results are those of Kubernetes 1.38."""
 
 from __future__ import annotations
 
@@ -43,10 +43,9 @@ def test_a_bad_value_is_refused_with_its_class(case: dict[str, Any]) -> None:
         assert frame.decode(value) is value
         assert not frame.describe(value).framed
         return
-    accepted = tuple(CLASSES[name] for name in case.get("accept", [case["class"]]))
     with pytest.raises(frame.FrameError) as refusal:
         frame.decode(value)
-    assert type(refusal.value) in accepted
+    assert type(refusal.value) is CLASSES[case["class"]]
     corrupt = case.get("corrupt", False)
     assert refusal.value.corrupt is corrupt
     assert frame.describe(value).intact is not corrupt

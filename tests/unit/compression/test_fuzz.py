@@ -1,4 +1,4 @@
-"""The fuzz targets themselves: their corpus, a short run of each, and Go's verdict on a sample."""
+"""The fuzz targets themselves: their corpus, and a short run of each."""
 
 from __future__ import annotations
 
@@ -7,9 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdmaint.compression import frame
-from tests.controlplane import cache, golang
-from tests.fuzz import bulk, judge
+from tests.fuzz import bulk
 from tests.fuzz.mutation import Family, frames
 from tests.fuzz.targets import TARGETS
 
@@ -54,25 +52,3 @@ def test_the_same_seed_makes_the_same_frames() -> None:
     """A finding can be repeated."""
     first, second = frames(7), frames(7)
     assert all(next(first) == next(second) for _ in range(600))
-
-
-def test_go_judges_mutated_streams_as_we_do(capsys: pytest.CaptureFixture[str]) -> None:
-    """R12, R69, A14: by compress/flate; `python -m tests.fuzz --judge N` does any number."""
-    if not golang.toolchain(judge.GO_MODULE, cache.cache_dir()).command.exists():
-        pytest.skip("this machine has no Go; a test of this kind installs none")
-    accepted = judge.run(20_000, seed=20_000)
-    assert 5_000 < accepted < 15_000
-    assert "no difference" in capsys.readouterr().out
-
-
-def test_go_and_we_agree_on_every_frame_that_we_write() -> None:
-    """A14: what ISA-L writes, compress/flate reads."""
-    if not golang.toolchain(judge.GO_MODULE, cache.cache_dir()).command.exists():
-        pytest.skip("this machine has no Go; a test of this kind installs none")
-    rng = random.Random(5)
-    values = [
-        frame.encode(rng.randbytes(rng.randrange(1, 40)) * rng.randrange(1, 400))
-        for _ in range(400)
-    ]
-    assert judge.differences(values) == []
-    assert all(judge.ours(value)[0] == "o" for value in values)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import os
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -13,18 +12,15 @@ import pytest
 
 from vectors.check import octets
 
-__all__ = ["CHECKOUT", "SHARED", "cases", "octets", "parameters", "same"]
+__all__ = ["CHECKOUT", "cases", "octets", "parameters", "same"]
 
 CHECKOUT = Path(__file__).parents[3]
-SHARED = Path(os.environ.get("ETCDMAINT_SHARED", CHECKOUT.parent / "shared"))
 
 
 @cache
 def cases(name: str) -> list[dict[str, Any]]:
-    """Every case of one file: the full set beside the checkout, or what is published with it."""
-    folder = SHARED / "vectors"
-    if not folder.is_dir():
-        folder = CHECKOUT / "vectors"
+    """Every case of one file."""
+    folder = Path(__file__).parent if name == "draft_policies" else CHECKOUT / "vectors"
     return json.loads((folder / f"{name}.json").read_text())["cases"]
 
 

@@ -1,3 +1,0 @@
-module etcdmaint.test/flate
-
-go 1.22
