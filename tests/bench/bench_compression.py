@@ -1,21 +1,19 @@
-"""Framing and unframing beside Go's compress/flate: `python -m tests.bench.bench_compression`.
+"""The codec beside the Go package of Kubernetes 1.38: `python -m tests.bench.bench_compression`.
 
-One run, one core, the two taking turns, the best of many rounds each: a noisy machine slows both
-alike. Go frames with a writer that is reset and a reader that is reset, as an API server would.
+Both run alternately on one core and are measured by CPU time. It exits with 1 if Go is faster anywhere.
 `--write PATH` renders what was measured as the page that docs/ has.
 """
 
 from __future__ import annotations
 
 import argparse
-import json
+import base64
 import os
 import platform
 import random
-import struct
+import statistics
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import zlib
@@ -28,23 +26,15 @@ from isal import igzip_lib, isal_zlib
 from zlib_ng import zlib_ng
 
 from etcdmaint.compression import frame
+from etcdmaint.compression.frame_size import api_server_frame_size
 from etcdmaint.compression.rule import CompressionAlgorithm, CompressionRule
 from etcdmaint.compression.transformer import Identity, Transformer
-from tests.controlplane.cache import cache_dir
-from tests.controlplane.golang import toolchain
-from tests.fuzz.judge import GO_MODULE, go_flate
+from tests.released.library import Library, released_library
 
 from .bench_compression_objects import Objects, of_size
 
 SIZES = {"1 KB": 1000, "14 KB": 14_000, "256 KB": 256_000}
-TARGETS = {
-    ("encode", "1 KB"): 2.0,
-    ("encode", "14 KB"): 3.0,
-    ("encode", "256 KB"): 3.0,
-    ("decode", "1 KB"): 1.0,
-    ("decode", "14 KB"): 1.5,
-    ("decode", "256 KB"): 2.0,
-}
+COMPARED = {"256 B": 256, "4 KB": 4000, "64 KB": 64_000, "1 MB": 1_000_000, **SIZES}
 _KEY = b"/registry/pods/default/web"
 
 
@@ -61,82 +51,40 @@ class Line:
     def factor(self) -> float:
         return self.ours / self.go
 
-    @property
-    def target(self) -> float:
-        return TARGETS[self.operation, self.size]
-
-
-class Go:
-    """The Go program with some objects in its memory."""
-
-    def __init__(self, objects: list[bytes]) -> None:
-        with tempfile.NamedTemporaryFile(delete=False) as file:
-            for value in objects:
-                file.write(struct.pack("<I", len(value)) + value)
-        self._process = subprocess.Popen(
-            [str(go_flate()), "bench", file.name],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-            env=os.environ | {"GOMAXPROCS": "1"},
-        )
-        told = self._answer()
-        Path(file.name).unlink()
-        self.ratio = told["plain"] / told["stored"]
-
-    def seconds(self, operation: str, rounds: int) -> float:
-        assert self._process.stdin
-        self._process.stdin.write(f"{operation} {rounds}\n")
-        self._process.stdin.flush()
-        return self._answer()["seconds"]
-
-    def close(self) -> None:
-        assert self._process.stdin
-        assert self._process.stdout
-        self._process.stdin.close()
-        self._process.wait()
-        self._process.stdout.close()
-
-    def _answer(self) -> dict[str, float]:
-        assert self._process.stdout
-        answer: dict[str, float] = json.loads(self._process.stdout.readline())
-        return answer
-
 
 def seconds(work: Callable[[bytes], object], values: list[bytes], rounds: int) -> float:
-    """How long so many rounds over all values take."""
-    start = time.perf_counter()
+    """The CPU time of so many rounds over all values."""
+    start = time.thread_time()
     for _ in range(rounds):
         for value in values:
             work(value)
-    return time.perf_counter() - start
+    return time.thread_time() - start
 
 
-def beside_go(repeats: int) -> tuple[list[Line], dict[str, tuple[float, float]]]:
-    """The comparison, and the ratios (ours, Go's) of each size."""
-    lines, ratios = [], {}
-    for name, size in SIZES.items():
-        objects = of_size(size, 32)
-        frames = [frame.encode(value) for value in objects]
+def beside_go(go: Library, repeats: int) -> list[Line]:
+    """The comparison. Both decode the frames that Go wrote."""
+    lines = []
+    for name, size in sorted(COMPARED.items(), key=lambda each: each[1]):
+        objects = of_size(size, max(4, min(128, 1_000_000 // size)))
+        frames = [go.encode(value) for value in objects]
         plain = sum(map(len, objects))
         rounds = max(1, 1_500_000 // plain)
-        go = Go(objects)
-        ratios[name] = (plain / sum(map(len, frames)), go.ratio)
         for operation, work, values in (
             ("encode", frame.encode, objects),
             ("decode", frame.decode, frames),
         ):
-            best = [float("inf")] * 2
-            for _ in range(repeats):
-                best[0] = min(best[0], seconds(work, values, rounds))
-                best[1] = min(best[1], go.seconds(operation, rounds))
-            ours, theirs = (plain * rounds / each for each in best)
+            times = [
+                (seconds(work, values, rounds), go.seconds(operation, values, rounds))
+                for _ in range(repeats)
+            ]
+            ours, theirs = (
+                plain * rounds / statistics.median(each) for each in zip(*times, strict=True)
+            )
             lines.append(Line(operation, name, ours, theirs))
             print(
                 f"{operation} {name}: {ours / 1e6:.0f} MB/s, Go {theirs / 1e6:.0f}, {ours / theirs:.2f}"
             )
-        go.close()
-    return lines, ratios
+    return lines
 
 
 def alternatives(repeats: int) -> list[tuple[str, str, list[float], str]]:
@@ -191,10 +139,10 @@ def overhead(repeats: int) -> dict[str, float]:
     def each(work: Callable[[], object]) -> float:
         best = float("inf")
         for _ in range(repeats):
-            start = time.perf_counter()
+            start = time.thread_time()
             for _ in range(times):
                 work()
-            best = min(best, time.perf_counter() - start)
+            best = min(best, time.thread_time() - start)
         return best / times * 1e6
 
     bare = each(lambda: identity.from_storage(small, _KEY))
@@ -245,8 +193,8 @@ def _together(
     running = [threading.Thread(target=loop) for _ in range(count)]
     for thread in running:
         thread.start()
-    barrier.wait()
     start = time.perf_counter()
+    barrier.wait()
     for thread in running:
         thread.join()
     return time.perf_counter() - start
@@ -289,114 +237,84 @@ def memory() -> list[tuple[int, float]]:
     return rows
 
 
-# Of the proposal's production data: the class, the median ratio.
-KEP_PODS = {
-    3500: 1.75,
-    6700: 2.43,
-    14_600: 2.75,
-    34_200: 2.56,
-    76_600: 4.10,
-    162_500: 3.36,
-    278_500: 6.15,
-}
-# Of its fixtures: one real object of each kind.
-KEP_FIXTURES = {"Event": 1.85, "Lease": 1.35, "Node": 2.05, "ConfigMap": 1.38, "Secret": 1.43,
-                "Deployment": 4.72, "Job": 4.67, "Endpoints": 2.05, "Service": 1.66, "Pod": 4.87}  # fmt: skip
-
-
-def ratios_of_kinds() -> list[tuple[str, int, float, float, float | None]]:
-    """Kind, bytes, our ratio, Go's, the proposal's figure for the kind or the size class."""
-    source = Objects(6264)
-    samples: list[tuple[str, list[bytes], float | None]] = [
-        (f"Pod of {size / 1000:.1f} KB, generated", [source.pod(size) for _ in range(8)], told)
-        for size, told in KEP_PODS.items()
-    ]
-    samples += [
-        ("Event, generated", [source.event() for _ in range(30)], KEP_FIXTURES["Event"]),
-        ("Lease, generated", [source.lease() for _ in range(30)], KEP_FIXTURES["Lease"]),
-        ("Node, generated", [source.node() for _ in range(8)], KEP_FIXTURES["Node"]),
-        ("custom resource, generated", [source.custom(14_000) for _ in range(8)], None),
-    ]
-    samples += _vectors()
+def savings(go: Library) -> list[tuple[str, int, float, float, float]]:
+    """Kind, mean size, and the share saved: by our frames, by Go's, and as `storage estimate` predicts Go's."""
+    source, rng = Objects(6264), random.Random(6264)
+    kinds: dict[str, Callable[[], bytes]] = {
+        "Lease": source.lease,
+        "Event": source.event,
+        "small custom resource": lambda: source.custom(1100),
+        "certificate": lambda: source.lease() + base64.encodebytes(rng.randbytes(900)),
+        "small Pod": lambda: source.pod(3500),
+        "Node": source.node,
+        "custom resource": lambda: source.custom(14_000),
+        "Pod": lambda: source.pod(14_600),
+        "large Pod": lambda: source.pod(160_000),
+        "archive in base64": lambda: source.lease() + base64.b64encode(rng.randbytes(200_000)),
+    }
     rows = []
-    for name, values, told in samples:
+    for name, make in kinds.items():
+        values = [make() for _ in range(20)]
         plain = sum(map(len, values))
-        go = Go(values)
+        ours = sum(len(frame.encode(value)) for value in values)
+        theirs = sum(len(go.encode(value)) for value in values)
+        predicted = sum(map(api_server_frame_size, values))
         rows.append(
             (
                 name,
                 plain // len(values),
-                plain / sum(len(frame.encode(value)) for value in values),
-                go.ratio,
-                told,
+                1 - ours / plain,
+                1 - theirs / plain,
+                1 - predicted / plain,
             )
         )
-        go.close()
-    return rows
-
-
-def _vectors() -> list[tuple[str, list[bytes], float | None]]:
-    from tests.unit.compression.vectors import cases, octets
-
-    by_kind: dict[str, list[bytes]] = {}
-    for case in cases("storage_values"):
-        value = octets(case["value"])
-        by_kind.setdefault(f"{case['object_kind']} ({case['form']})", []).append(value)
-    rows = [
-        (f"{kind}, vectors", values, KEP_FIXTURES.get(kind.split()[0]) if "proto" in kind else None)
-        for kind, values in by_kind.items()
-        if sum(map(len, values)) / len(values) > 250
-    ]
-    realistic = [case for case in cases("frames") if case["kind"] == "realistic"]
-    rows += [(case["name"], [frame.decode(octets(case["value"]))], None) for case in realistic]
     return rows
 
 
 def page(
     lines: list[Line],
-    ratios: dict[str, tuple[float, float]],
+    versions: dict[str, str],
     others: list[tuple[str, str, list[float], str]],
     added: dict[str, float],
     scaling: list[tuple[str, str, dict[int, float]]],
     resident: list[tuple[int, float]],
-    kinds: list[tuple[str, int, float, float, float | None]],
+    kinds: list[tuple[str, int, float, float, float]],
 ) -> str:
     """Everything as Markdown."""
-    go = subprocess.run([str(go_flate())], capture_output=True, text=True, check=False)
-    assert "usage" in go.stderr
-    version = toolchain(GO_MODULE, cache_dir()).version
     out = [
-        "# Compression: figures",
+        "# Compression benchmarks",
         "",
         (
-            f"Made by `python -m tests.bench.bench_compression --write "
-            "docs/benchmarks/compression.md` with Python "
-            f"{platform.python_version()} and Go {version} on {os.cpu_count()} shared CPUs "
-            f"({_processor()}). ISA-L writes, zlib-ng reads. Both columns come from one run on one core, "
-            "the two taking turns, the best of many rounds each. The objects are generated from a seed: "
-            "Pods, Nodes and custom resources, and at 1 KB Events, Leases and custom resources."
+            "Made by `python -m tests.bench.bench_compression --write docs/benchmarks/compression.md` "
+            f"with Python {platform.python_version()}, {versions['go']} and k8s.io/apiserver "
+            f"{versions['k8s.io/apiserver']}, on {os.cpu_count()} shared CPUs ({_processor()}) at a load "
+            f"average of {os.getloadavg()[0]:.0f}. Because other work shares the machine, all speeds except "
+            "those of threads are by CPU time. The objects are generated from a seed: Pods, Nodes and "
+            "custom resources, and up to 1 KB Events, Leases and custom resources."
         ),
         "",
-        "## Beside Go's compress/flate at level 1 with hash/crc32",
+        "## Speed beside Kubernetes 1.38",
         "",
-        "Whole frames both ways, MB of plaintext a second.",
+        (
+            "`frame.encode` and `frame.decode` beside the transformer of `pkg/storage/value/compression`, "
+            "in MB of plaintext per second. The two run alternately on one core, and each figure is the "
+            "median of the runs. Both decode the frames that Go wrote. Go's time includes the metrics "
+            "that its transformer always records, and excludes garbage collection."
+        ),
         "",
-        "| | size | etcdmaint | Go | factor | target |",
-        "|---|---|---|---|---|---|",
+        "| | size | etcdmaint | Go | factor |",
+        "|---|---|---|---|---|",
     ]
     for line in lines:
         out.append(
             f"| {line.operation} | {line.size} | {line.ours / 1e6:.0f} | {line.go / 1e6:.0f} "
-            f"| {line.factor:.2f} | {line.target} |"
+            f"| {line.factor:.2f} |"
         )
-    out += ["", "| ratio of these objects | etcdmaint | Go | better by |", "|---|---|---|---|"]
-    for size, (ours, theirs) in ratios.items():
-        out.append(f"| {size} | {ours:.3f} | {theirs:.3f} | {100 * (ours / theirs - 1):+.1f} % |")
     out += [
         "",
-        "## The libraries that could have been taken",
+        "## Other DEFLATE libraries",
         "",
-        "The stream alone, without frame and checksum, MB of plaintext a second.",
+        "ISA-L writes and zlib-ng reads. The stream alone, in MB of plaintext per second.",
         "",
         "| | library | 1 KB | 14 KB | 256 KB | ratios |",
         "|---|---|---|---|---|---|",
@@ -416,10 +334,9 @@ def page(
         "## Threads",
         "",
         (
-            "MB of plaintext a second, all threads together, two CPUs. The libraries let go of the "
-            "interpreter's lock while they work; at 1 KB taking it back costs as much as the work, and "
-            "threads gain little or lose. Each figure is the best of many short whiles; on a machine "
-            "whose CPUs others use too, two threads seldom have both."
+            "MB of plaintext per second of wall time, for all threads together. The libraries release the "
+            "GIL while they work; at 1 KB, acquiring it again costs as much as the work. Each figure is "
+            "the best of many short runs, because two threads seldom get both CPUs of a busy machine."
         ),
         "",
         "| | size | 1 | 2 | 16 | 2 against 1 | 16 against 1 |",
@@ -445,19 +362,21 @@ def page(
         "|---|---|",
         *(f"| {count} | {each / 2**20:.2f} |" for count, each in resident),
         "",
-        "## Ratio by kind",
+        "## Bytes saved, and the estimate",
         "",
         (
-            "The proposal's Pods are of one production cluster, by size class; its other figures are of one "
-            "fixture object of the kind, mostly of another size. Its rows must not be pooled, nor these."
+            "The share of the bytes that is saved, for 20 generated objects of each kind. `storage estimate` "
+            "predicts Go's saving; the last column is its relative error."
         ),
         "",
-        "| | bytes | etcdmaint | Go | the proposal |",
-        "|---|---|---|---|---|",
+        "| | bytes | etcdmaint | Go | estimate | error |",
+        "|---|---|---|---|---|---|",
     ]
-    for name, size_of, ours, theirs, told in kinds:
-        figure = f"{told:.2f}" if told else ""
-        out.append(f"| {name} | {size_of:,} | {ours:.2f} | {theirs:.2f} | {figure} |")
+    for name, mean, ours, theirs, predicted in kinds:
+        error = predicted / theirs - 1
+        out.append(
+            f"| {name} | {mean:,} | {ours:.1%} | {theirs:.1%} | {predicted:.1%} | {error:+.1%} |"
+        )
     return "\n".join(out) + "\n"
 
 
@@ -476,19 +395,18 @@ def main() -> None:
     asked = parser.parse_args()
     everything = os.sched_getaffinity(0)
     os.sched_setaffinity(0, {max(everything)})
-    lines, ratios = beside_go(asked.repeats)
+    with released_library() as go:
+        lines, kinds, versions = beside_go(go, asked.repeats), savings(go), go.versions()
     others = alternatives(asked.repeats)
     added = overhead(asked.repeats)
-    kinds = ratios_of_kinds()
     os.sched_setaffinity(0, everything)
-    scaling = threads(16 * asked.repeats)
-    text = page(lines, ratios, others, added, scaling, memory(), kinds)
+    scaling = threads(2 * asked.repeats)
+    text = page(lines, versions, others, added, scaling, memory(), kinds)
     if asked.write:
         asked.write.parent.mkdir(parents=True, exist_ok=True)
         asked.write.write_text(text)
-    missed = [line for line in lines if line.factor < line.target]
-    for line in missed:
-        print(f"missed: {line.operation} {line.size}: {line.factor:.2f} of {line.target}")
+    if slower := [f"{line.operation} {line.size}" for line in lines if line.factor <= 1]:
+        sys.exit(f"Go is faster at: {', '.join(slower)}")
 
 
 if __name__ == "__main__":

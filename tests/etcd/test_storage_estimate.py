@@ -65,7 +65,7 @@ def test_every_figure_on_the_way_there_comes_true(
     """Rewrite everything as the policy would, and look at etcd's own file each time."""
     cluster, values = filled
     member = cluster.members[0]
-    found = estimate(etcdmaint, cluster)
+    found = estimate(etcdmaint, cluster, "--gateway")
     file = found["file"]
     assert file["fill"]["quota"] == 64 << 20
     assert file["live"] == pytest.approx(member.status().db_size, rel=0.03)

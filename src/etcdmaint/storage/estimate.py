@@ -17,17 +17,19 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
-from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, encode
+from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
+from etcdmaint.compression.frame_size import api_server_frame_size
 from etcdmaint.compression.resources import INTERNAL, Keyspace, ResourceTable
 from etcdmaint.compression.stored_value import FRAMED, Decrypt, examine
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.storage.storage_statistics import none_for
 
 MIN_SIZES: Final = (256, 512, 1024, 2048, 4096, 8192, 16384)
 SECRETS: Final = "secrets"
 
 # Of the quota; what else is written meanwhile needs room as well.
-FULL: Final = 0.9
+FULL: Final = float(HEADROOM_LIMIT)
 
 PAGE = 4096
 _PAGE_HEADER = 16
@@ -119,6 +121,7 @@ class Estimator:
         decrypt_for: Callable[[str, str], Decrypt | None] = none_for,
         min_size: int = 1024,
         include_secrets: bool = False,
+        frame_size: Callable[[bytes], int] = api_server_frame_size,
     ) -> None:
         def make(name: str, found: tuple[str, str] | None) -> ResourceEstimate:
             secret = found == ("", SECRETS) and not include_secrets
@@ -128,6 +131,7 @@ class Estimator:
 
         self.live, self.written, self.then = Packer(), Packer(), Packer()
         self._min_size = min_size
+        self._frame_size = frame_size
         self._min_sizes = sorted({*MIN_SIZES, min_size})
         self._table = ResourceTable(keyspace, make)
 
@@ -166,7 +170,7 @@ class Estimator:
             elif (plaintext := self._plaintext(row, key, value)) is not None:
                 size = len(plaintext)
                 # Encryption adds the same to either.
-                framed = bare - size + len(encode(plaintext))
+                framed = bare - size + self._frame_size(plaintext)
                 for min_size, saving in row.savings.items():
                     if size >= min_size:
                         saving.values += 1

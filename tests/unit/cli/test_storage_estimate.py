@@ -90,3 +90,9 @@ def test_without_a_quota_that_is_known_nothing_is_said_to_fit(
     said = etcdmaint("storage", "estimate", "-o", "wide")
     assert "the quota is not known: give it with --quota-backend-bytes" in said.out
     assert "1 Secrets are left out" in said.err
+
+
+def test_the_advice_names_the_command_that_compresses(cluster, etcdmaint):
+    assert "`etcdmaint compression enable pods`" in etcdmaint("storage", "estimate").err
+    assert "`etcdmaint gateway enable pods`" in etcdmaint("storage", "estimate", "--gateway").err
+    assert "enable" not in etcdmaint("storage", "estimate", "--min-size=6000").err

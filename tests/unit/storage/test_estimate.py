@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from etcdmaint.compression import frame
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
+from etcdmaint.compression.frame_size import gateway_frame_size
 from etcdmaint.compression.policy import Policy, Stage
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypted
@@ -35,7 +36,7 @@ PODS = [
 
 
 def estimated(entries: list[KeyValue], **options: object) -> Estimator:
-    estimator = Estimator(Keyspace(), **options)
+    estimator = Estimator(Keyspace(), frame_size=gateway_frame_size, **options)
     estimator.add(entries)
     return estimator
 

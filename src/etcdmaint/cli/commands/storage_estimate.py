@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import dataclass
 from functools import partial
 
@@ -13,6 +14,7 @@ from etcdmaint.cli.options import SIZE, output_option
 from etcdmaint.cli.scanning import ClusterReading, Reading, Scope, reading, watched, with_scope
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
+from etcdmaint.compression.frame_size import api_server_frame_size, gateway_frame_size
 from etcdmaint.errors import ClusterNotHealthy, InvalidInput
 from etcdmaint.quantities import format_bytes
 from etcdmaint.storage.estimate import (
@@ -26,7 +28,7 @@ from etcdmaint.storage.estimate import (
 
 SIDE_CHANNEL = (
     "the length of a compressed Secret tells how well its content compresses, also under encryption, "
-    "to whoever can see that length and write part of the Secret: KEP-6264 compresses Secrets only "
+    "to whoever can see that length and write part of the Secret: Kubernetes compresses Secrets only "
     "where the policy names them"
 )
 
@@ -135,6 +137,9 @@ def _tell_file(file: FileForecast, size: str) -> None:
     type=SIZE,
     help="The members' own --quota-backend-bytes, if etcd does not report it.",
 )
+@click.option(
+    "--gateway", is_flag=True, help="Estimate for a gateway, not for API servers of 1.38."
+)
 @output_option()
 def estimate(
     connection: ConnectionOptions,
@@ -143,14 +148,17 @@ def estimate(
     include_secrets: bool,
     quota: int | None,
     style: str,
+    gateway: bool = False,
 ) -> int:
-    """Estimate what KEP-6264's compression would save, by compressing every stored value in memory.
+    """Estimate what storage compression would save, by compressing every stored value in memory.
 
     Shows the savings by resource and by minSize, and how large etcd's file would get while compression is
     enabled and afterwards. Nothing is written.
     """
     if not 64 <= min_size < MAX_PLAINTEXT_BYTES:
         raise InvalidInput("--min-size", f"must be at least 64 and below {MAX_PLAINTEXT_BYTES}")
+    if gateway and scope.chain:
+        raise InvalidInput("--encryption-config", "a gateway does not compress encrypted values")
 
     async def work() -> int:
         from etcdmaint.storage.scan import ScanProgress
@@ -160,6 +168,7 @@ def estimate(
             decrypt_for=scope.decrypt_for,
             min_size=min_size,
             include_secrets=include_secrets,
+            frame_size=gateway_frame_size if gateway else api_server_frame_size,
         )
         progress = ScanProgress(scope.spans)
         async with reading(connection, scope) as etcd:
@@ -197,7 +206,12 @@ def estimate(
         elif number := estimator.secrets_left_out:
             console.print_note(f"{number} Secrets are left out; --include-secrets includes them")
         if unread := sum(row.not_read for row in resources):
-            console.print_note(f"{unread} values are encrypted or damaged, and left out")
+            hint = "" if scope.chain or gateway else "; --encryption-config decrypts them"
+            console.print_note(f"{unread} values are encrypted or damaged, and left out{hint}")
+        best = max(resources, key=lambda row: row.saved_bytes, default=None)
+        if best and best.saved_bytes > 0:
+            command = f"etcdmaint {'gateway' if gateway else 'compression'} enable {shlex.quote(best.resource)}"
+            console.print_note(f"to compress the resource that saves the most, run `{command}`")
         return 0
 
     return run(work())
