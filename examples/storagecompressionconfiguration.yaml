@@ -1,6 +1,6 @@
 # What the API servers in front of an etcd are to compress (KEP-6264), published as the ConfigMap
-# demo-storage-compression for their --storage-compression-config, and what is stored there now. Until
-# API servers have the KEP, it is judged and counted, and nothing is published that they could not load.
+# demo-storage-compression for their --storage-compression-config, and what is stored there now. It is
+# published only for API servers that would start with it: see docs/how-to/compress.md.
 apiVersion: etcdmaint.io/v1alpha1
 kind: EtcdConnection
 metadata:
@@ -19,7 +19,7 @@ spec:
     name: kube-etcd
   resources:
     # The first entry that matches counts. Secrets are in no wildcard.
-    - resources: [events, events.events.k8s.io]
+    - resources: [events]
       algorithm: None
     - resources: ["*.*"]
       algorithm: Deflate

@@ -85,6 +85,7 @@ class OperatorOptions:
     etcd_address_map: str | None = None
     take_over: bool = False
     accept_older_crd: bool = False
+    migration_object: str = ""
     timing: Timing | None = None
     connection_intervals: ConnectionIntervals = field(default_factory=ConnectionIntervals)
     compression_intervals: CompressionIntervals = field(default_factory=CompressionIntervals)
@@ -190,7 +191,7 @@ class Operator:
             self._defrags,
             policies,
             *clusters,
-            CompressionController(deps, options.compression_intervals),
+            CompressionController(deps, options.compression_intervals, options.migration_object),
         )
         metrics.StateCollector(self._show_state)
 

@@ -30,11 +30,17 @@ features:
   # -- Maintain the EtcdClusters of Cozystack's etcd-operator. Their certificates and passwords are in their
   # own namespaces, so the operator may read the Secrets of every namespace.
   etcdClusters: false
-  # -- Publish StorageCompressionConfigurations: the operator may read and write ConfigMaps.
+  # -- Publish StorageCompressionConfigurations: the operator may read and write ConfigMaps, and read the
+  # metrics of the API servers.
   storageCompression: false
 # -- Namespaces of EtcdConnections that use TLS or a password: the operator may read the Secrets there. With
 # features.etcdClusters it may everywhere, and with watchNamespaces in those namespaces.
 secretNamespaces: [kube-system]
+
+compression:
+  # -- NAMESPACE/NAME of the one StorageCompressionConfiguration for which the operator creates
+  # StorageVersionMigrations, with features.storageCompression. Empty: it gets no right to create any.
+  migrationObject: kube-system/kube-etcd
 
 crds:
   # -- Keep the CRDs, and with them every object, when the release is uninstalled.

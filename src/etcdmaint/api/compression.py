@@ -80,6 +80,12 @@ class GatewaySpec(Spec):
     compress: Annotated[tuple[str, ...], AS_TUPLE, Field(max_length=MAX_ENTRIES)] = ()
 
 
+class MigrationSpec(Spec):
+    """Whether stored objects are rewritten once all API servers have loaded the policy."""
+
+    enabled: bool = False
+
+
 class StorageCompressionSpec(Spec):
     """The policy, for which etcd it is, and how what is stored there is counted."""
 
@@ -88,6 +94,7 @@ class StorageCompressionSpec(Spec):
     resources: Annotated[tuple[EntrySpec, ...], AS_TUPLE, Field(max_length=MAX_ENTRIES)] = ()
     audit: AuditSpec = Field(default_factory=AuditSpec)
     gateway: GatewaySpec | None = None
+    migration: MigrationSpec = Field(default_factory=MigrationSpec)
 
 
 class ApiServerStatus(Status):
@@ -169,6 +176,53 @@ class GatewaysStatus(Status):
     gateways: Annotated[tuple[GatewayRow, ...], readable(GatewayRow, "name")] = ()
 
 
+class ApiServerRow(Status):
+    """One API server, and the hash of the file that it has loaded: "" for none, None if it did not answer."""
+
+    address: Annotated[str, Field(min_length=1)]
+    version: str | None = None
+    hash: str | None = None
+    current: bool | None = None
+
+
+class MigrationPhase(StrEnum):
+    """Where a migration is. The command line can take over from BLOCKED."""
+
+    WAITING = "Waiting"
+    MIGRATING = "Migrating"
+    BLOCKED = "Blocked"
+    COMPACTING = "Compacting"
+    DEFRAGMENTING = "Defragmenting"
+    COMPLETE = "Complete"
+    FAILED = "Failed"
+
+
+class MigrationStatus(Status):
+    """The whole state of the migration to the file with this `hash`.
+
+    All API servers had loaded it at `revision`, and the last resource was migrated at `migrated_revision`.
+    `compressed` outlives a policy: the resources that may have frames, which encryption hides.
+    """
+
+    hash: str | None = None
+    phase: Word[MigrationPhase] | None = None
+    reason: str = ""
+    message: str = ""
+    progress: str | None = None
+    revision: Int64 | None = None
+    pending: Annotated[tuple[str, ...], AS_TUPLE] = ()
+    migrated: Annotated[tuple[str, ...], AS_TUPLE] = ()
+    compressed: Annotated[tuple[str, ...], AS_TUPLE] = ()
+    written: Count | None = None
+    written_at: Time | None = None
+    migrated_revision: Int64 | None = None
+
+    @property
+    def receipt(self) -> str:
+        """The value of MIGRATED_ANNOTATION that says that the next resource is done."""
+        return f"{self.revision}/{''.join(self.pending[:1])}"
+
+
 class CompressionCondition(StrEnum):
     """Condition types of a StorageCompressionConfiguration."""
 
@@ -179,6 +233,8 @@ class CompressionCondition(StrEnum):
     DAMAGED = "Damaged"
     CONVERGED = "Converged"
     REVERSIBLE = "Reversible"
+    FITS = "Fits"
+    MIGRATED = "Migrated"
 
 
 class StorageCompressionStatus(ResourceStatus):
@@ -190,6 +246,10 @@ class StorageCompressionStatus(ResourceStatus):
     api_server: ApiServerStatus | None = None
     last_audit: AuditStatus | None = None
     gateways: GatewaysStatus | None = None
+    api_servers: Annotated[tuple[ApiServerRow, ...], readable(ApiServerRow, "address")] | None = (
+        None
+    )
+    migration: MigrationStatus | None = None
 
 
 class StorageCompressionConfiguration(CustomResource):

@@ -29,6 +29,9 @@ CLUSTER_LABEL: Final = f"{COZYSTACK_GROUP}/cluster"
 POLICY_HASH_ANNOTATION: Final = "etcdmaint.io/storage-compression-hash"
 """On the ConfigMap of a StorageCompressionConfiguration: what its file hashes to."""
 
+MIGRATED_ANNOTATION: Final = "etcdmaint.io/migrated"
+"""On a StorageCompressionConfiguration: the command line has migrated the resource that was next."""
+
 OTHER_CONTROLLER_LEASE: Final = "aa20b3a9.etcd-operator.cozystack.io"
 """While a Lease of this name is fresh, another controller acts on EtcdDefrags of EtcdClusters."""
 

@@ -22,6 +22,7 @@ from etcdmaint.kube.access import ApiAccess
 from etcdmaint.kube.api_servers import api_server_hosts, served_resource
 from etcdmaint.kube.client import Json, KubeApi, KubeError
 from etcdmaint.kube.cluster_identity import unproven_reason
+from etcdmaint.kube.fleet import LoadedPolicy
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.quantities import format_bytes
 from etcdmaint.storage.verification import ApiServer
@@ -33,11 +34,6 @@ if TYPE_CHECKING:
 _METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 _LATER = (429, 503, 504)
 _PATIENCE, _RETRY_SECONDS = 30.0, 1.0
-_POLICY_HASH = re.compile(
-    r'^apiserver_storage_compression_last_config_info\{[^}]*\bhash="([^"]*)"[^}]*\} 1', re.MULTILINE
-)
-# Two processes have not begun in the same hundredth of a second.
-_PROCESS = re.compile(r"^process_start_time_seconds (\S+)", re.MULTILINE)
 _STORAGE = re.compile(
     r"^apiserver_(resource_objects|storage_objects|resource_size_estimate_bytes|storage_size_bytes)"
     r"\{([^}]*)\} (\S+)",
@@ -139,10 +135,9 @@ class ApiServerClient:
             metrics = await self._api.text("/metrics")
         except KubeError:
             return ApiServer(self.url, version, None)
-        policy, process = _POLICY_HASH.search(metrics), _PROCESS.search(metrics)
-        return ApiServer(
-            self.url, version, policy[1] if policy else "", process[1] if process else ""
-        )
+        loaded = LoadedPolicy.parse(metrics)
+        # Two processes have not begun in the same hundredth of a second.
+        return ApiServer(self.url, version, loaded.hash, loaded.started)
 
     async def cluster_uid(self) -> str:
         """Read the UID of Namespace kube-system, which no two clusters share."""

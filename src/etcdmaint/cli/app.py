@@ -51,6 +51,11 @@ COMMANDS = {
     "storage rewrite": "Write stored values again, compressed or uncompressed.",
     "storage validate": "Validate a configuration file for kube-apiserver.",
     "storage verify-downgrade": "Verify that no compressed value is left.",
+    "compression enable": "Compress resources, and migrate what is stored.",
+    "compression install": "Restart this host's kube-apiserver with the policy.",
+    "compression status": "Show the file of each API server, and the migration.",
+    "compression migrate": "Rewrite the objects that disagree with the policy.",
+    "compression disable": "Store resources uncompressed again, and verify that.",
     "gateway enable": "Compress a resource, or verify first that it can be compressed.",
     "gateway status": "Show what gateways compress, and how API servers reach etcd.",
     "gateway disable": "Stop compressing a resource, and write it back uncompressed.",
@@ -64,7 +69,8 @@ A command without a line is hidden: no person needs it."""
 
 GROUPS = {
     "storage": "Inspect what Kubernetes stores in etcd.",
-    "gateway": "Compress what kube-apiserver stores in etcd.",
+    "compression": "Have kube-apiserver compress, from Kubernetes 1.38 on.",
+    "gateway": "Compress with a gateway, before Kubernetes 1.38.",
 }
 
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)

@@ -59,10 +59,15 @@ async def compact_until_now(connection: ConnectionOptions, interval: float) -> N
 
     async with await connection.open() as cluster:
         member, found = await ask_any(cluster, lambda member: member.range(b"\0"))
-        while (compacted := await read_compacted(member)) < found.header.revision:
-            result = await hold_round(connection, interval)
-            if result.exit_code != ExitCode.DONE:
-                result.tell(wide=False)
+        async with asyncio.TaskGroup() as group:
+            rounds = group.create_task(_hold_rounds(connection, interval))
+            # An API server may get there in the middle of a round.
+            while True:
+                _, compacted = await ask_any(cluster, read_compacted)
+                if compacted >= found.header.revision:
+                    break
+                await asyncio.sleep(min(interval / 2, 2.0))
+            rounds.cancel()
         # A member counts the pages that it has freed when it writes again: a lease is the least to write.
         for _ in range(2):
             await member.lease_revoke((await member.lease_grant(60))[0])
@@ -70,6 +75,13 @@ async def compact_until_now(connection: ConnectionOptions, interval: float) -> N
                 # It has been compacted to this revision: etcd only waits until that is carried out.
                 with suppress(RevisionCompacted):
                     await voter.compact(compacted, physical=True, timeout=PHYSICAL_TIMEOUT)
+
+
+async def _hold_rounds(connection: ConnectionOptions, interval: float) -> None:
+    while True:
+        result = await hold_round(connection, interval)
+        if result.exit_code != ExitCode.DONE:
+            result.tell(wide=False)
 
 
 def result_of(held: Round, state: State) -> CompactResult:

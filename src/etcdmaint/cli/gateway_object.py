@@ -5,67 +5,38 @@ Only the operator writes the policy to etcd, after it has checked the object.
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.options import ObjectName, Parsed
-from etcdmaint.cli.resource_names import resource_named
+from etcdmaint.cli.compression_object import CONNECTION as CONNECTION
+from etcdmaint.cli.compression_object import CompressionObject
+from etcdmaint.compression.policy_edit import with_entry, without
 from etcdmaint.compression.resources import BUILT_IN, named
 from etcdmaint.host.static_pods import MANIFESTS, read_pods
 
 if TYPE_CHECKING:
     from etcdmaint.api.compression import StorageCompressionStatus
-    from etcdmaint.api.names import Resource
-    from etcdmaint.kube.client import Json, KubeApi
+    from etcdmaint.kube.client import Json
 
-RESOURCE = Parsed("resource", resource_named)
-CONNECTION: Final = ObjectName("kube-system", "kube-etcd")
-"""What `etcdmaint connect` creates."""
 GATEWAY_URL: Final = "https://127.0.0.1:2389"
 """As examples/gateway.yaml has it."""
 
 _BUSY: Final = ("/events", "coordination.k8s.io/leases", "/pods", "/nodes")
 """Built-in resources that are written often and gain little: they stay connected to etcd directly."""
-_POLL_SECONDS: Final = 0.5
 
 
-class GatewayObject:
-    """The StorageCompressionConfiguration of an EtcdConnection, by default of `etcdmaint connect`'s."""
-
-    def __init__(self, api: KubeApi, connection: ObjectName | None) -> None:
-        self._api = api
-        self._connection = connection or CONNECTION
-        self._cluster = {"kind": "EtcdConnection", "name": self._connection.name}
-
-    async def find(self) -> Json | None:
-        """The oldest for this EtcdConnection, which is the one that counts."""
-        from etcdmaint.api.compression import COMPRESSIONS
-        from etcdmaint.kube.client import NotFound
-
-        try:
-            objects = await self._api.list(COMPRESSIONS, self._connection.namespace)
-        except NotFound:
-            raise click.ClickException(
-                f"this Kubernetes API has no kind {COMPRESSIONS.kind}: install the chart first, with "
-                "--set features.storageCompression=true"
-            ) from None
-        mine = [each for each in objects if each["spec"].get("clusterRef") == self._cluster]
-        return min(mine, key=lambda each: str(each["metadata"]["creationTimestamp"]), default=None)
+class GatewayObject(CompressionObject):
+    """The StorageCompressionConfiguration, as far as it controls gateways."""
 
     async def select(self, resource: str, min_size: str | None, *, compress: bool) -> Json:
         """Have gateways verify this resource too, and store it compressed or not; the object."""
-        entry: Json = {"resources": [resource], "algorithm": "Deflate"}
-        if min_size is not None:
-            entry["minSize"] = min_size
 
         def change(spec: Json) -> None:
             _remove(spec, resource)
-            # The first entry that matches counts.
-            spec["resources"] = [entry, *(spec.get("resources") or [])]
+            spec["resources"] = with_entry(spec["resources"], resource, "Deflate", min_size)
             if compress:
                 spec["gateway"]["compress"].append(resource)
 
@@ -74,30 +45,6 @@ class GatewayObject:
     async def deselect(self, resource: str) -> Json:
         """Have gateways leave this resource as it is; the object."""
         return await self._change(lambda spec: _remove(spec, resource))
-
-    async def _change(self, change: Callable[[Json], None]) -> Json:
-        from etcdmaint.api.compression import COMPRESSIONS
-        from etcdmaint.kube.client import Conflict
-
-        while True:
-            found = await self.find()
-            obj = found or {
-                "apiVersion": COMPRESSIONS.api_version,
-                "kind": COMPRESSIONS.kind,
-                "metadata": {"name": self._connection.name},
-                "spec": {"clusterRef": self._cluster},
-            }
-            change(obj["spec"])
-            write = self._api.create if found is None else self._api.replace
-            try:
-                return await write(COMPRESSIONS, self._connection.namespace, obj)
-            except Conflict:
-                # Another client has just written it: change the newest version then.
-                if found is None and await self.find() is None:
-                    raise click.ClickException(
-                        f"the {COMPRESSIONS.kind} {self._connection} is for another etcd: rename it, or "
-                        "set its spec.clusterRef"
-                    ) from None
 
     async def wait(
         self,
@@ -112,7 +59,7 @@ class GatewayObject:
         from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionStatus
 
         told = ""
-        async for found in self._newest(COMPRESSIONS, obj):
+        async for found in self.newest(COMPRESSIONS, obj):
             reason, message = "", "the operator has not seen the change yet"
             status = StorageCompressionStatus.of(found or {})
             if found is None:
@@ -128,37 +75,6 @@ class GatewayObject:
             if tell_flags and reason in ("NoGateway", "NotThroughGateways"):
                 tell_flags()
                 tell_flags = None
-
-    async def defragment(self) -> str:
-        """Have the operator defragment every member; how that ended."""
-        from etcdmaint.api.defrag import ETCD_DEFRAGS
-
-        run = {
-            "apiVersion": ETCD_DEFRAGS.api_version,
-            "kind": ETCD_DEFRAGS.kind,
-            "metadata": {"generateName": "after-compression-"},
-            "spec": {"clusterRef": self._cluster, "rule": {"all": True}},
-        }
-        made = await self._api.create(ETCD_DEFRAGS, self._connection.namespace, run)
-        name = made["metadata"]["name"]
-        console.print_note(f"waiting: EtcdDefrag {self._connection.namespace}/{name}")
-        async for found in self._newest(ETCD_DEFRAGS, made):
-            phase = ((found or {}).get("status") or {}).get("phase")
-            if phase in ("Complete", "Failed"):
-                return f"EtcdDefrag {name}: {phase}"
-        return ""
-
-    async def _newest(self, kind: Resource, obj: Json) -> AsyncIterator[Json | None]:
-        """The object again and again, as it is then; None while the Kubernetes API does not answer."""
-        from etcdmaint.kube.client import Unavailable
-
-        metadata = obj["metadata"]
-        while True:
-            try:
-                yield await self._api.get(kind, metadata["namespace"], metadata["name"])
-            except Unavailable:
-                yield None
-            await asyncio.sleep(_POLL_SECONDS)
 
 
 def condition_of(status: StorageCompressionStatus) -> Mapping[str, Any]:
@@ -177,12 +93,16 @@ def is_converged(status: StorageCompressionStatus) -> bool:
 
 def _remove(spec: Json, resource: str) -> None:
     """Take a resource out of every entry, and entries that are empty then; gateways stay in use."""
-    kept = []
-    for entry in spec.get("resources") or []:
-        names = [name for name in entry["resources"] if name != resource]
-        if names:
-            kept.append({**entry, "resources": names})
-    spec["resources"] = kept
+    if (
+        (spec.get("migration") or {}).get("enabled")
+        and "gateway" not in spec
+        and spec.get("resources")
+    ):
+        raise click.ClickException(
+            "the API servers of this cluster compress by themselves: use `etcdmaint compression`"
+        )
+    spec.pop("migration", None)
+    spec["resources"] = without(spec.get("resources") or (), resource)
     compress = (spec.get("gateway") or {}).get("compress") or []
     spec["gateway"] = {"compress": [name for name in compress if name != resource]}
 

@@ -128,6 +128,13 @@ def _resource(text: str) -> tuple[str, str] | bytes:
     return KEY.read(text) if text.startswith("/") else resource_named(text)
 
 
+limit_rate = option(
+    "--limit-rate",
+    "Read at most this many bytes per second, and pause while etcd responds slowly. 0: no limit.",
+    name="bytes_per_second",
+    type=RATE,
+    default="20Mi",
+)
 with_scope = grouped(
     "scope",
     _scope,
@@ -140,13 +147,7 @@ with_scope = grouped(
         multiple=True,
     ),
     storage_prefix,
-    option(
-        "--limit-rate",
-        "Read at most this many bytes per second, and pause while etcd responds slowly. 0: no limit.",
-        name="bytes_per_second",
-        type=RATE,
-        default="20Mi",
-    ),
+    limit_rate,
     option(
         "--patience",
         "How long to keep trying when no member can be read from during a scan.",

@@ -27,16 +27,21 @@ from etcdmaint.defrag.run import Target
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.handlers.compression_audit import audited, count_stored, damaged, reversible
 from etcdmaint.handlers.compression_gateway import GatewayPublisher
+from etcdmaint.handlers.compression_migration import NEEDS_A_PERSON
 from etcdmaint.handlers.compression_policy import (
     SECRETS_SELECTED,
     PolicyFile,
+    can_compress,
     config_map,
+    corrected,
     is_owned,
     load_refusal,
     published,
     read_policy,
     read_version,
+    unreleased_field,
 )
+from etcdmaint.handlers.compression_rollout import Rollout, dormant
 from etcdmaint.handlers.controller import Controller, Tracked
 from etcdmaint.kube.client import Forbidden, Json, NotFound, Rejected, Unavailable
 from etcdmaint.kube.cluster_identity import unproven_reason
@@ -61,7 +66,11 @@ class CompressionIntervals:
     audit_retry: float = 300.0
     rpc_timeout: float = 5.0
     routes: float = 600.0
-    """Between two checks of how API servers reach etcd."""
+    """Between two checks of how API servers reach etcd, and of which file they have loaded."""
+    migration: float = 5.0
+    """Between two steps of a migration that is under way."""
+    stuck: float = 900.0
+    """After which a migration that writes nothing is reported."""
 
 
 @dataclass(slots=True, eq=False)
@@ -88,6 +97,7 @@ class ConfigurationState(Tracked):
     publisher: GatewayPublisher | None = None
     converged: Condition | None = None
     gateways: GatewaysStatus | None = None
+    rollout: Rollout | None = None
 
     @property
     def age(self) -> tuple[str, str]:
@@ -96,13 +106,19 @@ class ConfigurationState(Tracked):
 
 
 class CompressionController(Controller[ConfigurationState]):
-    """Knows all objects; of two for one etcd the older publishes."""
+    """Knows all objects; of two for one etcd the older publishes.
+
+    `migration_object` is NAMESPACE/NAME of the one that may have StorageVersionMigrations created.
+    """
 
     resource = COMPRESSIONS
 
-    def __init__(self, deps: Dependencies, intervals: CompressionIntervals) -> None:
+    def __init__(
+        self, deps: Dependencies, intervals: CompressionIntervals, migration_object: str = ""
+    ) -> None:
         super().__init__(deps)
         self._intervals = intervals
+        self._migration_object = migration_object
         self._one_audit = asyncio.Semaphore(1)
 
     def track(self, ref: ObjectRef, obj: Json) -> ConfigurationState:
@@ -147,6 +163,7 @@ class CompressionController(Controller[ConfigurationState]):
             current = status.observed_generation == it.generation
             it.cluster_id = status.cluster_id if current else None
             it.audit_failure, it.audit_retry_at = None, 0.0
+            it.rollout = None
             await self.release(it)
         try:
             await self._identify(it)
@@ -156,14 +173,49 @@ class CompressionController(Controller[ConfigurationState]):
         if not all(other.asked for other in older):
             # One of them may turn out to be for the same etcd.
             return _SOON
+        advances = await self._ask_api_servers(it, older)
         said, digest = await self._publish(it, older)
         await self._converge(it, older)
+        if advances and it.rollout and it.target:
+            await it.rollout.advance(it.obj, it.target, lambda: self._report(it, said, digest))
         await self._report(it, said, digest)
         spec = it.file.spec
         if spec and it.target and not it.auditing and self._is_due(it, spec.audit.interval):
             work = self._audit(it, it.target, spec.audit.bytes_per_second)
             it.auditing = self.start_beside(work, f"audit {it.ref}")
+        if it.rollout and it.rollout.under_way:
+            return min(self._intervals.migration, self._intervals.interval)
         return self._intervals.interval
+
+    async def _ask_api_servers(
+        self, it: ConfigurationState, older: list[ConfigurationState]
+    ) -> bool:
+        """Find out which file each has loaded, where they can compress; whether the rollout may go on."""
+        spec, server = it.file.spec, it.server
+        if spec is None or not it.file.data:
+            return False
+        if it.rollout is None:
+            released = isinstance(server, ApiServerStatus) and can_compress(server)
+            if not (released or spec.migration.enabled):
+                return False
+            it.rollout = Rollout(
+                self._deps,
+                it.ref,
+                it.file,
+                allowed=str(it.ref) == self._migration_object,
+                ask_every=self._intervals.routes,
+                stuck_after=self._intervals.stuck,
+                timeout=self._intervals.rpc_timeout,
+            )
+        unknown = server if isinstance(server, Condition) else None
+        if why := unknown or _conflict(it, older) or unreleased_field(spec):
+            it.rollout.hold(it.obj, why)
+            return False
+        # Behind a load balancer any of them may have answered: one that would refuse the file counts.
+        for each in (await it.rollout.observer.refresh()).servers:
+            if (version := read_version(each.version)) and load_refusal(spec, version):
+                it.server = version
+        return True
 
     async def _identify(self, it: ConfigurationState) -> None:
         """Find out which etcd the object is for, whether it is this API server's own, and its version."""
@@ -195,16 +247,11 @@ class CompressionController(Controller[ConfigurationState]):
         """Why the file is not published, None where it is: R116 to R119, R127."""
         if it.file.spec is None or not it.file.data:
             return Condition(False, "InvalidSpec", "the policy is not valid")
-        known = it.cluster_id is not None
-        if same := [other for other in older if known and other.cluster_id == it.cluster_id]:
-            message = (
-                f"{min(same, key=lambda other: other.age).ref} is for the same etcd cluster and older: all "
-                "API servers in front of one etcd need one file"
-            )
-            return Condition(False, "Conflict", message)
+        if conflict := _conflict(it, older):
+            return conflict
         if it.fault is None:
             return load_refusal(it.file.spec, it.server)
-        if known and StorageCompressionStatus.of(it.obj).hash == it.file.hash:
+        if it.cluster_id is not None and StorageCompressionStatus.of(it.obj).hash == it.file.hash:
             # It was right to write it, and nothing is known that has changed.
             return None
         message = f"the etcd of spec.clusterRef cannot be identified: {it.fault}"
@@ -225,6 +272,12 @@ class CompressionController(Controller[ConfigurationState]):
                 found = None
             owned = found is not None and is_owned(found, ref)
             if refusal is not None:
+                if found and owned and (fixed := corrected(found)):
+                    self._deps.leadership.assert_held()
+                    await api.replace(
+                        CONFIG_MAPS, ref.namespace, config_map(name, ref, fixed, found)
+                    )
+                    before = fixed.hash or None
                 kept = f". ConfigMap {name} keeps the file that it has" if owned else ""
                 said = Condition(refusal.status, refusal.reason, refusal.message + kept)
                 return said, before if owned else None
@@ -295,18 +348,28 @@ class CompressionController(Controller[ConfigurationState]):
         if audit and it.cluster_id not in (None, audit.cluster_id):
             audit = None
         failure = it.fault or it.audit_failure
+        rollout = it.rollout
+        native = rollout.conditions if rollout else {}
+        converged = native.get(CompressionCondition.CONVERGED) or it.converged
+        # Gateways do not read the ConfigMap.
+        needed = (
+            converged,
+            None if it.converged else said,
+            native.get(CompressionCondition.MIGRATED),
+        )
         conditions: dict[CompressionCondition, Condition] = {
-            # Where gateways compress, the ConfigMap is for API servers of another time.
-            CompressionCondition.READY: ready(file.valid, it.converged or said),
+            CompressionCondition.READY: ready(file.valid, *filter(None, needed)),
             CompressionCondition.VALID: file.valid,
             CompressionCondition.PUBLISHED: said,
             CompressionCondition.AUDITED: audited(file.spec, audit, failure, it.unproven),
             CompressionCondition.DAMAGED: damaged(audit),
+            **native,
         }
-        if it.converged is not None:
-            conditions[CompressionCondition.CONVERGED] = it.converged
+        if converged is not None:
+            conditions[CompressionCondition.CONVERGED] = converged
         if audit is not None and audit.reversible is not None:
-            conditions[CompressionCondition.REVERSIBLE] = reversible(audit)
+            framed = rollout.observer.fleet.framed if rollout else ()
+            conditions[CompressionCondition.REVERSIBLE] = reversible(audit, framed)
         status = StorageCompressionStatus(
             observed_generation=it.generation,
             cluster_id=it.cluster_id,
@@ -315,6 +378,8 @@ class CompressionController(Controller[ConfigurationState]):
             api_server=it.server if isinstance(it.server, ApiServerStatus) else None,
             last_audit=audit,
             gateways=it.gateways,
+            api_servers=rollout.servers if rollout else None,
+            migration=rollout.migration if rollout else dormant(it.obj),
         )
         before: tuple[Json, ...] = ()
 
@@ -328,13 +393,12 @@ class CompressionController(Controller[ConfigurationState]):
         if not await self.write_status(it, wanted):
             return
         for kind, each in conditions.items():
-            bad = each.status is (kind is CompressionCondition.DAMAGED)
             known = (find_condition(before, kind) or {}).get("reason")
             # Ready repeats another condition, and where gateways compress, no API server needs the ConfigMap.
             needless = kind is CompressionCondition.PUBLISHED and it.converged is not None
             if kind is CompressionCondition.READY or needless or known == each.reason:
                 continue
-            if bad or each.reason == SECRETS_SELECTED:
+            if _is_warning(kind, each):
                 self._deps.events.post(it.ref, Severity.WARNING, each.reason, each.message)
 
     def show_metrics(self) -> None:
@@ -343,6 +407,9 @@ class CompressionController(Controller[ConfigurationState]):
         for it in self:
             status, labels = StorageCompressionStatus.of(it.obj), (it.ref.namespace, it.ref.name)
             conditions.update((str(c.get("type")), str(c.get("status"))) for c in status.conditions)
+            for found in status.conditions:
+                words = (str(found.get(key)) for key in ("type", "status", "reason"))
+                metrics.COMPRESSION_CONDITION.show(1, *labels, *words)
             if status.last_audit is not None:
                 metrics.STORAGE_LAST_AUDIT.show(status.last_audit.completed_at, *labels)
                 for each in status.last_audit.forms:
@@ -388,3 +455,23 @@ class CompressionController(Controller[ConfigurationState]):
         metrics.STORAGE_AUDIT_DURATION.observe(ended - begun)
         log.info("an audit is over", extra={"object": str(it.ref), "result": result})
         it.changed.set()
+
+
+def _conflict(it: ConfigurationState, older: list[ConfigurationState]) -> Condition | None:
+    """Say which older object is for the same etcd; None if there is none."""
+    known = it.cluster_id is not None
+    if same := [other for other in older if known and other.cluster_id == it.cluster_id]:
+        message = (
+            f"{min(same, key=lambda other: other.age).ref} is for the same etcd cluster and older: all "
+            "API servers in front of one etcd need one file"
+        )
+        return Condition(False, "Conflict", message)
+    return None
+
+
+def _is_warning(kind: CompressionCondition, said: Condition) -> bool:
+    if kind is CompressionCondition.MIGRATED:
+        return said.reason in NEEDS_A_PERSON
+    if kind is CompressionCondition.FITS:
+        return not said.status
+    return said.status is (kind is CompressionCondition.DAMAGED) or said.reason == SECRETS_SELECTED

@@ -8,6 +8,7 @@ alone, and only where there are many values. No key and no name of an object is 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Collection
 from datetime import datetime
 from typing import Final
 
@@ -25,6 +26,7 @@ from etcdmaint.compression.stored_value import Content
 from etcdmaint.defrag.lock import ClusterLockObserver
 from etcdmaint.defrag.run import Target
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
+from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.kube.dependencies import Dependencies
 from etcdmaint.storage.groups import ValueCount
@@ -42,6 +44,23 @@ _LONGEST: Final = 253
 _MOST_NAMED: Final = 5
 
 
+def background_scanner(
+    deps: Dependencies,
+    cluster: ClusterClient,
+    bytes_per_second: int,
+    timeout: float,
+    *,
+    keys_only: bool = False,
+) -> Scanner:
+    """Build a scanner that needs little memory; `timeout` (seconds) is for each request."""
+    return Scanner(
+        ClusterSource(cluster, timeout=timeout, low_memory=True, keys_only=keys_only),
+        clock=deps.clock,
+        lock=ClusterLockObserver(cluster, timeout),
+        bytes_per_second=bytes_per_second,
+    )
+
+
 async def count_stored(
     deps: Dependencies,
     target: Target,
@@ -55,12 +74,7 @@ async def count_stored(
     """
     keyspace = Keyspace(target.kubernetes_prefix.encode())
     async with await deps.dial(target, timeout=timeout) as cluster:
-        scanner = Scanner(
-            ClusterSource(cluster, timeout=timeout, low_memory=True),
-            clock=deps.clock,
-            lock=ClusterLockObserver(cluster, timeout),
-            bytes_per_second=bytes_per_second,
-        )
+        scanner = background_scanner(deps, cluster, bytes_per_second, timeout)
         progress = ScanProgress(spans=((keyspace.root, prefix_end(keyspace.root)),))
         started = deps.clock.now()
         # Damaged keys are named by the command line, to people who may read etcd.
@@ -183,12 +197,21 @@ def audited(
     )
 
 
-def reversible(audit: AuditStatus) -> Condition:
-    """The condition Reversible: whether etcd has room to store everything as it was."""
+def reversible(audit: AuditStatus, framed: Collection[str] = ()) -> Condition:
+    """The condition Reversible: whether etcd has room to store everything as it was.
+
+    `framed` names the resources that API servers have compressed.
+    """
+    hidden = [
+        r.resource for r in audit.resources if r.resource in framed and "encrypted" in r.forms
+    ]
+    if audit.reversible and hidden:
+        message = f"{', '.join(hidden)} are encrypted: their uncompressed size is not known"
+        return Condition(None, "SizeUnknown", message)
     if audit.reversible:
         return Condition(True, "Fits", "etcd has room to store everything uncompressed")
     message = (
-        "etcd has no room to store everything uncompressed, which `etcdmaint gateway disable` does: raise "
+        "etcd has no room to store everything uncompressed: raise "
         "--quota-backend-bytes, or delete objects"
     )
     return Condition(False, "NoRoom", message)

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 from typing import Final
 
 from etcdmaint.api.compression import GatewayRow, GatewaysStatus, StorageCompressionSpec
@@ -140,14 +141,12 @@ class GatewayPublisher:
         if fresh and settled and len(names) == len(self._routes):
             return
 
-        async def probes(key: str) -> int:
-            return sum(record.probes.get(key, 0) for record in await self._records(cluster))
-
+        probes = partial(count_probes, cluster, self.prefix)
         routes = {}
         for name in names:
             try:
                 prefix = self._keys.prefix(*_stored(name))
-                found = await self._read(cluster, prefix, limit=1)
+                found = await _read(cluster, prefix, limit=1)
                 if found.kvs and found.kvs[0].value.startswith(ENCRYPTED_MAGIC):
                     routes[name] = _ENCRYPTED
                     continue
@@ -169,19 +168,10 @@ class GatewayPublisher:
         self._routes, self._processes = routes, processes
         self._checked = now, self._clock.now()
 
-    async def _read(self, cluster: ClusterClient, prefix: bytes, limit: int = 0) -> RangeResult:
-        end = prefix_end(prefix)
-        return (await ask_any(cluster, lambda member: member.range(prefix, end, limit=limit)))[1]
-
-    async def _records(self, cluster: ClusterClient) -> list[GatewayRecord]:
-        found = await self._read(cluster, records_prefix(self.prefix))
-        records = (GatewayRecord.parse(kv.value) for kv in found.kvs)
-        return [record for record in records if record is not None]
-
     async def _followers(self, cluster: ClusterClient, revision: int) -> list[GatewayRecord]:
         """The gateways, once all apply the policy of this revision, or after a while."""
         for _ in range(_LOOKS):
-            records = await self._records(cluster)
+            records = await read_records(cluster, self.prefix)
             if all(each.policy_revision == revision for each in records):
                 break
             await self._clock.sleep(_LOOK_EVERY)
@@ -221,6 +211,23 @@ class GatewayPublisher:
 
     async def _owner(self) -> str:
         return str((await self._api.get(NAMESPACES, "", "kube-system"))["metadata"]["uid"])
+
+
+async def _read(cluster: ClusterClient, prefix: bytes, limit: int = 0) -> RangeResult:
+    end = prefix_end(prefix)
+    return (await ask_any(cluster, lambda member: member.range(prefix, end, limit=limit)))[1]
+
+
+async def read_records(cluster: ClusterClient, prefix: str) -> list[GatewayRecord]:
+    """Read the records of the gateways that run for this storage prefix."""
+    found = await _read(cluster, records_prefix(prefix))
+    records = (GatewayRecord.parse(kv.value) for kv in found.kvs)
+    return [record for record in records if record is not None]
+
+
+async def count_probes(cluster: ClusterClient, prefix: str, key: str) -> int:
+    """Count the requests for a key that all gateways have seen."""
+    return sum(record.probes.get(key, 0) for record in await read_records(cluster, prefix))
 
 
 def _converged(status: GatewaysStatus, faults: list[str]) -> Condition:

@@ -18,7 +18,7 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.names import POLICY_HASH_ANNOTATION
-from etcdmaint.compression.policy import ANY_RELEASE, Policy, judge
+from etcdmaint.compression.policy import ANY_RELEASE, Policy, convert, file_hash, judge
 from etcdmaint.compression.policy_file import PolicyEntry, render, render_draft
 from etcdmaint.compression.rule import FIRST_READER, CompressionAlgorithm, Rewrite
 from etcdmaint.errors import InvalidInput
@@ -206,6 +206,21 @@ def is_owned(found: Json, owner: ObjectRef) -> bool:
     )
 
 
+def corrected(found: Json) -> PolicyFile | None:
+    """Return the replacement for a published file with which no API server starts; None for a good one.
+
+    It has the same meaning. Where Kubernetes cannot express that, it is empty, and the file is withdrawn.
+    """
+    data = (found.get("data") or {}).get(FILE_NAME, "").encode()
+    try:
+        converted = convert(data)
+    except InvalidInput:
+        converted = b""
+    valid = Condition(bool(converted), "Converted", "")
+    digest = file_hash(converted) if converted else ""
+    return None if converted == data else PolicyFile(valid, data=converted, hash=digest)
+
+
 def config_map(name: str, owner: ObjectRef, file: PolicyFile, found: Json | None) -> Json:
     """The ConfigMap as it should be, with whatever others have added to its metadata.
 
@@ -235,7 +250,7 @@ def config_map(name: str, owner: ObjectRef, file: PolicyFile, found: Json | None
                 POLICY_HASH_ANNOTATION: file.hash,
             },
         },
-        "data": {FILE_NAME: file.data.decode()},
+        "data": {FILE_NAME: file.data.decode()} if file.data else {},
     }
     wanted.pop("binaryData", None)
     return wanted

@@ -60,7 +60,7 @@ async def check_routes(
     """
     hosts = await api_server_hosts(api)
     # Where none is published, there is the one that this client knows.
-    addresses = await _addresses(api) or [""]
+    addresses = await api_server_addresses(api) or [""]
     resource = await served_resource(api, group, plural)
     name = named(group, plural)
     if resource is None:
@@ -74,7 +74,7 @@ async def check_routes(
     for address in addresses:
         server, told = api.at(address), f"API server {address}".rstrip()
         try:
-            if await _passes(server, resource, prefix.decode(), probes):
+            if await probes_seen(server, resource, prefix.decode(), probes) >= _QUESTIONS:
                 passed += 1
             else:
                 faults.append(f"{told} does not read {name} through a gateway each time")
@@ -90,8 +90,8 @@ async def check_routes(
     return Routes(max(len(hosts), len(addresses)), passed, "; ".join(faults))
 
 
-async def _passes(server: KubeApi, resource: Resource, prefix: str, probes: Probes) -> bool:
-    """Whether gateways see every question that this API server asks etcd.
+async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: Probes) -> int:
+    """Have an API server ask etcd several questions, and count those that gateways see.
 
     One with several addresses in --etcd-servers takes them in turn, so it is asked more than once. The
     namespace does not exist and nobody knows it: others could ask another API server for the same object.
@@ -102,13 +102,12 @@ async def _passes(server: KubeApi, resource: Resource, prefix: str, probes: Prob
     for _ in range(_QUESTIONS):
         with suppress(NotFound):
             await server.get(resource, namespace, PROBE)
-    try:
+    seen = 0
+    with suppress(TimeoutError):
         async with asyncio.timeout(_PASSES_WITHIN):
-            while await probes(key) < before + _QUESTIONS:  # noqa: ASYNC110  # it is asked of etcd
+            while (seen := await probes(key) - before) < _QUESTIONS:  # noqa: ASYNC110  # it is asked of etcd
                 await asyncio.sleep(_LOOK_EVERY)
-    except TimeoutError:
-        return False
-    return True
+    return seen
 
 
 async def dropped_by_upgrade(api: KubeApi) -> str:
@@ -150,7 +149,7 @@ async def dropped_by_upgrade(api: KubeApi) -> str:
 async def api_server_hosts(api: KubeApi) -> list[str]:
     """The host of each API server that renews an identity Lease."""
     hosts = []
-    for lease in await _identity_leases(api):
+    for lease in await identity_leases(api):
         labels = lease["metadata"].get("labels") or {}
         hosts.append(labels.get("kubernetes.io/hostname") or lease["metadata"]["name"])
     return hosts
@@ -158,11 +157,12 @@ async def api_server_hosts(api: KubeApi) -> list[str]:
 
 async def api_server_processes(api: KubeApi) -> frozenset[str]:
     """The names that API servers hold their identity Leases by: each takes a new one when it starts."""
-    leases = await _identity_leases(api)
+    leases = await identity_leases(api)
     return frozenset(str((each.get("spec") or {}).get("holderIdentity")) for each in leases)
 
 
-async def _identity_leases(api: KubeApi) -> list[Json]:
+async def identity_leases(api: KubeApi) -> list[Json]:
+    """The identity Leases that API servers have renewed within the last hour."""
     found = []
     for lease in await api.list(LEASES, "kube-system", labels=_IDENTITY):
         renewed = read_time((lease.get("spec") or {}).get("renewTime"))
@@ -171,7 +171,7 @@ async def _identity_leases(api: KubeApi) -> list[Json]:
     return found
 
 
-async def _addresses(api: KubeApi) -> list[str]:
+async def api_server_addresses(api: KubeApi) -> list[str]:
     """Where the API servers listen, as the Service `kubernetes` knows them."""
     labels = "kubernetes.io/service-name=kubernetes"
     found = []

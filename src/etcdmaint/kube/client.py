@@ -95,6 +95,11 @@ class KubeApi:
         self.reachable: bool | None = None
         self._leave = False
 
+    @property
+    def address(self) -> str:
+        """The `host:port` of the API server that this client asks."""
+        return self._access.server.removeprefix("https://")
+
     def at(self, address: str) -> KubeApi:
         """A client of the API server at `host:port`, or "" for this one, as the same user; close it."""
         access = self._access.at(f"https://{address}" if address else "")

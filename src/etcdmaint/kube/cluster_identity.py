@@ -1,20 +1,24 @@
 """Whether an etcd is the one behind this very API server.
 
 The proof is the UID of Namespace kube-system: the API's own must be what stands at its key in that etcd.
-Nothing is decrypted for it, and what cannot be read proves nothing.
+Nothing is decrypted for it. Where Namespaces are encrypted, the proof is that this etcd wrote the identity
+Lease of an API server at the very revision that the API gives as its resourceVersion.
 """
 
 from __future__ import annotations
 
+from functools import partial
 from http import HTTPStatus
 
 from etcdmaint.compression.frame import FrameError, decode
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, identify
-from etcdmaint.errors import EtcdError, MemberUnreachable
-from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.errors import EtcdError, FutureRevision, MemberUnreachable, RevisionCompacted
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.kube.api_servers import identity_leases
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
-from etcdmaint.kube.resources import NAMESPACES
+from etcdmaint.kube.resources import LEASES, NAMESPACES
 
 _NAME = "kube-system"
 # A Namespace has some hundred bytes: a value of this size is not parsed.
@@ -36,6 +40,8 @@ async def unproven_reason(
     uid = stored_uid(stored)
     if not uid:
         encrypted = stored.startswith(ENCRYPTED_MAGIC)
+        if encrypted and await _has_identity_lease(cluster, api, prefix, timeout):
+            return ""
         how = "encrypted" if encrypted else "in a form that is not readable"
         return f"Namespace {_NAME} is stored {how} at {where}, which proves nothing"
     try:
@@ -49,6 +55,26 @@ async def unproven_reason(
     if namespace["metadata"].get("uid") != uid:
         return f"Namespace {_NAME} has another UID there: it is another API server's etcd"
     return ""
+
+
+async def _has_identity_lease(
+    cluster: ClusterClient, api: KubeApi, prefix: str, timeout: float
+) -> bool:
+    """The name of the Lease is a hash of the host's name, and it gets a new revision every ten seconds."""
+    try:
+        leases = [each["metadata"] for each in await identity_leases(api)]
+        if not leases:
+            return False
+        revision, name = max((int(each["resourceVersion"]), each["name"]) for each in leases)
+        key = Keyspace(prefix.encode()).key(Location(LEASES.group, LEASES.plural, _NAME, name))
+        # It may have been renewed since; its revision may also be compacted while it is still the newest.
+        for at in (0, revision):
+            read = partial(MemberClient.range, key=key, revision=at, timeout=timeout)
+            if any(kv.mod_revision == revision for kv in (await ask_any(cluster, read))[1].kvs):
+                return True
+    except (Forbidden, FutureRevision, RevisionCompacted):
+        pass
+    return False
 
 
 async def _stored(cluster: ClusterClient, key: bytes, timeout: float) -> bytes | None:

@@ -323,6 +323,11 @@ COMPRESSION_CONFIGURATIONS = StateGauge(
     "StorageCompressionConfigurations that exist, by condition and its status.",
     ["condition", "status"],
 )
+COMPRESSION_CONDITION = StateGauge(
+    "etcdmaint_storage_compression_condition",
+    "Each condition of a StorageCompressionConfiguration, with its status and reason; always 1.",
+    [*_CONFIGURATION, "condition", "status", "reason"],
+)
 COMPRESSION_PUBLISHES = Counter(
     "etcdmaint_storage_compression_publishes_total",
     "Times that the ConfigMap of a StorageCompressionConfiguration was written or could not be, by "

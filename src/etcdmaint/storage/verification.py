@@ -101,7 +101,7 @@ def fleet_faults(
 def _selected(policy: Policy, resources: Sequence[tuple[str, str]]) -> str:
     """What of these a policy compresses; "" for nothing."""
     if not resources:
-        return "something" if any(rule.compresses for rule in policy.rules) else ""
+        return "something" if policy.compresses else ""
     return ", ".join(
         named(group, resource)
         for group, resource in resources

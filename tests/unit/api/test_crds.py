@@ -116,6 +116,10 @@ def test_lists_in_a_status_are_keyed(crd: str) -> None:
         CONNECTION: {"members": ["memberID"], "sizes": None},
         # Written whole: keys in managedFields would take more room than the rows themselves.
         COMPRESSION: {
+            "apiServers": None,
+            "migration.compressed": None,
+            "migration.migrated": None,
+            "migration.pending": None,
             "lastAudit.forms": None,
             "lastAudit.encryption": None,
             "lastAudit.resources": None,

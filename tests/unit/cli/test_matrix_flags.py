@@ -104,6 +104,7 @@ TABLE: dict[str, dict[str, tuple[str, ...]]] = {
         "--log-format": NO_CHOICE,
         "--lease-namespace": NO_NAMESPACE,
         "--lease-name": NO_NAME,
+        "--migration-object": NO_OBJECT,
         "--lease-duration": NO_DURATION,
         "--renew-deadline": NO_DURATION,
         "--retry-period": NO_DURATION,

@@ -10,9 +10,8 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.cli import apiserver
+from etcdmaint.cli import apiserver, downgrade
 from etcdmaint.cli.apiserver import ListExpired
-from etcdmaint.cli.commands import storage_verify_downgrade as storage_verify
 from etcdmaint.cli.scanning import ClusterReading
 from etcdmaint.kube import access
 from etcdmaint.storage.scan import Scanner
@@ -74,7 +73,7 @@ def etcd(monkeypatch: pytest.MonkeyPatch) -> Etcd:
 
     async def anybody(*_: str, otherwise: str) -> None: ...
 
-    monkeypatch.setattr(storage_verify, "reading_cluster", opened)
+    monkeypatch.setattr(downgrade, "reading_cluster", opened)
     monkeypatch.setattr(access, "load_access", anybody)
     monkeypatch.setattr(apiserver, "ApiServerClient", Server)
     monkeypatch.setattr(Server, "etcd", memory, raising=False)

@@ -14,14 +14,17 @@ import pytest
 
 from etcdmaint.api.compression import COMPRESSIONS, AuditStatus
 from etcdmaint.api.names import Resource
+from etcdmaint.compression.policy import file_hash
+from etcdmaint.compression.policy_file import PolicyEntry, render, render_draft
 from etcdmaint.defrag.record import Severity
 from etcdmaint.defrag.run import Target
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, LeadershipLost, MemberUnreachable
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.handlers import compression
+from etcdmaint.handlers import compression, compression_fleet
 from etcdmaint.handlers.compression import CompressionController, CompressionIntervals
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound
 from etcdmaint.kube.dependencies import Dependencies
+from etcdmaint.kube.fleet import Fleet, FleetServer, LoadedPolicy
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
 from tests.unit.api.compression_cases import KEP_SAMPLE, entry
 from tests.unit.clock import FakeClock
@@ -77,6 +80,9 @@ class World:
         monkeypatch.setattr(compression, "unproven_reason", self._unproven)
         monkeypatch.setattr(compression, "count_stored", self._count)
         monkeypatch.setattr(Dependencies, "dial", self._dial)
+        monkeypatch.setattr(compression_fleet, "read_fleet", self._fleet)
+        monkeypatch.setattr(compression_fleet, "read_records", self._no_gateways)
+        self.other_servers: list[FleetServer] = []
         surroundings: Any = self
         self.controller = CompressionController(
             Dependencies(
@@ -117,6 +123,12 @@ class World:
         if target.seeds[0].host in self.silent:
             await asyncio.Event().wait()
         return self._connected(target)
+
+    async def _fleet(self, _: Any) -> Fleet:
+        return Fleet((FleetServer("a:6443", self.api.version, LoadedPolicy()), *self.other_servers))
+
+    async def _no_gateways(self, *_: Any) -> list[Any]:
+        return []
 
     async def _unproven(self, *_: Any, **__: Any) -> str:
         return self.unproven
@@ -446,3 +458,27 @@ async def test_the_count_of_another_etcd_is_not_said_of_this_one(world: World) -
     world.ids["etcd"] = 8
     await world.until(lambda: world.said("Audited") == ("Unknown", "AuditPending"))
     assert len(world.begun) == 2
+
+
+async def test_one_older_api_server_behind_the_load_balancer_keeps_the_file_back(world):
+    world.api.version = V1_38
+    world.other_servers.append(FleetServer("b:6443", V1_37, LoadedPolicy()))
+    world.put(spec=DEFLATE)
+    await world.until(lambda: world.said("Published") == ("False", "MinCompatibilityTooLow"))
+    assert world.maps == {}
+
+
+@pytest.mark.parametrize("rewrite", [None, "OnWrite"])
+async def test_a_published_draft_is_corrected_also_while_the_policy_is_refused(world, rewrite):
+    """A setting that Kubernetes does not have cannot be converted: that file is withdrawn."""
+    entries = [PolicyEntry(("pods",), "None", None, rewrite)]
+    owner = [{"uid": "uid-policy"}]
+    metadata = {"name": "policy-storage-compression", "ownerReferences": owner}
+    data = {"storage-compression.yaml": render_draft(entries).decode()}
+    world.api.put(CONFIG_MAPS, {"metadata": metadata, "data": data})
+    world.put(spec=DEFLATE)
+    await world.a_few_rounds()
+    (written,) = [body for verb, _, body in world.api.writes if verb == "update"]
+    assert list(written["data"].values()) == ([] if rewrite else [render(entries).decode()])
+    status = world.api.objects[COMPRESSIONS.plural, "ns", "policy"]["status"]
+    assert status.get("hash") == (None if rewrite else file_hash(render(entries)))

@@ -278,10 +278,10 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning}
       exp_annotations:
-        summary: Not every API server reads compressed values through a gateway.
+        summary: The API servers do not all follow the compression policy.
         description: >-
-          Gateways compress nothing new until it does. An API server that reads etcd directly cannot read what is
-          compressed already. `etcdmaint gateway status` says which one it is.
+          They have loaded different files, or one reads past the gateways. `kubectl get scconf -A -o wide` says
+          which one it is.
         runbook: docs/runbooks/Compression.md
   - alertname: EtcdCompressionNotReversible
     eval_time: 90m
@@ -290,6 +290,63 @@ tests:
       exp_annotations:
         summary: etcd has no room to store its compressed values uncompressed.
         description: >-
-          `etcdmaint gateway disable` would fill the quota. Raise --quota-backend-bytes on every member, or delete
+          Turning compression off would fill the quota. Raise --quota-backend-bytes on every member, or delete
           objects.
         runbook: docs/runbooks/Compression.md
+
+- name: The condition Converged turns to BehindGateway
+  interval: 1m
+  input_series:
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="a", condition="Converged", status="False", reason="FilesDiffer"}
+    values: 1x40 stale
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="a", condition="Converged", status="False", reason="BehindGateway"}
+    values: _x41 1x60
+  alert_rule_test:
+  - {alertname: EtcdCompressionBehindGateway, eval_time: 43m}
+  - alertname: EtcdCompressionBehindGateway
+    eval_time: 80m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: ns, name: a}
+      exp_annotations:
+        summary: An API server compresses, and reads etcd through a gateway.
+        description: >-
+          It writes even updates that change nothing. `etcdmaint compression status` says which one it is.
+        runbook: docs/runbooks/CompressionRollout.md
+
+- name: The condition Migrated turns to MigrationStuck
+  interval: 1m
+  input_series:
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="a", condition="Migrated", status="False", reason="Running"}
+    values: 1x40 stale
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="a", condition="Migrated", status="False", reason="MigrationStuck"}
+    values: _x41 1x60
+  alert_rule_test:
+  - {alertname: EtcdCompressionMigrationStalled, eval_time: 43m}
+  - alertname: EtcdCompressionMigrationStalled
+    eval_time: 80m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: ns, name: a}
+      exp_annotations:
+        summary: The migration to the compression policy does not go on.
+        description: >-
+          `etcdmaint compression status` says why, and what to do.
+        runbook: docs/runbooks/CompressionRollout.md
+
+- name: The condition Fits turns to NoRoom
+  interval: 1m
+  input_series:
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="a", condition="Fits", status="True", reason="Fits"}
+    values: 1x40 stale
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="a", condition="Fits", status="False", reason="NoRoom"}
+    values: _x41 1x60
+  alert_rule_test:
+  - {alertname: EtcdCompressionMayNotFit, eval_time: 43m}
+  - alertname: EtcdCompressionMayNotFit
+    eval_time: 80m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: ns, name: a}
+      exp_annotations:
+        summary: etcd has no room for the values that the compression policy stores uncompressed.
+        description: >-
+          Do not give this policy to API servers before you have raised --quota-backend-bytes.
+        runbook: docs/runbooks/CompressionRollout.md

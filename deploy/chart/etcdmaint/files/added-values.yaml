@@ -5,6 +5,8 @@ features:
   etcdClusters: false
   storageCompression: false
 secretNamespaces: [kube-system]
+compression:
+  migrationObject: kube-system/kube-etcd
 crds:
   etcdDefragPolicy:
     install: true

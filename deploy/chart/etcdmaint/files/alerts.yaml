@@ -171,11 +171,47 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: Not every API server reads compressed values through a gateway.
+      summary: The API servers do not all follow the compression policy.
       description: >-
-        Gateways compress nothing new until it does. An API server that reads etcd directly cannot read what is
-        compressed already. `etcdmaint gateway status` says which one it is.
+        They have loaded different files, or one reads past the gateways. `kubectl get scconf -A -o wide` says
+        which one it is.
       runbook: docs/runbooks/Compression.md
+  - alert: EtcdCompressionBehindGateway
+    expr: |-
+      max by (namespace, name) (etcdmaint_storage_compression_condition{
+        condition="Converged", reason="BehindGateway"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: An API server compresses, and reads etcd through a gateway.
+      description: >-
+        It writes even updates that change nothing. `etcdmaint compression status` says which one it is.
+      runbook: docs/runbooks/CompressionRollout.md
+  - alert: EtcdCompressionMigrationStalled
+    expr: |-
+      max by (namespace, name) (etcdmaint_storage_compression_condition{
+        condition="Migrated", reason=~"NoRoom|SizeUnknown|NotAllowed|NotServed|MigrationStuck|.*Failed"}) > 0
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: The migration to the compression policy does not go on.
+      description: >-
+        `etcdmaint compression status` says why, and what to do.
+      runbook: docs/runbooks/CompressionRollout.md
+  - alert: EtcdCompressionMayNotFit
+    expr: |-
+      max by (namespace, name) (etcdmaint_storage_compression_condition{
+        condition="Fits", status="False"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: etcd has no room for the values that the compression policy stores uncompressed.
+      description: >-
+        Do not give this policy to API servers before you have raised --quota-backend-bytes.
+      runbook: docs/runbooks/CompressionRollout.md
   - alert: EtcdCompressionNotReversible
     expr: |-
       sum(etcdmaint_storage_compression_configurations{condition="Reversible", status="False"}) > 0
@@ -185,6 +221,6 @@ groups:
     annotations:
       summary: etcd has no room to store its compressed values uncompressed.
       description: >-
-        `etcdmaint gateway disable` would fill the quota. Raise --quota-backend-bytes on every member, or delete
+        Turning compression off would fill the quota. Raise --quota-backend-bytes on every member, or delete
         objects.
       runbook: docs/runbooks/Compression.md

@@ -84,6 +84,9 @@ spec:
         {{- if .Values.operator.acceptOlderCRD }}
         - --accept-older-crd
         {{- end }}
+        {{- if and .Values.features.storageCompression .Values.compression.migrationObject }}
+        - --migration-object={{ .Values.compression.migrationObject }}
+        {{- end }}
         {{- with .Values.operator.extraArgs }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

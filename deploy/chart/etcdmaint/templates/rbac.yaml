@@ -23,6 +23,15 @@ rules:
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [list]
+# The hash of the compression file that each has loaded.
+- nonResourceURLs: [/metrics]
+  verbs: [get]
+{{- if .Values.compression.migrationObject }}
+# kube-controller-manager rewrites the objects: the operator needs no access to them.
+- apiGroups: [storagemigration.k8s.io]
+  resources: [storageversionmigrations]
+  verbs: [list, create, delete]
+{{- end }}
 {{- end }}
 # kopf looks out for kinds that come and go.
 - apiGroups: [apiextensions.k8s.io]

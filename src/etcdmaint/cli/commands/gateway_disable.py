@@ -13,9 +13,10 @@ import click
 
 from etcdmaint.cli import console
 from etcdmaint.cli.compacting import compact_until_now
+from etcdmaint.cli.compression_object import RESOURCE
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.gateway_object import RESOURCE, GatewayObject
+from etcdmaint.cli.gateway_object import GatewayObject
 from etcdmaint.cli.rewriting import (
     BARE,
     gateway_policy,

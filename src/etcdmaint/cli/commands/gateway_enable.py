@@ -9,11 +9,11 @@ import click
 
 from etcdmaint.cli import console
 from etcdmaint.cli.compacting import compact_until_now
+from etcdmaint.cli.compression_object import RESOURCE, file_size
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.gateway_object import (
     GATEWAY_URL,
-    RESOURCE,
     GatewayObject,
     condition_of,
     is_converged,
@@ -111,7 +111,7 @@ async def _enable(
         "Compress the stored values now?", "the values that are stored already stay as they are"
     ):
         return ExitCode.DONE
-    before = await _file_size(connection)
+    before = await file_size(connection)
     result = await rewrite_all(connection, scope_of(connection, resource), FRAMED)
     result.tell(wide=False)
     if not result.complete:
@@ -126,7 +126,7 @@ async def _enable(
         await compact_until_now(connection, history)
         async with connection.kubernetes.api() as api:
             console.print_line(await GatewayObject(api, connection.object_name).defragment())
-        after = await _file_size(connection)
+        after = await file_size(connection)
         console.print_line(f"etcd's file: {format_bytes(before)} before, {format_bytes(after)} now")
     return ExitCode.DONE
 
@@ -137,12 +137,3 @@ def _is_enabled(status: StorageCompressionStatus) -> bool:
     if condition.get("reason") == "Encrypted":
         raise click.ClickException(str(condition["message"]))
     return is_converged(status)
-
-
-async def _file_size(connection: ConnectionOptions) -> int:
-    """The largest file of a member, in bytes."""
-    from etcdmaint.etcd.types import MemberStatus
-
-    async with await connection.open() as cluster:
-        statuses = (await cluster.statuses()).values()
-        return max((s.db_size for s in statuses if isinstance(s, MemberStatus)), default=0)

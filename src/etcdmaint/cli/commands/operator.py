@@ -13,7 +13,9 @@ from etcdmaint.cli.options import (
     KUBERNETES_OPTIONS,
     LABEL,
     NAME,
+    OBJECT,
     WAIT,
+    Parsed,
     option,
 )
 
@@ -86,6 +88,12 @@ _OPTIONS = (
         "--accept-older-crd",
         "Work although an older EtcdDefrag CRD is installed, which drops fields it does not know.",
         is_flag=True,
+    ),
+    option(
+        "--migration-object",
+        "The one StorageCompressionConfiguration for which StorageVersionMigrations are created.",
+        type=Parsed(OBJECT.name, lambda text: str(OBJECT.read(text))),
+        metavar=OBJECT.name,
     ),
 )
 

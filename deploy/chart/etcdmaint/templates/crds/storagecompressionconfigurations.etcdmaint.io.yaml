@@ -38,8 +38,16 @@ spec:
           jsonPath: .status.conditions[?(@.type=="Published")].status
         - name: Converged
           type: string
-          description: Whether all gateways apply the policy.
+          description: Whether all API servers, or all gateways, apply the policy.
           jsonPath: .status.conditions[?(@.type=="Converged")].status
+        - name: Phase
+          type: string
+          description: Where the migration is.
+          jsonPath: .status.migration.phase
+        - name: Progress
+          type: string
+          description: How many resources are migrated, of how many.
+          jsonPath: .status.migration.progress
         - name: Damaged
           type: string
           description: Whether the last audit found values that cannot be read.
@@ -110,8 +118,8 @@ spec:
                       default: EtcdCluster
                 stage:
                   description: >-
-                    Whose fields the file may have: those of KEP-6264's alpha, or those of its beta,
-                    which no API server of the alpha loads.
+                    Whose fields the entries may have: those of Kubernetes 1.38 (alpha), or also rewrite,
+                    which KEP-6264 plans for its beta.
                   type: string
                   enum: [alpha, beta]
                   default: alpha
@@ -159,6 +167,7 @@ spec:
                         description: >-
                           Only at stage beta. Whether a change of the policy reaches values that are
                           stored already (Eager), or only those that are written anyway (OnWrite).
+                          Kubernetes 1.38 always does the former, so a policy with OnWrite is not published.
                         type: string
                         enum: [Eager, OnWrite]
                 gateway:
@@ -181,6 +190,15 @@ spec:
                         minLength: 1
                         maxLength: 317
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                migration:
+                  description: What happens to the objects that are stored already.
+                  type: object
+                  properties:
+                    enabled:
+                      description: >-
+                        Once all API servers have loaded the policy, rewrite each resource whose stored form may
+                        disagree with it, and defragment etcd after the next compaction.
+                      type: boolean
                 audit:
                   description: How what is stored is counted; nothing is decrypted for it.
                   type: object
@@ -247,6 +265,80 @@ spec:
                     minCompatibility:
                       description: The oldest release that must be able to read what it stores.
                       type: string
+                apiServers:
+                  description: Each API server and the file that it has loaded, from Kubernetes 1.38 on.
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: object
+                    required: [address]
+                    properties:
+                      address:
+                        description: Its host and port.
+                        type: string
+                      version:
+                        description: Its release.
+                        type: string
+                      hash:
+                        description: The sha256 of its file; empty if it has none, absent if it is not ready.
+                        type: string
+                      current:
+                        description: Whether it follows this policy.
+                        type: boolean
+                migration:
+                  description: The migration of stored objects to this policy.
+                  type: object
+                  properties:
+                    hash:
+                      description: The sha256 of the file that it migrates to.
+                      type: string
+                    phase:
+                      description: Where it is. `etcdmaint compression migrate` takes over from Blocked.
+                      type: string
+                      enum: [Waiting, Migrating, Blocked, Compacting, Defragmenting, Complete, Failed]
+                    reason:
+                      description: Why, in one word.
+                      type: string
+                    message:
+                      description: Why, in a sentence.
+                      type: string
+                    progress:
+                      description: How many resources are migrated, of how many.
+                      type: string
+                    revision:
+                      description: A revision of etcd at which all API servers had loaded the file.
+                      type: integer
+                      format: int64
+                    pending:
+                      description: The resources that are left, the current one first.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                    migrated:
+                      description: The resources that are done.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                    compressed:
+                      description: The resources that may have compressed values, under this or an earlier policy.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                    written:
+                      description: How many objects of the current resource were written since that revision.
+                      type: integer
+                      format: int64
+                    writtenAt:
+                      description: When that number last grew.
+                      type: string
+                      format: date-time
+                    migratedRevision:
+                      description: The revision to which etcd has to be compacted before it is defragmented.
+                      type: integer
+                      format: int64
                 lastAudit:
                   description: What was found when everything stored was last counted.
                   type: object
@@ -412,10 +504,12 @@ spec:
                             format: int64
                 conditions:
                   description: >-
-                    Ready (Valid, and Converged where gateways are used, else Published), Valid (an API server
-                    would take the policy), Published (the ConfigMap has it), Converged (all gateways apply the
-                    policy, and all API servers read through them), Reversible (etcd has room to store everything
-                    uncompressed), Audited (what is stored has been counted) and Damaged (values cannot be read).
+                    Ready (Valid, Converged, Published unless gateways are used, and Migrated), Valid (an API
+                    server would take the policy), Published (the ConfigMap has it), Converged (all API servers
+                    have loaded it, or read through gateways that apply it), Fits (etcd has room for what it
+                    stores uncompressed), Migrated (stored objects follow it), Reversible (etcd has room to store
+                    everything uncompressed), Audited (what is stored has been counted) and Damaged (values cannot
+                    be read).
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]

@@ -1,0 +1,80 @@
+"""`etcdmaint compression disable`: stores resources uncompressed again, and verifies that."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+import click
+
+from etcdmaint.cli import console
+from etcdmaint.cli.compression_object import RESOURCE
+from etcdmaint.cli.compression_options import CompressionOptions, accept_growth, with_options
+from etcdmaint.cli.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.rewriting import with_history
+from etcdmaint.cli.signals import run
+from etcdmaint.compression.policy_edit import with_entry, without
+from etcdmaint.compression.resources import named
+
+
+@click.command("disable", epilog="\b\nExit codes besides 0, 1, 2, 3 and 130:\n  15  not verified")
+@click.argument("resources", type=RESOURCE, nargs=-1)
+@partial(with_connection, kubernetes=True)
+@with_options
+@with_history
+@accept_growth
+def disable(
+    connection: ConnectionOptions,
+    options: CompressionOptions,
+    resources: tuple[tuple[str, str], ...],
+    history: float,
+    accept_growth: bool,
+) -> int:
+    """Stop compressing these resources, or all, and store their objects uncompressed.
+
+    First shows that etcd has room for them. Then it changes the StorageCompressionConfiguration, says what each
+    control-plane host needs, waits for the migration, and ends with the answer of `storage verify-downgrade`.
+    Encrypted values cannot be verified without the keys. You can interrupt it, and run it again.
+    """
+    from etcdmaint.cli.compression_hosts import print_host_steps
+    from etcdmaint.cli.compression_migration import Follower
+    from etcdmaint.cli.compression_plan import control_plane, file_of
+    from etcdmaint.cli.downgrade import verify_cluster
+
+    names = ", ".join(named(*each) for each in resources) or "all resources"
+
+    async def work() -> int:
+        async with control_plane(connection, options) as plane:
+            fleet = await plane.proven_fleet()
+            # Without an object, it is not known what else the API servers compress.
+            found = await (plane.objects.require() if resources else plane.objects.find())
+            spec = {**(found or {}).get("spec", {}), "migration": {"enabled": True}}
+            if spec.pop("gateway", {}).get("compress"):
+                raise click.ClickException(
+                    "gateways compress in this cluster: use `etcdmaint gateway disable`"
+                )
+            spec["resources"] = spec.get("resources", []) if resources else []
+            for resource in resources:
+                spec["resources"] = without(spec["resources"], named(*resource))
+                if file_of(spec).policy.rule_for(*resource).compresses:  # by a wildcard
+                    spec["resources"] = with_entry(spec["resources"], named(*resource), "None")
+            file = file_of(spec)
+            await plane.show_effect(found or {}, file.policy, fleet, force=accept_growth)
+            question = f"Stop compressing {names}, rewrite the stored objects, and defragment etcd?"
+            if not options.yes and not console.confirm(question):
+                return ExitCode.DONE
+            obj = await plane.objects.replace_spec(found, spec)
+            await print_host_steps(plane.api, file, fleet)
+            await Follower(plane, obj, history).follow()
+            urls = [f"https://{each.address}" for each in fleet.servers]
+            scope = replace(plane.scope, resources=resources)
+            result = await verify_cluster(connection, scope, urls, [file.policy])
+        unverified = [each for each in result.resources if not each.verified]
+        replace(result, resources=unverified).tell(wide=False)
+        if not result.verified:
+            return ExitCode.NOT_VERIFIED
+        console.print_line("Older snapshots may hold compressed values, which 1.37 cannot read.")
+        return ExitCode.DONE
+
+    return run(work())

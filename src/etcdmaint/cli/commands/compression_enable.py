@@ -1,0 +1,87 @@
+"""`etcdmaint compression enable`: has the API servers compress resources, and migrates what is stored."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import click
+
+from etcdmaint.cli import console
+from etcdmaint.cli.compression_object import RESOURCE, file_size
+from etcdmaint.cli.compression_options import CompressionOptions, accept_growth, with_options
+from etcdmaint.cli.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.options import TEXT
+from etcdmaint.cli.rewriting import with_history
+from etcdmaint.cli.signals import run
+from etcdmaint.compression.policy_edit import with_entry
+from etcdmaint.compression.resources import named
+from etcdmaint.quantities import format_bytes
+
+
+@click.command("enable")
+@click.argument("resources", type=RESOURCE, nargs=-1, required=True)
+@partial(with_connection, kubernetes=True)
+@with_options
+@click.option("--min-size", type=TEXT, help="Compress values from this size on.  [default: 1Ki]")
+@with_history
+@accept_growth
+def enable(
+    connection: ConnectionOptions,
+    options: CompressionOptions,
+    resources: tuple[tuple[str, str], ...],
+    min_size: str | None,
+    history: float,
+    accept_growth: bool,
+) -> int:
+    """Compress resources in etcd, such as configmaps or widgets.example.com. Needs Kubernetes 1.38.
+
+    Estimates the saving, asks, and adds the resources to the StorageCompressionConfiguration. Then it says what
+    each control-plane host needs, and waits until the stored objects are migrated and etcd is compacted and
+    defragmented. You can interrupt it, and run it again.
+    """
+    from etcdmaint.cli.compression_hosts import NO_ROLLBACK, needs_version_flag, print_host_steps
+    from etcdmaint.cli.compression_migration import Follower
+    from etcdmaint.cli.compression_plan import control_plane, file_of
+    from etcdmaint.kube.api_servers import served_resource
+
+    names = ", ".join(named(*each) for each in resources)
+
+    async def work() -> int:
+        async with control_plane(connection, options) as plane:
+            fleet = await plane.proven_fleet()
+            found = await plane.objects.find()
+            spec = {**(found or {}).get("spec", {}), "migration": {"enabled": True}}
+            for resource in resources:
+                name = named(*resource)
+                if await served_resource(plane.api, *resource) is None:
+                    raise click.ClickException(f"the API server serves no {name}")
+                if min_size or not file_of(spec).policy.rule_for(*resource).compresses:
+                    entries = spec.get("resources") or ()
+                    spec["resources"] = with_entry(entries, name, "Deflate", min_size)
+            file = file_of(spec)
+            await plane.show_effect(found or {}, file.policy, fleet, force=accept_growth)
+            for warning in file.policy.warnings:
+                console.print_note(f"warning: {warning}")
+            if any(needs_version_flag(file, each) for each in fleet.servers):
+                console.print_line(f"The API servers need another flag. {NO_ROLLBACK}")
+            question = f"Compress {names}, rewrite the stored objects, and defragment etcd?"
+            if not options.yes and not console.confirm(question):
+                return ExitCode.DONE
+            before = await file_size(connection)
+            obj = await plane.objects.replace_spec(found, spec)
+            await print_host_steps(plane.api, file, fleet)
+            await Follower(plane, obj, history).follow()
+            if "gateway" in spec:
+                del spec["gateway"]
+                await plane.objects.replace_spec(obj, spec)
+                console.print_line(
+                    "The API servers have taken over from the gateways. Remove a gateway when neither "
+                    "--etcd-servers nor --etcd-servers-overrides names it."
+                )
+        after = await file_size(connection)
+        console.print_line(f"The API servers compress {names}.")
+        console.print_line(f"etcd's file: {format_bytes(before)} before, {format_bytes(after)} now")
+        return ExitCode.DONE
+
+    return run(work())

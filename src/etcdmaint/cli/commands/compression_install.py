@@ -1,0 +1,55 @@
+"""`etcdmaint compression install`: gives this host's kube-apiserver the policy."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import click
+
+from etcdmaint.cli import console
+from etcdmaint.cli.compression_options import CompressionOptions, accept_growth, with_options
+from etcdmaint.cli.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.options import DURATION
+from etcdmaint.cli.signals import run
+
+
+@click.command("install")
+@partial(with_connection, kubernetes=True)
+@with_options
+@click.option("--dry-run", is_flag=True, help="Check, show the change, and change nothing.")
+@click.option(
+    "--timeout",
+    type=DURATION,
+    default="5m",
+    help="How long the API server may take to be ready, before the old manifest is put back.",
+)
+@accept_growth
+def install(
+    connection: ConnectionOptions,
+    options: CompressionOptions,
+    dry_run: bool,
+    timeout: float,
+    accept_growth: bool,
+) -> int:
+    """Restart this host's kube-apiserver with the policy. Run it on each kubeadm control-plane host.
+
+    Writes the file of the StorageCompressionConfiguration, and gives the static Pod its flags and volume; for a
+    policy that compresses nothing, it removes the file's flag and volume. It shows the change and asks first.
+    Every API server must be up and run Kubernetes 1.38 or later. A Lease lets one host restart at a time. If
+    the API server does not become ready with the file, the old manifest is put back.
+    """
+    from etcdmaint.cli.compression_installer import Installer
+    from etcdmaint.cli.compression_plan import control_plane
+
+    async def work() -> None:
+        async with control_plane(connection, options) as plane:
+            installer = Installer(plane, options.manifest.absolute(), timeout, accept_growth)
+            if dry_run:
+                await installer.prepare()
+                console.print_line("Dry run: nothing was changed.")
+            else:
+                await installer.install(yes=options.yes)
+
+    run(work())
+    return ExitCode.DONE

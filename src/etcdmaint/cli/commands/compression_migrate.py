@@ -1,0 +1,51 @@
+"""`etcdmaint compression migrate`: carries the migration to the current policy through."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import click
+
+from etcdmaint.cli import console
+from etcdmaint.cli.compression_object import file_size
+from etcdmaint.cli.compression_options import CompressionOptions, with_options
+from etcdmaint.cli.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.rewriting import with_history
+from etcdmaint.cli.signals import run
+from etcdmaint.quantities import format_bytes
+
+
+@click.command("migrate")
+@partial(with_connection, kubernetes=True)
+@with_options
+@with_history
+def migrate(connection: ConnectionOptions, options: CompressionOptions, history: float) -> int:
+    """Rewrite the stored objects that disagree with the StorageCompressionConfiguration.
+
+    Sets spec.migration.enabled, and follows the operator. Where the operator is blocked, this command migrates
+    with your rights, in portions that fit etcd's quota, and compacts between them. You can interrupt it, and
+    run it again.
+    """
+    from etcdmaint.cli.compression_hosts import print_host_steps
+    from etcdmaint.cli.compression_migration import Follower
+    from etcdmaint.cli.compression_plan import control_plane, file_of
+
+    async def work() -> int:
+        async with control_plane(connection, options) as plane:
+            fleet, found = await plane.proven_fleet(), await plane.objects.require()
+            file = file_of(found["spec"])
+            # The policy is decided already, and a migration stops before etcd is full.
+            await plane.show_effect(found, file.policy, fleet, force=True)
+            question = "Rewrite the stored objects, and defragment etcd?"
+            if not options.yes and not console.confirm(question):
+                return ExitCode.DONE
+            spec = {**found["spec"], "migration": {"enabled": True}}
+            obj = await plane.objects.replace_spec(found, spec)
+            await print_host_steps(plane.api, file, fleet)
+            await Follower(plane, obj, history).follow()
+        size = format_bytes(await file_size(connection))
+        console.print_line(f"The migration is complete. etcd's file: {size}")
+        return ExitCode.DONE
+
+    return run(work())

@@ -1,0 +1,111 @@
+"""`etcdmaint compression status`: shows the policy, the file of each API server, and the migration."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING
+
+import click
+
+from etcdmaint.cli import console
+from etcdmaint.cli.compression_object import CompressionObject
+from etcdmaint.cli.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.options import output_option
+from etcdmaint.cli.signals import run
+
+if TYPE_CHECKING:
+    from etcdmaint.api.compression import ApiServerRow, MigrationStatus
+
+_POLICY = {True: "current", False: "other", None: "unknown"}
+
+
+@dataclass(frozen=True, slots=True)
+class CompressionResult(console.CommandResult):
+    """The API servers as they answer now, and the migration as the operator has reported it.
+
+    `problems` is empty when nothing is left to do.
+    """
+
+    compressed: Sequence[str]
+    excluded: Sequence[str]
+    hash: str
+    converged: bool | None
+    api_servers: Sequence[ApiServerRow]
+    migration: MigrationStatus | None
+    problems: Sequence[str]
+
+    def tell(self, *, wide: bool) -> None:
+        """A line for each API server, then the policy and the migration."""
+        rows = [
+            (
+                each.address,
+                each.version or "-",
+                "-" if each.hash is None else each.hash[: None if wide else 19] or "none",
+                _POLICY[each.current],
+            )
+            for each in self.api_servers
+        ]
+        console.print_table(("API SERVER", "VERSION", "FILE", "POLICY"), rows)
+        console.print_line()
+        but = f", except {', '.join(self.excluded)}" if self.excluded and self.compressed else ""
+        console.print_line(f"The policy compresses {', '.join(self.compressed) or 'nothing'}{but}.")
+        if self.migration and self.migration.phase:
+            progress = f", {self.migration.progress} resources" if self.migration.progress else ""
+            console.print_line(f"Migration: {self.migration.phase}{progress}")
+        for problem in self.problems:
+            console.print_line(f"Not done: {problem}")
+
+
+@click.command("status")
+@partial(with_connection, kubernetes=True)
+@output_option()
+def status(connection: ConnectionOptions, style: str) -> int:
+    """Show what is compressed, the file that each API server has loaded, and the migration.
+
+    Exits with 1 until all API servers have loaded the policy and the migration is complete.
+    """
+    result = run(_read(connection))
+    console.show(result, style)
+    return ExitCode.FAILED if result.problems else ExitCode.DONE
+
+
+async def _read(connection: ConnectionOptions) -> CompressionResult:
+    from etcdmaint.api.compression import StorageCompressionStatus
+    from etcdmaint.api.metadata import generation_of
+    from etcdmaint.cli.compression_plan import file_of
+    from etcdmaint.compression.policy_selectors import written
+    from etcdmaint.handlers.compression_fleet import BEHIND_GATEWAY, converged, server_rows
+    from etcdmaint.kube.fleet import read_fleet
+
+    async with connection.kubernetes.api() as api:
+        obj = await CompressionObject(api, connection.object_name).find() or {}
+        fleet = await read_fleet(api)
+    spec, reported = obj.get("spec", {}), StorageCompressionStatus.of(obj)
+    policy = file_of(spec).policy
+    loaded = converged(fleet, policy)
+    problems = [] if loaded.status else [loaded.message]
+    if loaded.status is False and not obj:
+        problems = ["no StorageCompressionConfiguration describes the file of the API servers"]
+    elif problems and "gateway" in spec and "migration" not in spec:
+        problems = ["this policy is for gateways: see `etcdmaint gateway status`"]
+    seen = not obj or reported.observed_generation == generation_of(obj)
+    if not seen:
+        problems.append("the operator has not seen this policy yet")
+    problems += [
+        str(each.get("message"))
+        for each in (reported.conditions if seen else ())
+        if each.get("status") != "True"
+        and (each.get("type") in ("Fits", "Migrated") or each.get("reason") == BEHIND_GATEWAY)
+    ]
+    return CompressionResult(
+        [written(each) for each, rule in policy.selected.items() if rule.compresses],
+        [written(each) for each, rule in policy.selected.items() if not rule.compresses],
+        policy.hash,
+        loaded.status,
+        server_rows(fleet, policy),
+        reported.migration if seen else None,
+        list(dict.fromkeys(problems)),
+    )

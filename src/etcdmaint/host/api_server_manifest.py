@@ -1,0 +1,187 @@
+"""Reads the static Pod of kube-apiserver, and derives the one that loads a compression file."""
+
+from __future__ import annotations
+
+import copy
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import Any, Final
+
+import yaml
+
+from etcdmaint.errors import InvalidInput
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.files import read_whole
+from etcdmaint.host.static_pods import read_pods
+
+FILE_FLAG: Final = "--storage-compression-config"
+VERSION_FLAG: Final = "--min-compatibility-version"
+VOLUME: Final = "storage-compression"
+
+Pod = dict[str, Any]
+
+
+class _Dumper(yaml.SafeDumper):
+    """Also quotes the texts that only Go's YAML reads as a boolean or a number, such as y, 1e3 and 089."""
+
+
+_Dumper.add_implicit_resolver(
+    "!go", re.compile(r"([yYnN]|[-+]?(0[oOxXbB]\w+|[\d_]*\.?[\d_]*([eE][-+]?\d+)?))$"), None
+)
+
+
+@dataclass(frozen=True, slots=True)
+class ApiServerManifest:
+    """A manifest file: its bytes, and the Pod in it."""
+
+    path: Path
+    data: bytes
+    pod: Pod
+
+    @classmethod
+    def read(cls, path: Path) -> ApiServerManifest:
+        """Read the file. Raises InvalidInput unless it holds one Pod that runs kube-apiserver."""
+        data = read_whole(path, field=str(path))
+        try:
+            (pod,) = filter(None, yaml.safe_load_all(data))
+            _api_server(pod)
+            pod["metadata"]["name"]
+        except (yaml.YAMLError, RecursionError, LookupError, TypeError, AttributeError, ValueError):
+            fault = "is not the manifest of one Pod whose command is kube-apiserver"
+            raise InvalidInput(str(path), fault) from None
+        return cls(path, data, pod)
+
+    @property
+    def flags(self) -> dict[str, str]:
+        """The flags of kube-apiserver, with their values."""
+        return flags_of(self.pod)
+
+    @property
+    def address(self) -> str:
+        """The `host:port` that this API server publishes. Raises InvalidInput."""
+        host, port = self.flags.get("--advertise-address"), self.flags.get("--secure-port", "6443")
+        if not host or not port.isdecimal():
+            fault = "has no --advertise-address and --secure-port by which to find this API server"
+            raise InvalidInput(str(self.path), fault)
+        return Endpoint(host, int(port)).target
+
+    def host_path(self, flag: str) -> Path | None:
+        """Return where on the host the file of a flag is; None without the flag, or without such a volume."""
+        inside = PurePosixPath(self.flags.get(flag, ""))
+        volumes = {v["name"]: v.get("hostPath") for v in self.pod["spec"].get("volumes") or ()}
+        mounts = _api_server(self.pod).get("volumeMounts") or ()
+        for mount in sorted(mounts, key=lambda each: -len(each["mountPath"])):
+            if inside.is_relative_to(mount["mountPath"]) and (host := volumes.get(mount["name"])):
+                below = inside.relative_to(mount["mountPath"])
+                return Path(host["path"], mount.get("subPath", ""), below)
+        return None
+
+    def copies(self) -> Iterator[Path]:
+        """Yield other files of the same Pod. The kubelet reads every file that is not hidden, `*.bak` too."""
+        for path in sorted(self.path.parent.glob("[!.]*")):
+            try:
+                name = self.read(path).pod["metadata"]["name"]
+            except InvalidInput:
+                continue
+            if path != self.path and name == self.pod["metadata"]["name"]:
+                yield path
+
+    def with_compression(self, file: Path | None, min_compatibility: str = "") -> Pod:
+        """Return the Pod that loads this file and reads etcd past the gateways; with None, that loads none."""
+        pod = copy.deepcopy(self.pod)
+        container, spec = _api_server(pod), pod["spec"]
+        changes = {FILE_FLAG: str(file or ""), **(self._past_gateways() if file else {})}
+        if min_compatibility:
+            changes[VERSION_FLAG] = min_compatibility
+        for flag, value in changes.items():
+            if self.flags.get(flag, "") != value:
+                _set_flag(container, flag, value)
+        if file is None:
+            for holder, key in ((container, "volumeMounts"), (spec, "volumes")):
+                if holder.get(key):
+                    holder[key] = [each for each in holder[key] if each["name"] != VOLUME]
+        elif ApiServerManifest(self.path, b"", pod).host_path(FILE_FLAG) != file:
+            folder = str(file.parent)
+            mount = {"mountPath": folder, "name": VOLUME, "readOnly": True}
+            volume = {"hostPath": {"path": folder, "type": "DirectoryOrCreate"}, "name": VOLUME}
+            for holder, key, new in ((container, "volumeMounts", mount), (spec, "volumes", volume)):
+                holder[key] = [*(v for v in holder.get(key) or () if v["name"] != VOLUME), new]
+        return pod
+
+    def _past_gateways(self) -> dict[str, str]:
+        """Return the etcd flags with each gateway of this host replaced by its member of etcd."""
+        members: dict[str, str] = {}
+        for pod in read_pods(self.path.parent):
+            for container in (pod.get("spec") or {}).get("containers") or ():
+                if {"gateway", "run"} <= set(_words(container)):
+                    flags = _flags(container)
+                    urls = (flags.get(flag, "").split(",") for flag in ("--listen", "--endpoints"))
+                    members.update(zip(*urls, strict=False))
+
+        def direct(urls: str, separator: str) -> list[str]:
+            return [members.get(url) or url for url in urls.split(separator)]
+
+        if not members:
+            return {}
+        servers = direct(self.flags.get("--etcd-servers", ""), ",")
+        overrides = []
+        for each in filter(None, self.flags.get("--etcd-servers-overrides", "").split(",")):
+            resource, _, given = each.partition("#")
+            if direct(given, ";") != servers:
+                overrides.append(f"{resource}#{';'.join(direct(given, ';'))}")
+        return {
+            "--etcd-servers": ",".join(servers),
+            "--etcd-servers-overrides": ",".join(overrides),
+        }
+
+
+def dump(pod: Pod) -> str:
+    """Write a Pod as YAML, in the layout that kubeadm has."""
+    return yaml.dump(pod, Dumper=_Dumper, sort_keys=False, width=1 << 20)
+
+
+def flags_of(pod: Pod) -> dict[str, str]:
+    """Return the flags of kube-apiserver in a Pod, with their values."""
+    return _flags(_api_server(pod))
+
+
+def _api_server(pod: Pod) -> dict[str, Any]:
+    containers = pod["spec"]["containers"]
+    found: dict[str, Any]
+    (found,) = (c for c in containers if "".join(_words(c)[:1]).endswith("kube-apiserver"))
+    return found
+
+
+def _words(container: Mapping[str, Any]) -> list[str]:
+    return [str(word) for key in ("command", "args") for word in container.get(key) or ()]
+
+
+def _spans(words: list[str]) -> Iterator[tuple[str, str, slice]]:
+    """Yield each flag, its value and its words. `--flag value` counts, and `_` is `-`."""
+    for index, word in enumerate(words):
+        name, joined, value = word.partition("=")
+        if name.startswith("--"):
+            apart = [w for w in words[index + 1 : index + 2] if not (joined or w.startswith("-"))]
+            span = slice(index, index + 1 + len(apart))
+            yield name.replace("_", "-"), apart[0] if apart else value, span
+
+
+def _flags(container: Mapping[str, Any]) -> dict[str, str]:
+    found: dict[str, str] = {}
+    for name, value, _ in _spans(_words(container)):
+        is_list = name in found and name.startswith("--etcd-servers")
+        found[name] = f"{found[name]},{value}" if is_list else value
+    return found
+
+
+def _set_flag(container: dict[str, Any], flag: str, value: str) -> None:
+    """Replace a flag, or remove it if the value is empty."""
+    lists = [container[key] for key in ("command", "args") if container.get(key)]
+    for words in lists:
+        for name, _, span in reversed([*_spans([*map(str, words)])]):
+            if name == flag:
+                del words[span]
+    if value:
+        lists[-1].append(f"{flag}={value}")

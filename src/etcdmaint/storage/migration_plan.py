@@ -1,0 +1,156 @@
+"""Finds the values whose stored form may disagree with a compression policy, and the room that they need.
+
+The frame is inside the ciphertext. Without the keys, neither the form of an encrypted value nor its
+uncompressed size is known, so the plan counts the largest size that the value can have.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, encode
+from etcdmaint.compression.policy import Policy
+from etcdmaint.compression.resources import INTERNAL, Keyspace, ResourceTable
+from etcdmaint.compression.rule import CompressionRule
+from etcdmaint.compression.stored_value import FRAMED, Content, Decrypt, examine
+from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.storage.estimate import Packer
+from etcdmaint.storage.scan import ScanProgress, spans_of
+from etcdmaint.storage.storage_statistics import none_for
+
+EVENTS: Final = "events"
+"""Never migrated: Events expire, and writing one again would renew its time to live."""
+
+# RFC 1951: two bits can stand for 258 bytes.
+_LARGEST_RATIO: Final = 1032
+# The header of a frame that does not compress, and the padding of a block cipher.
+_FRAME_OVERHEAD: Final = 32
+# What is allowed for the envelope of an encrypted value: KMS v2 stores a wrapped key in it.
+_ENVELOPE: Final = 1024
+_UNREAD: Final = (Content.ENCRYPTED, Content.UNDECRYPTABLE)
+
+
+def group_and_plural(name: str) -> tuple[str, str]:
+    """Split a name such as `deployments.apps`."""
+    plural, _, group = name.partition(".")
+    return group, plural
+
+
+class PendingValue(NamedTuple):
+    """A value to write again, and the bytes that it has then."""
+
+    revision: int
+    key: bytes
+    size: int
+
+
+@dataclass(slots=True)
+class ResourcePlan:
+    """One resource. `stale` values disagree with the policy; `unread` ones are encrypted, and may.
+
+    `now` and `then` are the pages of etcd's file that all its values take before and after a migration. A
+    migration may write all of them: a value is also stale if its encryption key or storage version is.
+    """
+
+    name: str
+    rule: CompressionRule | None
+    decrypt: Decrypt | None = None
+    may_have_frames: bool = False
+    values: int = 0
+    stale: int = 0
+    unread: int = 0
+    may_grow: bool = False
+    now: Packer = field(default_factory=Packer)
+    then: Packer = field(default_factory=Packer)
+    pending: list[PendingValue] = field(default_factory=list)
+
+    @property
+    def growth(self) -> int:
+        """The most bytes by which the resource grows because frames are stored uncompressed."""
+        return max(0, self.then.bytes - self.now.bytes) if self.may_grow else 0
+
+    @property
+    def growth_unknown(self) -> bool:
+        """Whether `growth` and `then` are only upper bounds for uncompressed sizes."""
+        return self.may_grow and bool(self.unread)
+
+
+class MigrationPlan:
+    """Compares stored values with a policy. One thread at a time may add.
+
+    `framed` names the resources whose encrypted values may hold frames. Values written after the revision
+    `since` are known to follow the policy. With `keep`, each row lists its `pending` values.
+    """
+
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        policy: Policy,
+        framed: Collection[str],
+        *,
+        decrypt_for: Callable[[str, str], Decrypt | None] = none_for,
+        since: int | None = None,
+        keep: bool = False,
+    ) -> None:
+        def make(name: str, found: tuple[str, str] | None) -> ResourcePlan:
+            if found is None or found in INTERNAL:
+                return ResourcePlan(name, None)
+            return ResourcePlan(name, policy.rule_for(*found), decrypt_for(*found), name in framed)
+
+        self._keyspace = keyspace
+        self._table = ResourceTable(keyspace, make)
+        self._since = since
+        self._keep = keep
+
+    def scan_of(self, name: str = "") -> ScanProgress:
+        """Return a scan of one resource, or of all."""
+        keys = self._keyspace
+        prefix = keys.prefix(*group_and_plural(name)) if name else keys.root
+        return ScanProgress(spans_of([(prefix, prefix_end(prefix))]))
+
+    @property
+    def rows(self) -> list[ResourcePlan]:
+        """The resources that may disagree with the policy. Those that shrink come first: they make room."""
+        found = [row for row in self._table.rows.values() if row.stale or row.unread]
+        return sorted(found, key=lambda row: (row.growth, row.then.bytes, row.name))
+
+    def add(self, entries: Iterable[KeyValue]) -> None:
+        """Count these values. Raises KmsUnavailable."""
+        for kv in entries:
+            row = self._table.row(kv.key)
+            if row.rule is None:
+                continue
+            size = self._migrated_size(row, row.rule, kv)
+            row.values += 1
+            row.now.add(len(kv.key) + len(kv.value))
+            row.then.add(len(kv.key) + (size or len(kv.value)))
+            if size and self._keep:
+                row.pending.append(PendingValue(kv.mod_revision, kv.key, size))
+
+    def _migrated_size(self, row: ResourcePlan, rule: CompressionRule, kv: KeyValue) -> int | None:
+        """Count a value that may be stale, and return its size afterwards; None for any other."""
+        form, plaintext, _ = examine(kv.value, kv.key, row.decrypt)
+        size = len(kv.value)
+        if plaintext is not None:
+            is_frame = form.content in FRAMED
+            if not rule.stale(is_frame, plaintext):
+                return None
+            row.stale += 1
+            row.may_grow |= is_frame
+            inner = row.decrypt(kv.value, kv.key)[0] if row.decrypt and form.provider else kv.value
+            return size - len(inner) + len(plaintext if is_frame else encode(plaintext))
+        if form.content not in _UNREAD or (self._since and kv.mod_revision > self._since):
+            return None
+        # The largest plaintext that this rule stores uncompressed, and that an earlier one may have framed.
+        largest = (rule.min_size or 0) if rule.compresses else MAX_PLAINTEXT_BYTES
+        if row.may_have_frames:
+            row.unread += 1
+            row.may_grow = True
+            bare = min(size, _ENVELOPE) + min(largest, size * _LARGEST_RATIO)
+            return max(bare, size + _FRAME_OVERHEAD)
+        if rule.compresses and size >= largest:
+            row.unread += 1
+            return size + _FRAME_OVERHEAD
+        return None

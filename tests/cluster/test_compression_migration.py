@@ -1,0 +1,228 @@
+"""Compression by a real kube-apiserver 1.38, in and out. `StaticPod` stands in for the kubelet."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import uuid
+
+import pytest
+import yaml
+
+from etcdmaint.compression.frame import is_framed
+from tests.cluster.compressing import MIGRATIONS, OBJECT, compressing
+from tests.cluster.objects import condition, create, runs
+from tests.cluster.operators import until
+from tests.controlplane.kubeapi import ApiError
+from tests.etcd.gateways import GatewayProcess
+from tests.kms_plugin import KmsPlugin
+from tests.unit.compression.encryption.files import document, entry, kms
+
+pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(600)]
+
+NO_KEYS = "--manifest=/nonexistent"
+DENIAL = """
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: frozen}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [configmaps]}]
+  validations: [{expression: "object.metadata.name != 'o3'"}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: frozen}
+spec: {policyName: frozen, validationActions: [Deny]}
+"""
+
+
+def is_denied(it):
+    try:
+        it.request("PATCH", "/api/v1/namespaces/default/configmaps/o3?dryRun=All", {})
+    except ApiError:
+        return True
+    return False
+
+
+def test_the_operator_migrates_through_kills_a_stuck_and_a_failed_migration(
+    etcd_cluster_factory, tmp_path
+):
+    etcd = etcd_cluster_factory(size=1)
+    with compressing(tmp_path, etcd, controllers=True) as it:
+
+        def kill():
+            it.operator.kill()
+            it.operator.start()
+
+        def migrations():
+            return [each["metadata"]["name"] for each in it.request("GET", MIGRATIONS)["items"]]
+
+        it.fill("configmaps", range(20))
+        it.fill("widgets", range(40))
+        before = it.contents("configmaps"), it.contents("widgets")
+        it.plane.apply(DENIAL)
+        spec = {
+            "clusterRef": {"kind": "EtcdConnection", "name": "kube-etcd"},
+            "resources": [{"resources": ["configmaps", "*.example.com"], "algorithm": "Deflate"}],
+            "migration": {"enabled": True},
+        }
+        create(it.plane, "kube-system", "StorageCompressionConfiguration", "kube-etcd", spec)
+        obj = it.wait("Ready", "NotLoaded")
+        assert [(s["hash"], s["current"]) for s in obj["status"]["apiServers"]] == [("", False)]
+        assert "is not loaded" in it.etcdmaint("compression", "status", code=1)
+        assert migrations() == []
+
+        manifest = it.pod.manifest.read_bytes()
+        assert "rules out a rollback" in it.etcdmaint("compression", "install", "--dry-run")
+        assert it.pod.manifest.read_bytes() == manifest
+        it.plane._controllers.kill()
+        assert "kubeadm join" in it.etcdmaint("compression", "install", "--yes")
+        assert "already" in it.etcdmaint("compression", "install", "--yes")
+
+        status = it.wait("Migrated", "MigrationStuck")["status"]
+        assert [server["hash"] for server in status["apiServers"]] == [status["hash"]]
+        (first,) = migrations()
+        kill()
+        until(lambda: is_denied(it), "the admission policy applies")
+        it.plane._controllers.start()
+        it.wait("Migrated", "MigrationFailed")
+        assert migrations() == [first]
+        it.plane.kubectl("delete", "validatingadmissionpolicybinding", "frozen")
+        until(lambda: not is_denied(it), "the admission policy is gone")
+        it.request("DELETE", f"{MIGRATIONS}/{first}")
+
+        it.wait("Migrated", "WaitingForCompaction")
+        assert "Compacting   2/2" in it.plane.kubectl("get", "scconf", "-A").stdout
+        assert runs(it.plane, "kube-system") == []
+        kill()
+        etcd.leader().gateway.compact(etcd.leader().status().revision)
+        it.wait("Ready", "Ready")
+        assert (etcd.leader().defrag_count(), migrations()) == (1, [])
+        assert all(is_framed(v) for r in ("configmaps", "widgets") for _, v in it.stored(r))
+        status = json.loads(it.etcdmaint("compression", "status", "-o", "json"))
+        assert (status["converged"], status["migration"]["phase"]) == (True, "Complete")
+
+        said = it.change("disable", "widgets.example.com")
+        assert "no frame of widgets.example.com is left" in said
+        assert "in portions" not in said
+        assert not any(is_framed(value) for _, value in it.stored("widgets"))
+        assert all(is_framed(value) for _, value in it.stored("configmaps"))
+        assert (it.contents("configmaps"), it.contents("widgets")) == before
+
+
+def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
+    etcd_cluster_factory, tmp_path
+):
+    """Everything is encrypted, also the Namespace by which an etcd is recognised."""
+    quota = 32 << 20
+    etcd = etcd_cluster_factory(size=1, quota_backend_bytes=quota)
+    member = etcd.leader()
+    with (
+        KmsPlugin(f"@{uuid.uuid4()}", ["one"]) as plugin,
+        compressing(
+            tmp_path, etcd, keys=document(entry([kms(plugin.endpoint)], "*.*")), controllers=True
+        ) as it,
+    ):
+        for number in itertools.count(step=10):
+            it.fill("configmaps", range(number, number + 10), size=40_000)
+            if member.status().db_size_in_use >= 0.7 * quota:
+                break
+        before, size = it.contents("configmaps"), it.size("configmaps")
+
+        said = it.change("enable", "configmaps")
+        assert "the operator cannot migrate configmaps (SizeUnknown)" in said
+        assert "--storage-compression-config=FILE" in said
+        assert member.status().db_size < 0.4 * quota
+        assert all(value.startswith(b"k8s:enc:kms:v2:") for _, value in it.stored("configmaps"))
+
+        spec = it.request("GET", OBJECT)["spec"]
+        said = it.etcdmaint("compression", "disable", "--yes", NO_KEYS, code=1)
+        assert "not known without the encryption keys" in said
+        for number in range(10):
+            member.gateway.put(b"other/%d" % number, bytes(1 << 20))
+        said = it.etcdmaint("compression", "disable", "--yes", code=1)
+        assert "no room to store configmaps uncompressed" in said
+        assert it.request("GET", OBJECT)["spec"] == spec
+        it.request("PATCH", OBJECT, {"spec": {"resources": []}})
+        assert condition(it.wait("Fits", "SizeUnknown"), "Ready")["status"] == "False"
+        assert "--accept-growth" in it.etcdmaint("compression", "install", "--yes", code=1)
+        member.gateway.compact(member.gateway.delete(b"other/", b"other0"))
+        it.etcdmaint("defrag", "--all")
+
+        assert "NOT VERIFIED" in it.change("disable", NO_KEYS, "--accept-growth", code=15)
+        assert "no frame is left" in it.etcdmaint("compression", "disable", "--yes")
+        assert (it.contents("configmaps"), it.size("configmaps")) == (before, size)
+    assert "NOSPACE" not in member.log_text()
+
+
+def test_the_way_from_a_gateway_rewrites_no_value(etcd_cluster_factory, tmp_path):
+    etcd = etcd_cluster_factory(size=1)
+    with (
+        GatewayProcess(tmp_path, etcd) as gateway,
+        compressing(tmp_path, etcd, etcd_urls=gateway.urls) as it,
+    ):
+        it.etcdmaint("gateway", "enable", "widgets.example.com", "--yes", "--history=1s")
+        it.fill("widgets", range(10))
+        stored, contents = it.stored("widgets"), it.contents("widgets")
+        assert all(is_framed(value) for _, value in stored)
+
+        with it.running("compression", "enable", "widgets.example.com", "--yes") as enabling:
+            it.wait("Migrated", "NotLoaded")
+            # This gateway is no static Pod, so `install` does not know of it.
+            it.etcdmaint("compression", "install", "--yes")
+            it.wait("Converged", "BehindGateway")
+            assert 'reason="BehindGateway"' in it.operator.metrics()
+            flags = [f"--listen={gateway.urls[0]}", f"--endpoints={etcd.client_urls[0]}"]
+            pod = {"spec": {"containers": [{"args": ["gateway", "run", *flags]}]}}
+            it.pod.manifest.with_name("gateway.yaml").write_text(yaml.safe_dump(pod))
+            it.etcdmaint("compression", "install", "--yes")
+        assert enabling.returncode == 0, enabling.said
+        gateway.stop()
+        assert "gateway" not in it.wait("Ready", "Ready")["spec"]
+        it.request("PATCH", "/apis/example.com/v1/namespaces/default/widgets/o1", {})
+        assert (it.stored("widgets"), it.contents("widgets")) == (stored, contents)
+        said = it.etcdmaint("gateway", "enable", "configmaps", "--yes", code=1)
+        assert "compress by themselves" in said
+
+
+def test_install_waits_for_the_lease_refuses_a_missing_server_and_undoes_a_failure(
+    etcd_cluster_factory, tmp_path
+):
+    leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
+    lease = "etcdmaint-compression-install"
+    with compressing(tmp_path, etcd_cluster_factory(size=1)) as it:
+        it.pod.stop()  # as a kubelet that is down
+        manifest = it.pod.manifest.read_bytes()
+        with it.running("compression", "enable", "configmaps", "--yes") as enabling:
+            it.wait("Migrated", "NotLoaded")
+            enabling.terminate()
+        assert enabling.returncode == 130
+
+        labels = {"apiserver.kubernetes.io/identity": "kube-apiserver"}
+        it.request("POST", leases, {"metadata": {"name": "down", "labels": labels}})
+        assert "1 of 2 API servers are up" in it.etcdmaint(
+            "compression", "install", "--yes", code=3
+        )
+        it.request("DELETE", f"{leases}/down")
+
+        held = {"holderIdentity": "host-2", "leaseDurationSeconds": 600}
+        it.request("PATCH", f"{leases}/{lease}", {"spec": held})
+        with it.running("compression", "install", "--yes", "--timeout=5s") as installing:
+            assert any("host-2 holds the Lease" in line for line in installing.stdout)
+            assert it.pod.manifest.read_bytes() == manifest
+            it.request("DELETE", f"{leases}/{lease}")
+        assert installing.returncode == 1
+        assert "has not restarted with this file" in installing.said
+        assert it.pod.manifest.read_bytes() == manifest
+        etc = it.pod.manifest.parents[1]
+        assert [path.read_bytes() for path in etc.glob("etcdmaint-backup/*/*")] == [manifest]
+        assert not it.request("GET", f"{leases}/{lease}")["spec"]["holderIdentity"]
+
+
+def test_below_1_38_enable_points_to_the_gateway(plane, etcdmaint):
+    where = [f"--endpoints={plane.etcd.client_urls[0]}", f"--kubeconfig={plane.kubeconfig()}"]
+    said = etcdmaint("compression", "enable", "configmaps", "--yes", NO_KEYS, *where)
+    assert said.code == 1
+    assert "runs 1.37" in said.err
+    assert "etcdmaint gateway" in said.err

@@ -1,0 +1,88 @@
+"""What a migration has to write, with and without the keys, and how it stays below the quota."""
+
+from __future__ import annotations
+
+import itertools
+import random
+
+import pytest
+
+from etcdmaint.compression import frame
+from etcdmaint.compression.encryption.chain import EncryptionChain
+from etcdmaint.compression.policy import Policy, Stage
+from etcdmaint.compression.policy_file import PolicyEntry, render
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.storage.migration_plan import MigrationPlan, PendingValue
+from etcdmaint.storage.migration_room import migrate_in_portions
+from etcdmaint.storage.rewrite import QuotaUsage
+from tests.unit.compression import objects
+from tests.unit.compression.encryption.files import configured, keyed
+
+KEY = b"/registry/secrets/default/a"
+MIB = 1 << 20
+
+
+def policy(min_size):
+    entries = [PolicyEntry(("secrets",), "Deflate", min_size)] if min_size else []
+    return Policy.load(render(entries), stage=Stage.ALPHA, min_compatibility_version="1.38")
+
+
+def pending(value, min_size, framed, **options):
+    plan = MigrationPlan(Keyspace(), policy(min_size), framed, keep=True, **options)
+    plan.add([objects.entry(KEY, value, revision=5)])
+    return [value.size for row in plan.rows for value in row.pending]
+
+
+@pytest.mark.parametrize(("old", "new"), list(itertools.product([None, 256, 8192], repeat=2)))
+def test_the_size_is_exact_with_the_keys_and_never_too_small_without(old, new):
+    cipher = EncryptionChain(configured(keyed("aesgcm", "k"))).for_resource("", "secrets")
+    noise = random.Random(1).randbytes
+    for size, fill in itertools.product([10, 300, 8000, 9000, 1_400_000], [bytes, noise]):
+        plain = objects.protobuf(more=objects.field(99, fill(size)))
+        before, after = (
+            frame.encode(plain) if m and len(plain) >= m else plain for m in (old, new)
+        )
+        value, framed = cipher.to_storage(before, KEY), ["secrets"] if old else []
+        written = [len(cipher.to_storage(after, KEY))] if before != after else []
+        assert pending(value, new, framed, decrypt_for=lambda *_: cipher.decrypt) == written
+        assert pending(value, new, framed) >= written
+        assert pending(value, new, framed, since=4) == []
+
+
+class Store:
+    """A model of etcd's file in which free pages are never used again. Each value has 1 MiB at first."""
+
+    def __init__(self, values):
+        self.live = self.in_use = self.file = values * MIB
+        self.order = []
+
+    async def usage(self):
+        return QuotaUsage(self.in_use, 100 * MIB, 100 * MIB - self.file)
+
+    async def write(self, values):
+        for value in values:
+            self.order.append(value.revision)
+            self.live += value.size - MIB
+            self.in_use += value.size
+            self.file += value.size
+        assert self.in_use <= 90 * MIB
+        assert self.file <= 95 * MIB
+
+    async def compact(self):
+        self.in_use = self.live
+
+    async def defragment(self):
+        self.file = self.in_use
+
+
+@pytest.mark.parametrize(("count", "size"), [(70, MIB // 2), (88, MIB), (25, 3 * MIB)])
+async def test_portions_stay_below_the_quota_and_go_by_revision(count, size):
+    store = Store(count)
+    await migrate_in_portions([PendingValue(n, KEY, size) for n in reversed(range(count))], store)
+    assert store.order == list(range(count))
+
+
+async def test_values_that_cannot_fit_end_the_migration_before_etcd_is_full():
+    with pytest.raises(ClusterNotHealthy, match="raise --quota-backend-bytes"):
+        await migrate_in_portions([PendingValue(n, KEY, 3 * MIB) for n in range(50)], Store(50))
