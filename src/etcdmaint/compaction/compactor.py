@@ -27,12 +27,14 @@ from etcdmaint.errors import EtcdError, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import KeyValue, format_id
+from etcdmaint.health.consistency import MembersDiffer, require_same_data
 
 log = logging.getLogger(__name__)
 
 # Seconds.
 _FIRST_PAUSE = 1.0
 _AFTER_A_FAULT = 15.0
+_COMPARISON = 2.0
 
 Count = Callable[[str, Result, int], None]
 """Adds to the rounds of a cluster (its ID in hexadecimal) with that result."""
@@ -91,7 +93,16 @@ class Compactor:
 
     async def _hold_round(self) -> None:
         try:
+            # A member that is being defragmented is silent, and must not delay the round for long.
+            timeout = min(_COMPARISON, self.progress.interval / 2)
+            await require_same_data(self.in_use.cluster, timeout=timeout)
             held = await ask_until_sent(self._voters(), self.state)
+        except MembersDiffer as error:
+            cluster = format_id(self.cluster_id)
+            log.warning("not compacting", extra={"cluster": cluster, "error": str(error)})
+            self._count(cluster, Result.ERROR, 1)
+            self.progress.error = error
+            return
         except EtcdError as error:
             held = Round(Result.ERROR, self.state, error=error)
         self._count(format_id(self.cluster_id), held.result, 1)

@@ -14,7 +14,9 @@ from etcdmaint.defrag.rule import UNKNOWN_QUOTA
 from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, LockLost
 from etcdmaint.etcd.types import Alarm, AlarmKind
+from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.observation import Observation
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_bytes
 
 
@@ -40,11 +42,11 @@ def why_kept(
         quota = quotas.get(member.id)
         if quota == UNKNOWN_QUOTA:
             return f"the quota of member {name} is not known: set {quota_field}"
-        if quota and status.db_size > (limit := quota * 9 // 10):
+        if quota and status.db_size > (limit := int(quota * HEADROOM_LIMIT)):
             over = format_bytes(status.db_size - limit)
             return (
-                f"member {name} has {format_bytes(status.db_size)}, {over} over 90 % of its quota of "
-                f"{format_bytes(quota)}"
+                f"member {name} has {format_bytes(status.db_size)}, {over} over {100 * HEADROOM_LIMIT} % "
+                f"of its quota of {format_bytes(quota)}"
             )
     return ""
 
@@ -53,12 +55,12 @@ async def settle_alarms(lock: RunLock) -> bool:
     """Disarm NOSPACE when that is safe (D40); whether one is still armed (D41)."""
     try:
         return await _settle(lock)
+    except (LockLost, MembersDiffer) as error:
+        lock.record.note(f"NOSPACE stays armed: {error}".rstrip("."))
+        return True
     except (EtcdError, ClusterNotHealthy) as error:
         lock.record.note(f"whether an alarm is armed could not be read at the end: {error}")
         return False
-    except LockLost as lost:
-        lock.record.note(f"NOSPACE stays armed: {lost}")
-        return True
 
 
 async def _settle(lock: RunLock) -> bool:
@@ -85,6 +87,7 @@ async def _settle(lock: RunLock) -> bool:
     if kept := why_kept(alarms, seen, quotas, quota_field=view.target.fields.quota):
         record.note(f"NOSPACE stays armed: {kept}")
         return True
+    await view.compare(seen)
     disarmed: list[str] = []
     for member_id in sorted(armed):
         name = seen.name(member_id)

@@ -23,8 +23,9 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient, RpcObserver
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import format_id
+from etcdmaint.health.consistency import require_same_data
 from etcdmaint.health.observation import SETTLED_LAG, Observation, judge, observe
-from etcdmaint.health.versions import Action, find_hazards
+from etcdmaint.health.versions import find_hazards, refused_releases
 
 Connect = Callable[..., Awaitable[ClusterClient]]
 """How a cluster is connected: as `ClusterClient.connect` does it."""
@@ -128,7 +129,7 @@ class ClusterView(ClusterConnection):
         self.target = Target(seeds=())
         self.timeouts: dict[int, float] = {}
         """The longest that each voter's turn may take, as far as is known: the deadline follows from it."""
-        self._looked = self._gated = -math.inf
+        self._looked = self._gated = self._counted = -math.inf
         self._waiting = 0
         """How many members had no outcome at the last look."""
 
@@ -213,31 +214,52 @@ class ClusterView(ClusterConnection):
         await self.reach()
         observation = await self.observe()
         judge(observation, desired=self.target.desired)
+        clock, timing = self._deps.clock, self._deps.timing
+        judged = clock.monotonic()
+        await self.compare(observation, thorough=judged - self._counted > timing.recount_after)
+        if clock.monotonic() - judged > timing.queue_interval:
+            # The comparison waited for a member, which may have failed since it was observed.
+            observation = await self.observe()
+            judge(observation, desired=self.target.desired)
         for member in observation.voters:
             if (status := observation.status(member.id)) is not None:
                 self.allow(member.id, status.db_size_in_use)
-        self._check_releases(observation)
+        if self._deps.request.defragment:
+            self._check_releases(observation)
         self._gated = self._deps.clock.monotonic()
         return observation
+
+    async def compare(self, observation: Observation, *, thorough: bool = True) -> None:
+        """Raise MembersDiffer if the members that answer are shown to differ."""
+        members = (*observation.members, *observation.down)
+        found = await require_same_data(
+            self.cluster,
+            timeout=self._deps.timing.rpc_timeout,
+            skip={member.id for member in members if observation.status(member.id) is None},
+            names=self.target.member_names,
+            thorough=thorough,
+        )
+        if thorough and not found.unchecked:
+            self._counted = self._deps.clock.monotonic()
 
     async def settled(self) -> None:
         """Raise unless every voter has caught up in several samples in a row (D14)."""
         await self.reach()
-        for sample in range(self._deps.timing.settle_samples):
+        clock, timing = self._deps.clock, self._deps.timing
+        due = 0.0
+        for sample in range(timing.settle_samples):
             if sample:
-                await self._deps.clock.sleep(self._deps.timing.quick_interval)
+                await clock.sleep(max(0.0, due - clock.monotonic()))
+            due = clock.monotonic() + timing.quick_interval
             judge(await self.observe(activity=False), lag=SETTLED_LAG)
 
     def _check_releases(self, observation: Observation) -> None:
         """Refuse etcd releases whose defragmentation loses data, warn of others (D17)."""
-        for member in observation.members:
-            status = observation.status(member.id)
-            if status is None:
-                continue
-            for action, sentence in find_hazards(status.version):
-                allowed = self._deps.request.allow_unsafe_version == status.version
-                if action is Action.REFUSE and not allowed:
-                    raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, sentence)
+        versions = [s.version for m in observation.members if (s := observation.status(m.id))]
+        if refused := refused_releases(versions, self._deps.request.allow_unsafe_version):
+            raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, "; ".join(refused.values()))
+        for version in versions:
+            for _, sentence in find_hazards(version):
                 if sentence not in self._record.state.notes:
                     self._record.note(sentence)
                     self._record.event(Severity.WARNING, UnsafeEtcdVersion.reason, sentence)

@@ -35,6 +35,8 @@ class RunRequest:
     seconds the gate may defer it each time, None for as long as the deadline allows. `created` orders
     runs that wait for one cluster. `max_turn` is how many seconds a member's turn may take (D25).
     `accept_down` names the members that may be down (D28); only a person can accept that.
+    `allow_unsafe_version` has releases, separated by commas. Without `defragment` the run only checks the
+    cluster and disarms NOSPACE, which no defect of a release concerns.
     """
 
     name: str
@@ -49,6 +51,7 @@ class RunRequest:
     patience: float | None = None
     max_turn: float | None = None
     accept_down: frozenset[str] = frozenset()
+    defragment: bool = True
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -185,6 +188,8 @@ class Timing:
     """How long what was written of a wait may be out of date, as long as its reason is the same."""
     gate_keeps: float = 5.0
     """How long after the gate a member may still be asked by what was seen there."""
+    recount_after: float = 60.0
+    """How often the health check also compares the number of keys, which costs a walk of each index."""
     dial_timeout: float = 5.0
     rpc_timeout: float = 5.0
     metrics_timeout: float = 2.0

@@ -116,7 +116,9 @@ class Turns:
         row = judge_member(rule, self._view.target, observation, row, now)
         if row.outcome is not Outcome.PENDING:
             return row, 0.0
-        kept, probes = await self._read_kept(), await self._probes(row)
+        if not self._deps.request.defragment:
+            return row.ended(Outcome.SKIPPED, "NotSelected", "only alarms are checked", now), 0.0
+        kept, probes = await self._read_kept(), await self._probes(row.member_id)
         fields, budget = self._view.target.fields, self._budget(probes)
         prediction = predict(row.member_id, row.db_size_in_use_before or 0, self._own, kept)
         expected = prediction.seconds
@@ -138,6 +140,11 @@ class Turns:
                 self._record.event(Severity.WARNING, "LongTurn", f"{what}: {why}")
         return replace(row, message=f"{row.message}; {prediction}"), expected
 
+    async def estimate(self, member_id: int, size: int) -> tuple[float, Budget]:
+        """How many seconds a member with so many bytes in use is expected to take, and may take."""
+        prediction = predict(member_id, size, self._own, await self._read_kept())
+        return prediction.seconds, self._budget(await self._probes(member_id))
+
     async def learn(self, row: MemberRow, seconds: float, *, restarted: bool = False) -> None:
         """Remember how long a turn took, for this run and, where it tells something, for later ones.
 
@@ -149,7 +156,7 @@ class Turns:
             seconds=seconds,
             finished_at=self._deps.clock.now(),
             restarted=restarted,
-            budget=self._budget(await self._probes(row)).seconds if restarted else None,
+            budget=self._budget(await self._probes(row.member_id)).seconds if restarted else None,
         )
         try:
             kept = await self._read_kept()
@@ -169,9 +176,9 @@ class Turns:
         turns = await read_turns(self._lock.client(), timeout=self._deps.timing.rpc_timeout)
         return still_valid(turns, self._deps.clock.now())
 
-    async def _probes(self, row: MemberRow) -> Probes:
+    async def _probes(self, member_id: int) -> Probes:
         cluster = self._view.cluster
-        member = next((m for m in cluster.members if m.id == row.member_id), None)
+        member = next((m for m in cluster.members if m.id == member_id), None)
         if member is None:
             return Probes()
         return await self._deps.environment.probes(self._view.target, cluster, member)

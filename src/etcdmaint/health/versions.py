@@ -8,6 +8,7 @@ room on the disk already guards against.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -89,3 +90,13 @@ def find_hazards(text: str) -> tuple[tuple[Action, str], ...]:
         for hazard in HAZARDS
         if (good := hazard.first_good(version)) is not None
     )
+
+
+def refused_releases(versions: Iterable[str], allowed: str = "") -> dict[str, str]:
+    """The releases that may not be defragmented, and why. `allowed` has exceptions, separated by commas."""
+    return {
+        version: sentence
+        for version in sorted(set(versions) - set(allowed.split(",")))
+        for action, sentence in find_hazards(version)
+        if action is Action.REFUSE
+    }

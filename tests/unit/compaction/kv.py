@@ -10,7 +10,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from etcdmaint.compaction.election import KEY
-from etcdmaint.errors import EtcdError, FutureRevision, RevisionCompacted, SpaceExceeded
+from etcdmaint.errors import (
+    EtcdError,
+    FutureRevision,
+    PermissionDenied,
+    RevisionCompacted,
+    SpaceExceeded,
+)
 from etcdmaint.etcd.types import (
     Compare,
     Header,
@@ -82,8 +88,9 @@ class InMemoryStore:
         return TxnResult(self.header, False, (self._found(),))
 
     async def range(self, key: bytes, *, timeout: float | None = None) -> RangeResult:
+        if key != KEY:
+            raise PermissionDenied("this store has one key, so members cannot be compared")
         self._fail("range")
-        assert key == KEY
         return self._found()
 
     async def compact(

@@ -88,6 +88,9 @@ class FakeCluster:
         voters = [Member(number, f"m{number}") for number in range(len(self.stores))]
         return (Member(99, "learner", is_learner=True), *voters)
 
+    def other_endpoints(self, skip: object) -> list[WatchedStore]:
+        return []
+
     def client(self, member_id: int) -> WatchedStore:
         assert member_id != 99, "a learner was asked"
         if self.error is not None:

@@ -39,6 +39,7 @@ from etcdmaint.etcd.types import (
     Header,
     KeyValue,
     Member,
+    MemberList,
     MemberStatus,
     Op,
     PutOp,
@@ -130,6 +131,7 @@ class PretendedMember:
     down: bool = False
     lags_until: float = 0.0
     version: str = "3.7.3"
+    lost_writes: int = 0
     by_lock: bool = False
     sender: Process | None = None
 
@@ -246,6 +248,7 @@ class World:
         assert not (self.tells and member.broken_off), f"asked after its restart\n{told}"
         for other in self.members.values():
             assert other.busy is None, f"{other.id} is still at it\n{told}"
+            assert not other.lost_writes, f"{other.id} has other data\n{told}"
             accepted = f"m{other.id}" in self.accepted_down
             assert accepted or not other.down, f"{other.id} is down\n{told}"
             ours = other.sender is not None and other.sender.state is process.state
@@ -459,6 +462,9 @@ class PretendedCluster:
             raise MemberUnreachable("no such member")
         return PretendedClient(self._process, self._world.members[member_id])
 
+    def other_endpoints(self, skip: object) -> list[PretendedClient]:
+        return []
+
     def endpoint(self, member_id: int) -> Endpoint:
         return Endpoint(f"m{member_id}", 2379)
 
@@ -581,6 +587,10 @@ class PretendedClient:
         last_check()
         await self._process.at("move leader", move, sent=True)
 
+    async def member_list(self, *, linearizable: bool, timeout: float) -> MemberList:
+        listed = MemberList(Header(CLUSTER_ID, 1), PretendedCluster(self._process).members)
+        return await self._process.at("member list", lambda: listed, sent=True)
+
     async def alarms(self, *, timeout: float) -> tuple[Alarm, ...]:
         await self._free(timeout)
         armed = (Alarm(1, AlarmKind.NOSPACE),)
@@ -599,6 +609,7 @@ class PretendedClient:
         key: bytes,
         range_end: bytes = b"",
         *,
+        revision: int = 0,
         serializable: bool = False,
         count_only: bool = False,
         timeout: float,
@@ -607,8 +618,9 @@ class PretendedClient:
 
         def read() -> RangeResult:
             self._world.lock()
-            found = self._world.keys.get(key)
-            header = Header(CLUSTER_ID, 1, self._world.revision)
+            # It keeps no history, which is therefore the same on all members.
+            found = None if revision else self._world.keys.get(key)
+            header = Header(CLUSTER_ID, 1, self._world.revision - self._member.lost_writes)
             return RangeResult(header, (found,) if found else ())
 
         return await self._process.at("range", read, sent=True)

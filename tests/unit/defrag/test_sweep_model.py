@@ -102,7 +102,7 @@ def test_left_at_any_await_the_run_is_completed_by_the_next_process(
 @settings(max_examples=int(_MORE or "50"), deadline=None)
 @given(
     takes=st.lists(st.sampled_from([0.5, 30.0, 90.0, 400.0]), min_size=1, max_size=4),
-    faults=st.dictionaries(st.integers(0, 220), st.sampled_from(Fault), max_size=4),
+    faults=st.dictionaries(st.integers(0, 280), st.sampled_from(Fault), max_size=4),
     tells=st.booleans(),
     nospace=st.booleans(),
 )
@@ -121,7 +121,7 @@ OF_ETCD = (Fault.REQUEST_LOST, Fault.ANSWER_LOST, Fault.LEADER_CHANGES, Fault.ST
 @settings(max_examples=int(_MORE or "50"), deadline=None)
 @given(
     takes=st.lists(st.sampled_from([0.5, 30.0, 90.0]), min_size=2, max_size=3),
-    faults=st.dictionaries(st.integers(0, 300), st.sampled_from(OF_ETCD), max_size=4),
+    faults=st.dictionaries(st.integers(0, 380), st.sampled_from(OF_ETCD), max_size=4),
     late=st.sampled_from([0.0, 0.01, 0.3, 5.0]),
 )
 def test_two_that_know_nothing_of_each_other_never_touch_two_members(
