@@ -215,7 +215,13 @@ def with_connection(
     def collected(*arguments: Any, connection: ConnectionOptions, **keywords: Any) -> Any:
         source = click.get_current_context().get_parameter_source
         if source("keyspace") is ParameterSource.DEFAULT:
-            keywords["keyspace"] = KEYSPACE.read(connection.target.kubernetes_prefix)
+            from etcdmaint.cli.storage_prefix import detected
+
+            keyspace = KEYSPACE.read(connection.target.kubernetes_prefix)
+            # An EtcdConnection that names another prefix has chosen its tenant.
+            if keyspace.root == keywords["keyspace"].root and not keywords.get("from_apiserver"):
+                keyspace = detected(keyspace, connection.file, connection.open)
+            keywords["keyspace"] = keyspace
         return command(*arguments, connection=connection, **keywords)
 
     options = [option for option in CONNECTION_OPTIONS if option.name != without]

@@ -254,7 +254,7 @@ class Scanned:
             rows.append(
                 ScannedGroup(
                     _cut(group.resource)
-                    if redact and group.resource in unknown
+                    if redact and (group.resource in unknown or "/" in group.resource)
                     else group.resource,
                     *group[1:],
                     now.values,
@@ -334,6 +334,9 @@ def _redacted(key: bytes, keyspace: Keyspace) -> str:
 
 def _cut(name: str) -> str:
     """Cut what keys of no known resource are counted under: it may be a whole key."""
+    folder = name[: name.find("/", 1) + 1]
+    if folder not in ("", name, "/registry/"):
+        return folder + "…"
     return name if name.endswith("/") or len(name) <= _SHOWN else name[:_SHOWN] + "…"
 
 

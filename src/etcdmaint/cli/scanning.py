@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 storage_prefix = option(
     "--storage-prefix",
-    "kube-apiserver's --etcd-prefix.",
+    "kube-apiserver's --etcd-prefix. If etcd holds objects below one other prefix only, that one is used.",
     name="keyspace",
     type=KEYSPACE,
     default="/registry",
@@ -125,7 +125,7 @@ def _scope(kms_rate: float, **values: Any) -> Scope:
 
 
 def _resource(text: str) -> tuple[str, str] | bytes:
-    return KEY.read(text) if text.startswith("/") else resource_named(text)
+    return KEY.read(text) if "/" in text else resource_named(text)
 
 
 limit_rate = option(

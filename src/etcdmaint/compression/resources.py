@@ -11,7 +11,8 @@ Works on bytes: a name that is no UTF-8 survives the way there and back. Knows n
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final, Generic, TypeVar
 
@@ -74,6 +75,11 @@ _ALIASES: Final = {
 
 # Rows of a table: more than any cluster has; hostile keys could make up any number.
 _MOST_ROWS: Final = 5_000
+# Beyond so many rows, the keys of other applications are grouped by their top-level folder.
+_MOST_SUBTREES: Final = 500
+_SUBTREE_DEPTH: Final = 4
+_STEM: Final = re.compile(rb".\D{0,63}", re.DOTALL)
+_NUMBERED: Final = re.compile(rb"(/\d[^/]*|\d[^/]*\d[^/]*|[-_]\d)/$")
 OTHERS: Final = "(others)"
 """The row of what is beyond the bound."""
 
@@ -141,15 +147,50 @@ def named(group: str, resource: str) -> str:
     return shown(_octets(f"{resource}.{group}" if group else resource))
 
 
+def folders(key: bytes, most: int) -> list[bytes]:
+    """The outermost folders of a key: `/a/` and `/a/b/` for `/a/b/c`."""
+    found: list[bytes] = []
+    end = 1
+    while len(found) < most and (end := key.find(b"/", end) + 1):
+        found.append(key[:end])
+    return found
+
+
+def stem(key: bytes) -> bytes:
+    """The start of a key without folders, up to its first number: `job-` for `job-17`."""
+    return found[0] if (found := _STEM.match(key)) else key
+
+
+def subtree(key: bytes) -> bytes:
+    """The folder by which another application's key is grouped: the last one above a numbered one."""
+    found, *inner = folders(key[:128], _SUBTREE_DEPTH) or [stem(key)]
+    for folder in inner:
+        if _NUMBERED.search(folder):
+            break
+        found = folder
+    return found
+
+
 class Keyspace:
-    """The keys below one prefix (`--etcd-prefix`; OpenShift has /kubernetes.io)."""
+    """The keys below one prefix (`--etcd-prefix`; OpenShift has /kubernetes.io).
 
-    __slots__ = ("root",)
+    `tenants` are the prefixes of other Kubernetes clusters in the same etcd.
+    """
 
-    def __init__(self, prefix: bytes = b"/registry") -> None:
+    __slots__ = ("root", "tenants")
+
+    def __init__(self, prefix: bytes = b"/registry", *, tenants: Iterable[bytes] = ()) -> None:
+        self.tenants: tuple[Keyspace, ...] = tuple(map(Keyspace, tenants))
         inner = prefix.strip(b"/")
         self.root = b"/" + inner + b"/" if inner else b"/"
         """What every key begins with, with a slash at both ends."""
+
+    def owner(self, key: bytes) -> Keyspace:
+        """The tenant that a key belongs to, or else this keyspace."""
+        for tenant in self.tenants:
+            if key.startswith(tenant.root) and not key.startswith(self.root):
+                return tenant
+        return self
 
     def locate(self, key: bytes) -> Location | None:
         """The object behind a key; None outside the prefix or where the resource is not known.
@@ -244,7 +285,7 @@ class ResourceTable(Generic[R]):
         """The row of a key."""
         if not key.startswith(self._prefix):
             found = self._keyspace.resource(key)
-            name = named(*found) if found else shown(self._keyspace.beginning(key)[:64])
+            name = named(*found) if found else self._foreign(key)
             self._prefix = self._keyspace.prefix(*found) if found else ()
             if name not in self.rows:
                 if len(self.rows) >= _MOST_ROWS:
@@ -252,3 +293,13 @@ class ResourceTable(Generic[R]):
                 self.rows.setdefault(name, self._make(name, found))
             self._last = name
         return self.rows[self._last]
+
+    def _foreign(self, key: bytes) -> str:
+        owner = self._keyspace.owner(key)
+        if found := owner.resource(key):
+            return shown(owner.root) + named(*found)
+        if not key.startswith(owner.root):
+            name = shown(subtree(key))
+            if name in self.rows or len(self.rows) < _MOST_SUBTREES:
+                return name
+        return shown(owner.beginning(key)[:64])

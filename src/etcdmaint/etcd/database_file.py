@@ -177,6 +177,17 @@ class DatabaseFile:
                 rows.append(pb.AlarmMember.FromString(key))
         return alarms_of(rows)
 
+    def other_buckets(self) -> dict[bytes, tuple[int, int]]:
+        """Count the entries and the bytes of every bucket but `key`, such as `lease` and `authUsers`."""
+        keys, found = self.in_use, {}
+        for _, name, _ in list(self._below(self._root)):
+            if name != b"key":
+                # Each reading begins with the top page.
+                self.in_use = -self._page_size
+                found[name] = sum(1 for _ in self._items(name)), max(self.in_use, 0)
+        self.in_use = keys
+        return found
+
     def checksum_fault(self) -> str:
         """Read a snapshot whole and compare its checksum; "" if it is right, or there is none."""
         if not self.is_snapshot:

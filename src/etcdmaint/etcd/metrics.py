@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import math
 import re
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 
@@ -20,7 +21,27 @@ from etcdmaint.etcd.endpoint import Endpoint
 # etcd's page is 0.2 MB; this is a bound for what is not etcd.
 _LARGEST_PAGE = 16 * 1024 * 1024
 _SAMPLE = re.compile(r"([A-Za-z_:][A-Za-z0-9_:]*)(?:\{(.*)\})? (\S+)")
+_BOUND = re.compile(r'\ble="(\d+(?:\.\d+)?)"')
 _SERVER_ID = re.compile(r'server_id="([0-9a-f]{1,16})"')
+
+
+@dataclass(frozen=True, slots=True)
+class Durations:
+    """A histogram: how many operations, their `seconds` in all, and how many took at most each bound."""
+
+    count: int
+    seconds: float
+    buckets: tuple[tuple[float, int], ...]
+
+    def slower_than(self, limit: float) -> int:
+        """Count the operations that are proven to have taken longer than `limit` seconds."""
+        return self.count - next((n for bound, n in self.buckets if bound >= limit), self.count)
+
+    def since(self, earlier: Durations) -> Durations:
+        """Return what was added after an earlier reading of the same process."""
+        before = dict(earlier.buckets)
+        buckets = tuple((bound, n - before.get(bound, 0)) for bound, n in self.buckets)
+        return Durations(self.count - earlier.count, self.seconds - earlier.seconds, buckets)
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +53,8 @@ class MemberMetrics:
     `snapshot_streams`: clients that are reading a Snapshot. `raft_snapshots_in_flight`: sent to and
     received from other members; etcd leaves the rows out until the first one, so absent is 0.
     `server_id`: the member's own ID. `last_compaction`: when one was carried out last (Unix seconds),
-    None since the member started.
+    None since the member started. Histograms and counters begin at `process_start`; `put_bytes` are those
+    of all keys and values that were written.
     """
 
     defrag_count: int | None = None
@@ -43,6 +65,15 @@ class MemberMetrics:
     raft_snapshots_in_flight: int | None = None
     server_id: int | None = None
     last_compaction: float | None = None
+    compacted_revision: int | None = None
+    put_bytes: int | None = None
+    wal_fsync: Durations | None = None
+    backend_commit: Durations | None = None
+    peer_round_trip: Durations | None = None
+    leader_changes: int | None = None
+    proposals_pending: int | None = None
+    proposals_failed: int | None = None
+    proposals_applied: int | None = None
 
 
 async def read_metrics(
@@ -93,6 +124,9 @@ def parse_metrics(page: str) -> MemberMetrics | None:
     """Read the text format; None where no metric of etcd's is on the page."""
     samples: dict[str, list[tuple[str, float]]] = {}
     for line in page.splitlines():
+        # More than half of the page counts RPCs.
+        if line.startswith("grpc_") and "Snapshot" not in line:
+            continue
         sample = _SAMPLE.match(line)
         if sample is None:
             continue
@@ -109,6 +143,16 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         rows = [value for labels, value in samples.get(name, ()) if label in labels]
         return sum(rows) if rows else None
 
+    def durations(name: str) -> Durations | None:
+        count, seconds = total(f"{name}_count"), total(f"{name}_sum")
+        if count is None or seconds is None:
+            return None
+        buckets = Counter[float]()
+        for labels, value in samples.get(f"{name}_bucket", ()):
+            if bound := _BOUND.search(labels):
+                buckets[float(bound[1])] += int(value)
+        return Durations(int(count), seconds, tuple(sorted(buckets.items())))
+
     started = total("grpc_server_started_total", 'grpc_method="Snapshot"')
     handled = total("grpc_server_handled_total", 'grpc_method="Snapshot"')
     return MemberMetrics(
@@ -123,6 +167,15 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         ),
         server_id=_server_id(samples.get("etcd_server_id", ())),
         last_compaction=total("etcd_debugging_mvcc_db_compaction_last") or None,
+        compacted_revision=_whole(total("etcd_debugging_mvcc_compact_revision")),
+        put_bytes=_whole(total("etcd_debugging_mvcc_total_put_size_in_bytes")),
+        wal_fsync=durations("etcd_disk_wal_fsync_duration_seconds"),
+        backend_commit=durations("etcd_disk_backend_commit_duration_seconds"),
+        peer_round_trip=durations("etcd_network_peer_round_trip_time_seconds"),
+        leader_changes=_whole(total("etcd_server_leader_changes_seen_total")),
+        proposals_pending=_whole(total("etcd_server_proposals_pending")),
+        proposals_failed=_whole(total("etcd_server_proposals_failed_total")),
+        proposals_applied=_whole(total("etcd_server_proposals_applied_total")),
     )
 
 

@@ -61,7 +61,7 @@ class GroupWrites(Writes):
 
 def common_name(keys: Iterable[bytes], keyspace: Keyspace) -> str:
     """The name of an object by its key, or what the names of several begin with, and `*`."""
-    names = [at.name if (at := keyspace.locate(key)) else shown(key) for key in keys]
+    names = [at.name if (at := keyspace.owner(key).locate(key)) else shown(key) for key in keys]
     first, last = min(names, default=""), max(names, default="")
     # What the first and the last have in common, all have.
     common = common_prefix(first, last)

@@ -126,7 +126,11 @@ class Grouper:
     def group(self, entry: KeyValue) -> Group:
         """The group of an entry. Raises KmsUnavailable."""
         resource = self._resources.row(entry.key)
-        at = self._keyspace.locate(entry.key) if self._by is not By.RESOURCE else None
+        at = (
+            self._keyspace.owner(entry.key).locate(entry.key)
+            if self._by is not By.RESOURCE
+            else None
+        )
         if at is None:
             return Group(resource)
         namespace = _escaped(at.namespace)

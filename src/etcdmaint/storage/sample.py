@@ -10,11 +10,11 @@ import random
 import re
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import cycle, islice
 from typing import Final
 
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.resources import Keyspace, stem
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue, RangeResult, common_prefix, prefix_end
@@ -30,6 +30,8 @@ _PACKED: Final = 500
 # More are not asked for to find those places; and beyond the first, no more keys are counted for it.
 _REQUESTS: Final = 64
 _COUNTED: Final = 300_000
+# Of other applications; further keys are taken together by their first letter.
+_FOLDERS: Final = 50
 _NO_END: Final = b"\0"
 _AFTER_LETTERS: Final = ord("z") + 1
 _END_OF_WORD: Final = re.compile(rb".*[-.:/]", re.DOTALL)
@@ -47,6 +49,8 @@ class ResourceSample:
     values: int
     in_group: int
     bytes: int
+    entries: tuple[KeyValue, ...] = field(default=(), repr=False, compare=False)
+    """What was read; each stands for the same number of values."""
 
 
 async def sample(
@@ -87,7 +91,7 @@ async def _sampled(
         in_group = await _in_namespace(client, span, count, namespace, most)
     size = pages.bytes * count // _PACKED
     group = Group(groups[0].resource, namespace, by)
-    return ResourceSample(group, number / len(read), count, in_group, size)
+    return ResourceSample(group, number / len(read), count, in_group, size, tuple(read))
 
 
 async def _in_namespace(
@@ -107,11 +111,20 @@ async def _in_namespace(
 
 async def _ranges(client: MemberClient, keyspace: Keyspace) -> AsyncIterator[Span]:
     """The keys of each resource. What lies between the built-in ones is found by asking for the next key."""
-    position = b"\0"
+    position, foreign = b"\0", 0
+    roots = [each.root for each in (keyspace, *keyspace.tenants)]
     for prefix in [*keyspace.built_in_prefixes(), _NO_END]:
-        while key := await _next_key(client, position, prefix, keyspace.root):
-            start = keyspace.beginning(key)
-            position = prefix_end(start)
+        while key := await _next_key(client, position, prefix, keyspace.owner(position).root):
+            owner = keyspace.owner(key)
+            start = owner.beginning(key)
+            if not key.startswith(owner.root):
+                foreign += 1
+                if foreign > _FOLDERS:
+                    start = key[: 1 + key.startswith(b"/")]
+                elif start == key:
+                    start = stem(key)
+            inside = [root for root in roots if root > key and root.startswith(start)]
+            start, position = max(start, position), min(inside, default=prefix_end(start))
             yield start, position
             if position == _NO_END:
                 return

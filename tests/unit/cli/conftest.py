@@ -16,6 +16,12 @@ def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatc
     return CommandLine(capsys, monkeypatch)
 
 
+@pytest.fixture(autouse=True)
+def _expected_prefix(monkeypatch: pytest.MonkeyPatch) -> None:
+    """These tests have no etcd in which a prefix could be detected."""
+    monkeypatch.setattr("etcdmaint.cli.storage_prefix.detected", lambda expected, *_: expected)
+
+
 @pytest.fixture
 def caught(monkeypatch: pytest.MonkeyPatch) -> list[ConnectionOptions]:
     """What connections the status command would use."""

@@ -1,0 +1,91 @@
+"""Counts the bytes of etcd's file by owner: Kubernetes objects by group, other keys by subtree."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from functools import lru_cache
+
+from etcdmaint.compression.resources import Keyspace, folders, shown, stem
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.estimate import Packer
+from etcdmaint.storage.groups import By, Group, Grouper, Heaviest, ValueCount
+
+_DEEPEST = 6
+Path = tuple[bytes, ...]
+
+
+@lru_cache(maxsize=8192)
+def file_bytes(size: int) -> int:
+    """Return what a key and value of this size take in the file, among others of the same size."""
+    pages = Packer()
+    for _ in range(number := 2 if size > 2000 else 600):
+        pages.add(size)
+    return pages.bytes // number
+
+
+def size_of(entry: KeyValue) -> int:
+    """Return the bytes that one revision takes in the file."""
+    return file_bytes(len(entry.key) + len(entry.value))
+
+
+class Usage:
+    """Sums of values and bytes, in bounded memory."""
+
+    def __init__(
+        self, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
+    ) -> None:
+        self.bytes = 0
+        self.groups = Heaviest[Group]()
+        self._keyspace = keyspace
+        self._grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+        self._tree = Heaviest[Path]()
+
+    def add(self, entry: KeyValue, values: int = 1) -> None:
+        """Count so many values like this one. Raises KmsUnavailable."""
+        size = size_of(entry) * values
+        self.bytes += size
+        if self._keyspace.owner(entry.key).resource(entry.key):
+            self.groups.add(self._grouper.group(entry), values, size)
+            return
+        path = (*(folders(entry.key, _DEEPEST) or [stem(entry.key) + b"*"]), entry.key)
+        for depth in range(len(path)):
+            self._tree.add(path[: depth + 1], values, size)
+
+    def largest(self) -> list[tuple[Group, ValueCount]]:
+        """Return resources and subtrees, the largest first. None contains another."""
+        found = [*by_resource(self.groups), *self._subtrees()]
+        return sorted(found, key=lambda each: -each[1].bytes)
+
+    def _subtrees(self) -> Iterator[tuple[Group, ValueCount]]:
+        """Descend from each top-level folder while one or two children hold most of its bytes."""
+        counts = self._tree.counts
+        children: defaultdict[Path, list[Path]] = defaultdict(list)
+        for path in counts:
+            children[path[:-1]].append(path)
+        left = children[()]
+        while left:
+            path = left.pop()
+            size = counts[path].bytes
+            heavy = [each for each in children[path] if counts[each].bytes > 0.4 * size]
+            if 2 * sum(counts[each].bytes for each in heavy) > size:
+                left += heavy
+            else:
+                yield Group(shown(path[-1])), counts[path]
+
+
+def by_resource(counts: Heaviest[Group]) -> list[tuple[Group, ValueCount]]:
+    """Return each resource, narrowed to the namespace and the writer that have most of its bytes."""
+    sums: defaultdict[Group, ValueCount] = defaultdict(ValueCount)
+    for group, count in counts.counts.items():
+        parts = (group, group._replace(namespace=""), group._replace(by=""), Group(group.resource))
+        for each in set(parts):
+            sums[each] += count
+    shared: dict[str, Group] = {}
+    for group, count in sums.items():
+        whole = Group(group.resource)
+        known = shared.setdefault(group.resource, whole)
+        if 2 * count.bytes > sums[whole].bytes and sum(map(bool, group)) > sum(map(bool, known)):
+            shared[group.resource] = group
+    return [(group, sums[group]) for group in shared.values()]
