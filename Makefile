@@ -7,7 +7,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 export NODE
-PROGRAMS := etcd etcdctl kube-apiserver kubectl helm
+PROGRAMS := etcd etcdctl kube-apiserver-1.38 kubectl helm
 TEST_PROGRAMS := --all
 MINUTES ?= 5
 WORKERS ?= 2

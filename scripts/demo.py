@@ -14,7 +14,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import textwrap
 import threading
 import time
 import urllib.error
@@ -26,6 +25,8 @@ from typing import Any, Self
 ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT))
 
+from tests.cluster.compressing import PATHS, realistic  # noqa: E402  # the path is needed first
+from tests.cluster.objects import connect  # noqa: E402  # the path is needed first
 from tests.controlplane import build  # noqa: E402  # the path is needed first
 from tests.controlplane.apiserver import ControlPlane  # noqa: E402  # the path is needed first
 from tests.controlplane.build import ProgramUnavailable  # noqa: E402  # the path is needed first
@@ -33,7 +34,7 @@ from tests.controlplane.etcd import EtcdCluster  # noqa: E402  # the path is nee
 from tests.controlplane.gateway import UNANSWERED, GatewayError, text  # noqa: E402  # the path is needed first
 from tests.controlplane.ports import Ports  # noqa: E402  # the path is needed first
 from tests.controlplane.processes import NotReady, Server  # noqa: E402  # the path is needed first
-from tests.etcd.gateways import GatewayProcess  # noqa: E402  # the path is needed first
+from tests.controlplane.static_pod import StaticPod  # noqa: E402  # the path is needed first
 
 MIB = 1 << 20
 LIVE_BYTES, DELETED_BYTES = 20_000_000, 100_000_000
@@ -51,13 +52,14 @@ CRDS = (
 )
 EXAMPLE_PORTS = (12379, 22379, 32379)
 
-OBJECTS = 2000
+OBJECTS = 500
 COMPACTION_SECONDS = 6
 """The API server's own interval; 5 minutes in life."""
 
 TTL_SECONDS, BEAT_SECONDS = 5, 0.5
 DEFRAG_SECONDS = "etcd_disk_backend_defrag_duration_seconds_sum"
-NAME_WIDTH = 15
+NAME_WIDTH = 21
+API_SERVER = "kube-apiserver-1.38"
 
 
 class DemoFailed(Exception):
@@ -162,28 +164,27 @@ def tell(folder: Path, *, keep: bool) -> None:
     """From nothing to the table."""
     say(f"Data and logs lie in {folder} until the demo has ended.")
     step("Programs: found, or built once (about ten minutes on two cores) into a cache")
-    for name in ("etcd", "kube-apiserver", "kubectl", "helm"):
+    for name in ("etcd", API_SERVER, "kubectl", "helm"):
         say(f"{name:{NAME_WIDTH}}{build.program(name, say)}")
     with contextlib.ExitStack() as stack:
-        step("A kube-apiserver on an etcd of its own, with a gateway between them")
+        step("A kube-apiserver on an etcd of its own: Kubernetes 1.38")
         kube_etcd = stack.enter_context(EtcdCluster(folder / "kube-etcd", size=1))
-        gateway = stack.enter_context(GatewayProcess(folder, kube_etcd))
         plane = stack.enter_context(
             ControlPlane(
                 folder / "kubernetes",
                 etcd=kube_etcd,
-                etcd_urls=gateway.urls,
+                program=API_SERVER,
                 compaction_interval=f"{COMPACTION_SECONDS}s",
             )
         )
-        say(f"{plane.url}, ready; its --etcd-servers is {gateway.urls[0]}")
+        say(f"{plane.url}, ready")
         step("Another etcd with three members, where much was written and then deleted")
         cluster = stack.enter_context(EtcdCluster(folder / "etcd"))
         cluster.fill(bytes_live=LIVE_BYTES, bytes_deleted=DELETED_BYTES)
         etcdmaint("status", endpoints(cluster))
         step(
             f"helm install {RELEASE} --namespace {SYSTEM_NAMESPACE} "
-            "--set features.storageCompression=true"
+            "--set features.storageCompression=true,compression.migrationObject="
         )
         install(plane, folder)
         step(f"The operator, as {ACCOUNT}: exactly the rights that the chart gives it")
@@ -193,7 +194,7 @@ def tell(folder: Path, *, keep: bool) -> None:
         outcome = run(plane, cluster, operator, folder)
         problems = judge(outcome, cluster, before, client)
         show(outcome, cluster, client)
-        problems = [*problems, *compaction(plane), *compression(plane, operator), *gateways(plane)]
+        problems = [*problems, *compaction(plane), *compression(plane, folder)]
         for problem in problems:
             say(f"NOT AS IT SHOULD BE: {problem}")
         if keep:
@@ -224,7 +225,7 @@ def install(plane: ControlPlane, folder: Path) -> None:
         str(CHART),
         f"--namespace={SYSTEM_NAMESPACE}",
         "--create-namespace",
-        "--set=features.storageCompression=true",
+        "--set=features.storageCompression=true,compression.migrationObject=",
         f"--kubeconfig={plane.kubeconfig()}",
     ]
     environment = {**os.environ, **homes, "HELM_CONFIG_HOME": str(folder / "helm" / "CONFIG")}
@@ -388,69 +389,59 @@ def compaction(plane: ControlPlane) -> Sequence[str]:
     return problems
 
 
-def compression(plane: ControlPlane, operator: Server) -> Sequence[str]:
-    """A policy for the API server's own etcd: what becomes of it, and what is stored there."""
-    step("kubectl apply -f examples/storagecompressionconfiguration.yaml")
-    manifest = (EXAMPLES / "storagecompressionconfiguration.yaml").read_text()
-    written = "http://127.0.0.1:2379"
-    if written not in manifest:
-        raise DemoFailed(f"examples/storagecompressionconfiguration.yaml does not name {written}")
-    plane.apply(manifest.replace(written, plane.etcd.client_urls[0]))
-
-    def counted() -> Any:
-        status = get(plane, "scconf", "demo").get("status", {})
-        return status if status.get("lastAudit") else None
-
-    status = operator.wait_until(counted, "done counting what is stored", 180.0)
-    say(plane.kubectl("get", "scconf", "demo").stdout.rstrip())
-    say("")
-    conditions = {each["type"]: each for each in status["conditions"]}
-    for each in conditions.values():
-        words = textwrap.wrap(f"{each['reason']}: {each['message']}", 100 - NAME_WIDTH - 10)
-        say(f"{each['type']:{NAME_WIDTH}}{each['status']:10}{words[0]}")
-        for line in words[1:]:
-            say(f"{'':{NAME_WIDTH + 10}}{line}")
-    say("")
-    for row in status["lastAudit"]["resources"][:5]:
-        forms = ", ".join(f"{count} {form}" for form, count in row["forms"].items())
-        say(f"{row['resource']:60}{forms}")
-    wanted = {"Valid": "True", "Published": "False", "Audited": "True"}
-    return [
-        f"{kind} is {conditions[kind]['status']}: {conditions[kind]['message']}"
-        for kind, value in wanted.items()
-        if conditions[kind]["status"] != value
-    ]
-
-
-def gateways(plane: ControlPlane) -> Sequence[str]:
-    """Compress what the API server stores, read it as if nothing had happened, and write it back."""
-    step(f"A gateway compresses {OBJECTS:,} ConfigMaps of the API server")
-    status = json.dumps([{"type": "Ready", "status": "True", "reason": "Reconciled"}] * 60)
+def compression(plane: ControlPlane, folder: Path) -> Sequence[str]:
+    """Have the API server compress, read an object as if nothing had happened, and go back."""
+    step(f"The API server compresses {OBJECTS:,} ConfigMaps")
+    say(
+        "There is no node here. A stand-in for the kubelet restarts the API server from its manifest,"
+    )
+    say("and the command line rewrites the objects in place of kube-controller-manager.")
+    connect(plane, "default", plane.etcd, name="kube-etcd", kubernetesStorage={})
     for number in range(OBJECTS):
-        body = {"metadata": {"name": f"demo-{number}"}, "data": {"status": status}}
-        plane.api.request("POST", "/api/v1/namespaces/default/configmaps", body)
+        plane.api.request("POST", PATHS["configmaps"], realistic("configmaps", number, 12_000))
     where = ["--connection=default/kube-etcd", f"--kubeconfig={plane.kubeconfig()}"]
-    sizes = [stored(plane)]
-    etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=1s", *where)
-    sizes.append(stored(plane))
-    etcdmaint("gateway", "status", *where)
-    say("$ kubectl get configmap demo-7")
-    say(plane.kubectl("get", "configmap", "demo-7").stdout.rstrip())
-    seen = get(plane, "configmap", "demo-7")["data"]["status"] == status
-    etcdmaint("gateway", "disable", "configmaps", "--yes", "--history=1s", *where)
-    sizes.append(stored(plane))
-    say("")
-    before, compressed, after = sizes
-    say(f"demo-7 in etcd: {before} bytes, compressed {compressed}, written back {after}")
-    problems = [] if seen else ["kubectl sees another ConfigMap than was created"]
-    if not compressed < before / 2 < after:
+    data, before = get(plane, "configmap", "o7")["data"], stored(plane)
+    with StaticPod(plane, folder / "etc") as pod:
+        on_host = ["--yes", f"--manifest={pod.manifest}", *where]
+        with_install(["enable", "configmaps"], on_host)
+        compressed, seen = stored(plane), get(plane, "configmap", "o7")["data"]
+        etcdmaint("compression", "status", *where)
+        say("$ kubectl get scconf")
+        say(plane.kubectl("get", "scconf").stdout.rstrip())
+        step("And back, so that Kubernetes 1.37 could read them")
+        with_install(["disable"], on_host)
+    after = stored(plane)
+    say(f"\nOne ConfigMap in etcd: {before} bytes, compressed {compressed}, written back {after}")
+    problems = [] if seen == data else ["kubectl sees another ConfigMap than was created"]
+    if not 2 * compressed < before == after:
         problems.append("the sizes in etcd are not those of compressed values and of plain ones")
     return problems
 
 
+def with_install(words: Sequence[str], flags: Sequence[str]) -> None:
+    """Run a `compression` command, and `compression install` when it asks for the restart."""
+    arguments = ["compression", *words, *flags]
+    say(f"$ etcdmaint {' '.join(arguments)}")
+    command = [sys.executable, "-m", "etcdmaint", *arguments]
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    ) as running:
+        try:
+            for line in running.stdout or ():
+                say(line.rstrip())
+                if line.startswith("This command waits"):
+                    say("\nIn a second terminal:")
+                    etcdmaint("compression", "install", *flags)
+                    say("\nIn the first terminal:")
+            if running.wait():
+                raise DemoFailed(f"compression {words[0]} failed")
+        finally:
+            running.kill()
+
+
 def stored(plane: ControlPlane) -> int:
     """Bytes of one of these ConfigMaps in etcd."""
-    key = b"/registry/configmaps/default/demo-7"
+    key = b"/registry/configmaps/default/o7"
     return len(plane.etcd.leader().gateway.get_value(key) or b"")
 
 
@@ -471,7 +462,7 @@ def stay(plane: ControlPlane, cluster: EtcdCluster, operator: Server) -> None:
         "kubectl get edf,etcdconnection",
         "kubectl describe edf demo              # its conditions and events",
         "kubectl apply -f examples/etcddefrag-dry-run.yaml",
-        "kubectl get scconf demo -o yaml        # what is stored in the API server's etcd",
+        "kubectl get scconf -o yaml             # what is stored in the API server's etcd",
         "etcdmaint status",
         "etcdmaint defrag --all --dry-run",
         f"tail -f {operator.log}",

@@ -106,23 +106,6 @@ def demo(folder: Path, **environment: str) -> Iterator[Demo]:
         running.close()
 
 
-def test_the_demo_tells_its_story_and_leaves_nothing_behind(tmp_path: Path) -> None:
-    with demo(tmp_path) as running:
-        assert running.ended() == 0, running.said
-    for words in (
-        "the rights that the chart gives it",
-        "kubectl get edf --watch",
-        "Complete",
-        "MEMBER   ROLE       OUTCOME        BEFORE",
-        "alive after",
-        "Reclaimed in all: ",
-        "would not start with this file",
-    ):
-        assert words in running.said
-    assert running.said.count("   Defragmented   ") == 3
-    running.leaves_nothing()
-
-
 @pytest.mark.parametrize(
     ("words", "number"),
     [
@@ -142,7 +125,9 @@ def test_an_interruption_ends_everything(
     running.leaves_nothing()
 
 
-def test_keep_leaves_everything_up_and_says_how_to_look(tmp_path: Path) -> None:
+def test_the_demo_tells_its_story_stays_up_with_keep_and_leaves_nothing_behind(
+    tmp_path: Path,
+) -> None:
     with demo(tmp_path, KEEP="1") as running:
         running.wait_said("kubectl get edf,etcdconnection")
         kubeconfig = next(
@@ -160,4 +145,17 @@ def test_keep_leaves_everything_up_and_says_how_to_look(tmp_path: Path) -> None:
         assert "Complete" in shown.stdout
         running.process.send_signal(signal.SIGINT)
         assert running.ended(120) == 130
+    assert "NOT AS IT SHOULD BE" not in running.said
+    for words in (
+        "the rights that the chart gives it",
+        "kubectl get edf --watch",
+        "Complete",
+        "MEMBER   ROLE       OUTCOME        BEFORE",
+        "alive after",
+        "Reclaimed in all: ",
+        "The API servers compress configmaps",
+        "no frame is left",
+    ):
+        assert words in running.said
+    assert running.said.count("   Defragmented   ") == 3
     running.leaves_nothing()

@@ -33,6 +33,7 @@ PROGRAMS = (
     "etcdctl",
     "etcdutl",
     "kube-apiserver",
+    "kube-apiserver-1.38",
     "kube-controller-manager",
     "kube-scheduler",
     "kube-proxy",
@@ -173,15 +174,19 @@ class Node(Startable):
             for command in commands(section, page)
         )
 
-    def connect_api_servers(self, flags: Sequence[str] = ()) -> None:
+    def connect_api_servers(self, flags: Sequence[str] = (), release: str = "") -> None:
         """Start every API server again with these flags for etcd, or kubeadm's; wait until all is ready.
 
-        Each talks to the address of its own host.
+        Each talks to the address of its own host. `release` is another one than the node's, such as 1.38.
         """
+        programs = self.programs / release
+        if not programs.exists():
+            programs.mkdir()
+            _place(self.programs / f"kube-apiserver-{release}", programs / "kube-apiserver")
         wanted = {}
         for index in range(len(kubeadm.ADDRESSES)):
             own = [kubeadm.on_host(index, flag) for flag in flags]
-            manifest = kubeadm.api_server(index, self.programs, own)
+            manifest = kubeadm.api_server(index, programs, own)
             kubeadm.write_manifest(self.configuration, manifest)
             command = manifest["spec"]["containers"][0]["command"]
             wanted[f"{manifest['metadata']['name']}-{kubeadm.NODE}"] = command

@@ -10,6 +10,7 @@ import base64
 import json
 import re
 import subprocess
+import textwrap
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +20,7 @@ import yaml
 from etcdmaint.compression.frame import is_framed
 from tests.cluster.storing import WIDGETS
 from tests.controlplane.processes import wait_until
-from tests.node import kubeadm
+from tests.node import compression, kubeadm
 from tests.node.guide import commands
 from tests.node.node import ROOT, CommandFailed, Node, is_ready, operator_image
 
@@ -277,6 +278,34 @@ def test_gateways_compress_between_the_api_servers_and_their_etcd(small: Node) -
     for name in ("gateway.yaml", "gateway-1.yaml", "gateway-2.yaml"):
         (manifests / name).unlink()
     assert small.get(*widget)["spec"]["text"].startswith("all work and no play")
+
+
+@pytest.mark.timeout(1200)
+def test_api_servers_of_1_38_compress_under_encryption_and_a_1_37_reads_all_afterwards(connected):
+    """The page, word for word, on three control planes: in, smaller, out, and a downgrade."""
+    node = connected
+    compression.prepare(node)
+    before, size = compression.contents(node), compression.stored_bytes(node)
+    node.follow("1. Install the operator, and connect it", compression.PAGE)
+
+    file = compression.file_bytes(node)
+    said = compression.follow(node, "2. Compress")
+    assert len(re.findall(r":6443 .* current", said)) == 3, said
+    assert re.search(r"Complete +2/2", said), said
+    assert "in portions" not in said
+    assert compression.stored_bytes(node) < size / 2
+    assert compression.file_bytes(node) < file - size / 2
+    assert compression.contents(node) == before
+    settings = re.search(r"```yaml\n(.*?)```", compression.PAGE, re.DOTALL)[1]
+    assert textwrap.indent(settings, "   ") in said
+
+    assert "no frame is left" in compression.follow(node, "Stop compressing")
+    assert compression.stored_bytes(node) == size
+    node.connect_api_servers(compression.ENCRYPTING)
+    assert "v1.37" in node.run("kubectl", "get", "--raw=/version").stdout
+    assert compression.contents(node) == before
+    kinds = node.run("kubectl", "api-resources", "--verbs=list", "--output=name").stdout.split()
+    node.run("kubectl", "get", ",".join(kinds), "--all-namespaces", "--output=name")
 
 
 def stored(node: Node) -> bytes:

@@ -100,6 +100,9 @@ class Rollout:
         status = self.migration
         if status is None or status.reason in NEEDS_A_PERSON:
             return False
+        if status.phase is MigrationPhase.WAITING:
+            # Only the identity Leases are read until an API server restarts.
+            return self.converged.status is False and not self.observer.fleet.fault
         # Counting what a migration has written reads all keys of its resource.
         return status.phase in _UNDER_WAY and (status.written or 0) < _MANY_OBJECTS
 

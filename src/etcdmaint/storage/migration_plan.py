@@ -10,7 +10,8 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, encode
+from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
+from etcdmaint.compression.frame_size import api_server_frame_size
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import INTERNAL, Keyspace, ResourceTable
 from etcdmaint.compression.rule import CompressionRule
@@ -140,7 +141,11 @@ class MigrationPlan:
             row.stale += 1
             row.may_grow |= is_frame
             inner = row.decrypt(kv.value, kv.key)[0] if row.decrypt and form.provider else kv.value
-            return size - len(inner) + len(plaintext if is_frame else encode(plaintext))
+            return (
+                size
+                - len(inner)
+                + (len(plaintext) if is_frame else api_server_frame_size(plaintext))
+            )
         if form.content not in _UNREAD or (self._since and kv.mod_revision > self._since):
             return None
         # The largest plaintext that this rule stores uncompressed, and that an earlier one may have framed.

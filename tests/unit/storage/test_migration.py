@@ -35,7 +35,7 @@ def pending(value, min_size, framed, **options):
 
 
 @pytest.mark.parametrize(("old", "new"), list(itertools.product([None, 256, 8192], repeat=2)))
-def test_the_size_is_exact_with_the_keys_and_never_too_small_without(old, new):
+def test_the_size_is_known_with_the_keys_and_never_too_small_without(old, new):
     cipher = EncryptionChain(configured(keyed("aesgcm", "k"))).for_resource("", "secrets")
     noise = random.Random(1).randbytes
     for size, fill in itertools.product([10, 300, 8000, 9000, 1_400_000], [bytes, noise]):
@@ -45,7 +45,9 @@ def test_the_size_is_exact_with_the_keys_and_never_too_small_without(old, new):
         )
         value, framed = cipher.to_storage(before, KEY), ["secrets"] if old else []
         written = [len(cipher.to_storage(after, KEY))] if before != after else []
-        assert pending(value, new, framed, decrypt_for=lambda *_: cipher.decrypt) == written
+        known = pending(value, new, framed, decrypt_for=lambda *_: cipher.decrypt)
+        # The size of a frame depends on who compresses.
+        assert known == pytest.approx(written, abs=0 if after is plain else 64 + size // 100)
         assert pending(value, new, framed) >= written
         assert pending(value, new, framed, since=4) == []
 
