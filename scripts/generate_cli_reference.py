@@ -58,7 +58,8 @@ command as well as after it.
   prefix and server name counts too, and while it is paused nothing is changed. It is read once, at the
   start.
 - `--insecure-skip-tls-verify` is refused: gRPC for Python always verifies.
-- A password is only sent over TLS. Without `--password`, what follows the colon in `--user` is the
+- A password is only sent over TLS, unless you give `--allow-plaintext-password`.
+  Without `--password`, what follows the colon in `--user` is the
   password, and without a colon it is asked for on the terminal.
 - Where etcd's auth is off, `--user` is told to mean nothing, and the command goes on without it, as
   etcdctl does: nothing is allowed by that which would not be without the flag. The operator does not

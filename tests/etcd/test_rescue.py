@@ -99,7 +99,7 @@ def test_an_etcd_full_of_history_is_healed_step_by_step(
     head = read_key(cluster.members[0]).head
     done = rescue(cluster, "--keep", "1s", answers="y\ny\n")
     assert done.returncode == 0, done.stderr
-    assert "Is no other client defragmenting it?" in done.stderr
+    assert "Continue without the lock?" in done.stderr
     assert f"history up to revision {head} will be dropped in 1s" in done.stderr
     assert alarms(cluster) == ""
     assert [member.defrag_count() for member in cluster.members] == [1] * size
@@ -131,7 +131,7 @@ def test_where_defragmenting_is_enough_no_history_is_dropped(
 
     numbers = itertools.count()
     wait_until(told, "it says what is free", pause=0.2)
-    done = rescue(cluster, "--yes", *SMALL_RULE)
+    done = rescue(cluster, "--yes", "--volume-size=1Gi", *SMALL_RULE)
     assert done.returncode == 0, done.stderr
     assert alarms(cluster) == ""
     assert "compacting" not in done.stderr

@@ -52,6 +52,7 @@ class AuthSpec(Spec):
     """etcd's own users: the Secret has `username` (default root) and `password`."""
 
     credentials_secret_ref: SecretRef
+    allow_plaintext_password: bool = False
 
 
 class CompactionSpec(Spec):

@@ -35,9 +35,11 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
     """Wait for an interval (seconds) and compact what is older, unless another client has. Raises EtcdError."""
     from etcdmaint.compaction.election import KEY, State, ask_until_sent
     from etcdmaint.etcd.cluster import ask_any, voters_of
+    from etcdmaint.health.consistency import require_same_data
 
     timeout = connection.command_timeout
     async with await connection.open() as cluster:
+        await require_same_data(cluster, timeout=timeout, thorough=False)
         _, found = await ask_any(cluster, lambda client: client.range(KEY, timeout=timeout))
         state = State(found.kvs[0].version if found.kvs else 0, found.header.revision)
         print_note(
@@ -47,6 +49,7 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
         await asyncio.sleep(interval)
         # Members may have come and gone meanwhile.
         await cluster.refresh()
+        await require_same_data(cluster, timeout=timeout)
         voters = list(voters_of(cluster).values())
         return result_of(await ask_until_sent(voters, state, timeout=timeout), state)
 
@@ -56,6 +59,7 @@ async def compact_until_now(connection: ConnectionOptions, interval: float) -> N
     from etcdmaint.compaction.election import PHYSICAL_TIMEOUT
     from etcdmaint.compaction.manual import read_compacted
     from etcdmaint.etcd.cluster import ask_any, voters_of
+    from etcdmaint.health.consistency import require_same_data
 
     async with await connection.open() as cluster:
         member, found = await ask_any(cluster, lambda member: member.range(b"\0"))
@@ -68,6 +72,7 @@ async def compact_until_now(connection: ConnectionOptions, interval: float) -> N
                     break
                 await asyncio.sleep(min(interval / 2, 2.0))
             rounds.cancel()
+        await require_same_data(cluster, timeout=connection.command_timeout)
         # A member counts the pages that it has freed when it writes again: a lease is the least to write.
         for _ in range(2):
             await member.lease_revoke((await member.lease_grant(60))[0])

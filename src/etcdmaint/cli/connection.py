@@ -77,6 +77,11 @@ CONNECTION_OPTIONS: tuple[click.Option, ...] = (
         "Password of --user. Others on this machine can read it there: prefer the variable.",
         metavar="PASSWORD",
     ),
+    option(
+        "--allow-plaintext-password",
+        "Send the password of --user to an etcd without TLS. Anyone on the network can read it.",
+        is_flag=True,
+    ),
     _etcdctl("--dial-timeout", "How long to wait for a connection.", default="2s", type=DURATION),
     _etcdctl(
         "--command-timeout",
@@ -246,7 +251,10 @@ def _chosen(
 
         return ConnectionOptions(Target(seeds=()), *timeouts, kube, file=file)
     if ref:
-        _refuse(typed & (_ETCDCTL | {"profile", "root"}), beside="--connection")
+        _refuse(
+            typed & (_ETCDCTL | {"profile", "root", "allow_plaintext_password"}),
+            beside="--connection",
+        )
         target = _described(ref, kube, values["etcd_address_map"])
         return ConnectionOptions(target, *timeouts, kube, ref)
     place, flags = None, ""
@@ -284,7 +292,7 @@ def _flags(typed: set[str]) -> str:
             text = ",".join(value) if isinstance(value, tuple) else str(value)
             if each.name == "user":
                 text = text.partition(":")[0]
-            words.append(f"{each.opts[0]}={text}")
+            words.append(each.opts[0] if each.is_flag else f"{each.opts[0]}={text}")
     return shlex.join(words)
 
 

@@ -32,6 +32,7 @@ def target_from(
     etcd_address_map: str | None = None,
     insecure_transport: bool | None = None,
     insecure_skip_tls_verify: bool | None = None,
+    allow_plaintext_password: bool = False,
     place: KnownPlace | None = None,
 ) -> Target:
     """Check the options against each other, read the files, ask for the password.
@@ -54,13 +55,18 @@ def target_from(
         tls = _tls(cacert, cert, key)
         if place is not None:
             tls = replace(tls, server_name=place.server_name)
-    elif user:
+    elif user and not allow_plaintext_password:
         raise InvalidInput(
             "--user",
-            "passwords are only sent over TLS: give https:// endpoints and the CA with --cacert",
+            "passwords are only sent over TLS: give https:// endpoints and the CA with --cacert. If this etcd "
+            "has no TLS, --allow-plaintext-password sends the password unencrypted (in an EtcdConnection: "
+            "spec.auth.allowPlaintextPassword)",
         )
     access = Access(
-        tls=tls, login=_login(user, password), address_map=read_address_map(etcd_address_map)
+        tls=tls,
+        login=_login(user, password),
+        address_map=read_address_map(etcd_address_map),
+        allow_plaintext_password=allow_plaintext_password,
     )
     return Target(seeds=seeds, access=access)
 

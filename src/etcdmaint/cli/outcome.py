@@ -7,9 +7,12 @@ from typing import Any
 
 from etcdmaint.cli.console import CommandResult, document_of, print_line, print_note, print_table
 from etcdmaint.cli.exits import ExitCode, advice_for
+from etcdmaint.cli.refusals import ACCEPT_DOWN as ACCEPT_DOWN
+from etcdmaint.cli.refusals import BREAK_LOCK, NEXT_STEPS
 from etcdmaint.cli.terminal import took
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Phase, Role, RunResult
 from etcdmaint.defrag.rule import Rule
+from etcdmaint.health.consistency import DIFFERENCES
 from etcdmaint.quantities import format_bytes
 
 CODES = {
@@ -26,8 +29,6 @@ REASONS = {Ending.ALARM_LEFT: "AlarmArmed", Ending.STOPPED: "Stopped"}
 
 UNREACHABLE = frozenset({"MemberUnreachable", "RPCTimeout", "ConnectionLost"})
 """Reasons of a run that was refused since a member does not answer."""
-ACCEPT_DOWN = "--accept-down MEMBER goes on without a member that is down"
-BREAK_LOCK = "--break-lock takes it if its holder is gone for good"
 
 _ADVICE = {
     Ending.DEFERRED: "--wait DURATION waits for the cluster",
@@ -35,6 +36,10 @@ _ADVICE = {
     Ending.HELD: f"--wait DURATION waits for the lock; {BREAK_LOCK}",
     Ending.STOPPED: "the members that were not defragmented are as they were",
 }
+_LASTING = frozenset(
+    {"CorruptAlarm", "DowngradeEnabled", "MemberNotStarted", "NoQuorum", "Paused", "TLSFailed"}
+)
+"""Reasons that waiting does not remove."""
 _COLUMNS = ("MEMBER", "ROLE", "OUTCOME", "BEFORE", "AFTER", "RECLAIMED", "TOOK", "WHY")
 
 
@@ -108,9 +113,11 @@ def _trouble(result: RunResult) -> str:
         text = "stopped as asked"
     elif ending is Ending.ALARM_LEFT:
         text = state.alarm_notes or text
-    advice = _ADVICE.get(ending) or advice_for(state.reason)
+    advice = _ADVICE.get(ending) or advice_for(state.reason) or NEXT_STEPS.get(state.reason)
     if ending is Ending.DEFERRED and state.reason in UNREACHABLE:
-        advice = f"{advice}; {ACCEPT_DOWN}"
+        advice = f"{advice}; {NEXT_STEPS[state.reason]}"
+    elif state.reason in DIFFERENCES or (state.reason in _LASTING and ending is Ending.DEFERRED):
+        advice = NEXT_STEPS.get(state.reason, "")
     return f"{text.rstrip('.')}; {advice}" if advice else text
 
 

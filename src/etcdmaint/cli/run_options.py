@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from etcdmaint.cli.options import DURATION, PERCENT, SIZE, Command, grouped, option
+from etcdmaint.cli.options import DURATION, PERCENT, SIZE, VERSION, Command, grouped, option
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_bytes, rough_duration
 
@@ -24,6 +24,14 @@ if TYPE_CHECKING:
     from etcdmaint.defrag.run import RunRequest
 
 _LIMITS = ("volume_size", "max_turn", "quota_bytes", "metrics_port")
+
+ALLOW_UNSAFE_VERSION = click.option(
+    "--allow-unsafe-version",
+    type=VERSION,
+    multiple=True,
+    help="Defragment this release of etcd although it is known to lose data when it is defragmented. "
+    "Can be repeated.",
+)
 
 
 @dataclass(frozen=True, slots=True)

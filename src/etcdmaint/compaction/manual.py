@@ -103,6 +103,11 @@ class ManualCompaction:
         first, *others = members
         with contextlib.suppress(RevisionCompacted):
             await compact_physically(first, others, revision, self.limit, others_timeout=self.limit)
+        # Asked again, a member waits for its own compaction and commits. Freed pages are released by one
+        # commit and counted by the next, and a full etcd makes none by itself.
+        for member in (*members, *members):
+            with contextlib.suppress(RevisionCompacted):
+                await member.compact(revision, physical=True, timeout=self.limit)
         compacted = await read_compacted(first)
         if compacted < revision:
             raise EtcdError(f"compacted to {revision}, but etcd says that it is at {compacted}")

@@ -40,7 +40,13 @@ def member_sizes(target: Target, observation: Observation, member_id: int) -> Me
 
 
 def judge_member(
-    rule: Rule, target: Target, observation: Observation, row: MemberRow, now: datetime
+    rule: Rule,
+    target: Target,
+    observation: Observation,
+    row: MemberRow,
+    now: datetime,
+    *,
+    urgent: bool = False,
 ) -> MemberRow:
     """The row with its sizes, and Skipped with the reason when the member is not to be touched."""
     if all(member.id != row.member_id for member in observation.voters):
@@ -67,7 +73,7 @@ def judge_member(
             f"its container has restarted {desired.restarts} times: should it turn not ready, the "
             "operator of this cluster would delete it"
         )
-    elif target.volume_size and (lacking := lacking_room(sizes, target.volume_size)):
+    elif target.volume_size and (lacking := lacking_room(sizes, target.volume_size, urgent=urgent)):
         reason, message = NoDiskSpace.reason, lacking
     else:
         return row

@@ -133,9 +133,14 @@ def effective_quota(status: int, *fallbacks: int | None) -> int | None:
     return UNKNOWN_QUOTA
 
 
-def lacking_room(sizes: MemberSizes, volume_size: int) -> str | None:
-    """Why the volume has too little room for the copy that Defragment writes, or None (D24)."""
+def lacking_room(sizes: MemberSizes, volume_size: int, *, urgent: bool = False) -> str | None:
+    """Why the volume has too little room for the copy that Defragment writes, or None (D24).
+
+    If it is `urgent`, the reserve is no larger than the data in use.
+    """
     reserve = min(512 * MIB, volume_size // 10)
+    if urgent:
+        reserve = min(reserve, sizes.db_size_in_use)
     needed = sizes.db_size + sizes.db_size_in_use * 11 // 10 + reserve
     if needed <= volume_size:
         return None

@@ -36,7 +36,8 @@ class RunRequest:
     runs that wait for one cluster. `max_turn` is how many seconds a member's turn may take (D25).
     `accept_down` names the members that may be down (D28); only a person can accept that.
     `allow_unsafe_version` has releases, separated by commas. Without `defragment` the run only checks the
-    cluster and disarms NOSPACE, which no defect of a release concerns.
+    cluster and disarms NOSPACE, which no defect of a release concerns. `urgent`: etcd is full and compacted,
+    so a small copy needs only a small reserve on the disk.
     """
 
     name: str
@@ -52,6 +53,7 @@ class RunRequest:
     max_turn: float | None = None
     accept_down: frozenset[str] = frozenset()
     defragment: bool = True
+    urgent: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

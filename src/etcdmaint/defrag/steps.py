@@ -230,6 +230,11 @@ _LEFT_OUT = frozenset({NoDiskSpace.reason, "TurnTooLong", "MemberRestarted"})
 """Reasons of a member that is due and was skipped, which fails the run."""
 
 
+def only_skipped(state: RunState) -> bool:
+    """Whether the run failed only because it skipped a member that was due."""
+    return state.reason in _LEFT_OUT and not state.with_outcome(Outcome.FAILED)
+
+
 def stopped_rows(state: RunState, why: str, now: datetime) -> tuple[MemberRow, ...]:
     """The rows, with an outcome for the members that will not have their turn any more (D34)."""
 

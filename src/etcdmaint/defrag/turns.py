@@ -113,7 +113,9 @@ class Turns:
     async def decide(self, observation: Observation, row: MemberRow) -> tuple[MemberRow, float]:
         """The member's row, Skipped where it is not to be touched, and its turn's expected seconds."""
         rule, now = self._deps.request.rule, self._deps.clock.now()
-        row = judge_member(rule, self._view.target, observation, row, now)
+        row = judge_member(
+            rule, self._view.target, observation, row, now, urgent=self._deps.request.urgent
+        )
         if row.outcome is not Outcome.PENDING:
             return row, 0.0
         if not self._deps.request.defragment:

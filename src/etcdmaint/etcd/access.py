@@ -106,12 +106,16 @@ class Login:
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """Everything but the address. A login needs TLS: a password is never sent in the clear."""
+    """Everything but the address. A login needs TLS, unless `allow_plaintext_password` is set."""
 
     tls: Tls | None = None
     login: Login | None = None
     address_map: AddressMap = field(default_factory=AddressMap)
+    allow_plaintext_password: bool = False
 
     def __post_init__(self) -> None:
-        if self.login is not None and self.tls is None:
-            raise InvalidInput("auth", "a password is only sent over TLS: give the CA as well")
+        if self.login is not None and self.tls is None and not self.allow_plaintext_password:
+            raise InvalidInput(
+                "auth",
+                "a password is only sent over TLS: give the CA, or set allow_plaintext_password",
+            )

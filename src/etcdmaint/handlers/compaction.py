@@ -19,6 +19,7 @@ from etcdmaint.errors import EtcdmaintError, PermissionDenied, SpaceExceeded
 from etcdmaint.etcd.cluster import ask_any
 from etcdmaint.etcd.types import format_id
 from etcdmaint.handlers.etcd_monitor import EtcdMonitor
+from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.dependencies import Dependencies
 from etcdmaint.kube.resources import ObjectRef
@@ -147,7 +148,7 @@ def condition_of(progress: Progress, user: str) -> Condition:
     every = format_duration(progress.interval)
     if progress.stalled:
         return _stalled(progress.interval, progress.error, user)
-    if isinstance(progress.error, PermissionDenied):
+    if isinstance(progress.error, PermissionDenied | MembersDiffer):
         return Condition(False, progress.error.reason, _explain(progress.error, user))
     if progress.nospace:
         return Condition(

@@ -86,7 +86,13 @@ class Clusters:
         storage = spec.kubernetes_storage
         return Target(
             seeds=seeds,
-            access=Access(tls=tls, login=login, address_map=self.address_map),
+            access=Access(
+                tls=tls,
+                login=login,
+                address_map=self.address_map,
+                allow_plaintext_password=spec.auth is not None
+                and spec.auth.allow_plaintext_password,
+            ),
             metrics_port=spec.metrics_port,
             volume_size=spec.volume_size,
             quota_bytes=spec.quota_backend_bytes,

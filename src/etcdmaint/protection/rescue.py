@@ -1,7 +1,8 @@
 """Makes a full etcd accept writes again, when the Kubernetes API can write nothing and no operator can help.
 
-It defragments the members with enough free space, compacts history if that does not suffice, and defragments
-every member then. Each step is verified before the next. After an interruption it can begin again.
+It compacts history, defragments every member and disarms the alarm. Compaction comes first because a
+defragmentation copies all that is in use, and a copy that fills the disk stops the member. Only copies that are
+known to fit are tried before, since that may save the history. After an interruption it can begin again.
 """
 
 from __future__ import annotations
@@ -15,11 +16,14 @@ from etcdmaint.defrag.lock import age, blocked_by, read_lock, shown
 from etcdmaint.defrag.record import Ending, MemberRow, RunOver, RunResult
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies
+from etcdmaint.defrag.steps import only_skipped
 from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.errors import LockHeld, StopRequested
+from etcdmaint.errors import LockHeld, StopRequested, UnsafeEtcdVersion
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
-from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.etcd.types import AlarmKind, MemberStatus
+from etcdmaint.health.consistency import MembersDiffer, require_same_data
+from etcdmaint.health.versions import refused_releases
 from etcdmaint.quantities import format_duration
 
 
@@ -56,6 +60,7 @@ class Findings:
     `full`: the members whose NOSPACE alarm is armed. `holder`: who has the cluster's lock, which is to be
     broken. `untold`: the last step of an earlier rescue is missing. `head` is the newest revision, and
     history is compacted to `compacted`; `live_keys` keep their newest revision in any case.
+    `unsafe_versions`: the members' releases that may not be defragmented.
     """
 
     rows: tuple[MemberRow, ...] = ()
@@ -65,6 +70,7 @@ class Findings:
     compacted: int = 0
     live_keys: int = 0
     untold: bool = False
+    unsafe_versions: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +82,7 @@ class Rescued:
     message: str
     sweeps: tuple[RunResult, ...] = ()
     compacted: int = 0
+    unsafe_versions: tuple[str, ...] = ()
 
 
 @dataclass(slots=True)
@@ -91,15 +98,14 @@ class Rescue:
     connect: Connect = ClusterClient.connect
     _sweeps: list[RunResult] = field(default_factory=list, init=False)
     _compacted: int = field(default=0, init=False)
+    _unsafe: dict[str, str] = field(default_factory=dict, init=False)
 
     async def look(self) -> Findings:
         """Check the cluster, the alarms and the members by the rule; change nothing.
 
         Raises RunOver where it may not begin, and EtcdError where no member can be asked.
         """
-        dry_run = await self._run(dry_run=True, patience=0.0)
-        if dry_run.ending is not Ending.DONE:
-            raise RunOver(dry_run.ending, dry_run.state.reason, dry_run.state.message)
+        rows = await self._dry_run(defragment=False)
         async with ClusterConnection(
             self.deps.timing.dial_timeout, None, self.connect
         ) as connection:
@@ -108,18 +114,21 @@ class Rescue:
             holder = await self._holder(client) if full else ""
             if holder and not self.break_lock:
                 raise RunOver(Ending.HELD, LockHeld.reason, f"the cluster is held by {holder}")
+            if full and await self._may_defragment_first(connection):
+                rows = await self._dry_run(defragment=True)
             compacted = await self.history.compacted(client)
             keys = await client.range(
                 b"\0", b"\0", count_only=True, timeout=self.deps.timing.rpc_timeout
             )
             return Findings(
-                rows=dry_run.state.rows,
+                rows=rows,
                 full=full,
                 holder=holder,
                 head=keys.header.revision,
                 compacted=compacted,
                 live_keys=keys.count,
                 untold=not await self.history.is_told(client, compacted),
+                unsafe_versions=tuple(self._unsafe),
             )
 
     async def carry_out(self, keep: float) -> Rescued:
@@ -135,13 +144,25 @@ class Rescue:
                 return await self._heal(connection, keep)
             except RunOver as stopped:
                 return self._ended(stopped.ending, stopped.reason, str(stopped))
+            except MembersDiffer as error:
+                return self._ended(Ending.DEFERRED, error.reason, str(error))
 
     async def _heal(self, connection: ClusterConnection, keep: float) -> Rescued:
         if await self._armed(connection):
-            await self._sweep("the members that have enough free space", self.deps.request.rule)
+            if await self._may_defragment_first(connection):
+                await self._sweep("defragmenting the members that have enough free space")
+            else:
+                await self._sweep("checking whether NOSPACE can be disarmed now", defragment=False)
         if await self._armed(connection) and await self._drop_history(connection, keep):
-            await self._sweep("every member, to give back what history used", Rule(all=True))
+            if self._unsafe:
+                defects = "; ".join(self._unsafe.values())
+                told = f"history is compacted, but no member is defragmented: {defects}"
+                raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, told)
+            told = "defragmenting every member, to give back what history used"
+            await self._sweep(told, rule=Rule(all=True), urgent=True)
         if still := await self._armed(connection):
+            if self._sweeps and only_skipped(last := self._sweeps[-1].state):
+                return self._ended(Ending.FAILED, last.reason, last.message)
             notes = self._sweeps[-1].state.alarm_notes if self._sweeps else ""
             told = notes or f"NOSPACE is still armed for {', '.join(still)}"
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", told)
@@ -154,23 +175,30 @@ class Rescue:
         healed = "NOSPACE is disarmed, etcd takes writes again"
         return self._ended(Ending.DONE, "Complete", healed)
 
+    async def _may_defragment_first(self, connection: ClusterConnection) -> bool:
+        """Whether a sweep can tell which copies fit the disk, and the releases allow one."""
+        statuses = await connection.cluster.statuses(self.deps.timing.rpc_timeout)
+        versions = (each.version for each in statuses.values() if isinstance(each, MemberStatus))
+        self._unsafe = refused_releases(versions, self.deps.request.allow_unsafe_version)
+        target = await self.deps.environment.look()
+        return bool(target.volume_size) and not self._unsafe
+
     async def _drop_history(self, connection: ClusterConnection, keep: float) -> bool:
         """Wait, and compact every member to the revision from before; False if that is not needed any more."""
         client = connection.client()
         head = (await client.range(b"\0", timeout=self.deps.timing.rpc_timeout)).header.revision
         if await self.history.compacted(client) >= head:
+            # It is asked for again: the members may still be freeing its pages.
             self.reporter.say(f"history is compacted to revision {head} already")
-            self._compacted = head
-            return True
-        if keep:
+        elif keep:
             self.reporter.say(
-                f"that was not enough: history up to revision {head} will be dropped in "
-                f"{format_duration(keep)}"
+                f"history up to revision {head} will be dropped in {format_duration(keep)}"
             )
             await self.reporter.count_down(keep, f"history up to revision {head} is dropped")
             if not await self._armed(connection):
                 self.reporter.say("another client has disarmed NOSPACE: no history is dropped")
                 return False
+        await require_same_data(connection.cluster, timeout=self.deps.timing.rpc_timeout)
         if self.deps.stop.is_set():
             message = "stopped before any history was dropped"
             raise RunOver(Ending.STOPPED, StopRequested.reason, message)
@@ -188,15 +216,22 @@ class Rescue:
         self._compacted = head
         return True
 
-    async def _sweep(self, what: str, rule: Rule) -> None:
-        self.reporter.say(f"defragmenting {what}")
+    async def _dry_run(self, *, defragment: bool) -> tuple[MemberRow, ...]:
+        result = await self._run(dry_run=True, patience=0.0, defragment=defragment)
+        if result.ending is not Ending.DONE:
+            raise RunOver(result.ending, result.state.reason, result.state.message)
+        return result.state.rows
+
+    async def _sweep(self, what: str, **changes: Any) -> None:
+        """Run a sweep. A member that is skipped does not end the rescue; one that fails does."""
+        self.reporter.say(what)
         number = len(self._sweeps) + 1
         # What is broken is the lock that was shown, not that of whoever comes later.
         break_lock, self.break_lock = self.break_lock, False
         uid = f"{self.deps.request.uid}-{number}"
-        result = await self._run(break_lock=break_lock, rule=rule, uid=uid)
+        result = await self._run(break_lock=break_lock, uid=uid, **changes)
         self._sweeps.append(result)
-        if result.ending not in (Ending.DONE, Ending.ALARM_LEFT):
+        if result.ending not in (Ending.DONE, Ending.ALARM_LEFT) and not only_skipped(result.state):
             state = result.state
             raise RunOver(result.ending, state.reason, state.message or result.ending.value)
 
@@ -220,4 +255,6 @@ class Rescue:
         return f"{shown(held.holder)}{age(held.since, self.deps.clock.now())}" if held else ""
 
     def _ended(self, ending: Ending, reason: str, message: str) -> Rescued:
-        return Rescued(ending, reason, message, tuple(self._sweeps), self._compacted)
+        return Rescued(
+            ending, reason, message, tuple(self._sweeps), self._compacted, tuple(self._unsafe)
+        )

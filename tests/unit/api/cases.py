@@ -327,6 +327,13 @@ def _connection_refused() -> Iterator[Case]:
     yield Case("one endpoint twice with TLS", spec, "spec.endpoints")
     spec = connection(auth={"credentialsSecretRef": {"name": "x"}})
     yield Case("a credential without TLS", spec, "spec.auth", "tls")
+    for value, field in (
+        (True, None),
+        (False, "spec.auth"),
+        *((bad, "spec.auth.allowPlaintextPassword") for bad in ("true", "", 0, 1, 1.5, [], {})),
+    ):
+        auth = {"credentialsSecretRef": {"name": "x"}, "allowPlaintextPassword": value}
+        yield Case(f"allowPlaintextPassword {value!r}", connection(auth=auth), field)
     yield Case("https without TLS", {"endpoints": ["https://etcd"]}, "spec.endpoints", "tls")
     spec = {"endpoints": ["Http://etcd"], "tls": TLS}
     yield Case("http with TLS", spec, "spec.endpoints", "tls")

@@ -6,10 +6,11 @@ tests/etcd/test_rescue.py has real servers that are really full.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import pytest
 
+from etcdmaint.cli.rescue_report import result_of
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.protection.rescue import Findings, Rescue, Rescued
 from tests.unit.defrag.pretended import MIB, Rival, World, timeless
@@ -31,6 +32,7 @@ class FakeHistory:
     """It is asked to stop when this is said."""
     frees: int = 1900 * MIB
     """What cutting history frees at each member."""
+    volume_size: int | None = None
     said: list[str] = field(default_factory=list)
     waited: list[float] = field(default_factory=list)
 
@@ -71,10 +73,11 @@ def full(*, live: bool = False) -> World:
     return world
 
 
-def rescuing(world: World, seen: FakeHistory, *, break_lock: bool = False) -> Rescue:
+def rescuing(world: World, seen: FakeHistory, *, break_lock: bool = False, **request) -> Rescue:
     person = Rival(world, "person", holder="person@host")
+    person.target = replace(person.target, volume_size=seen.volume_size)
     return Rescue(
-        person.dependencies(patience=0.0),
+        person.dependencies(patience=0.0, **request),
         history=seen,
         reporter=seen,
         break_lock=break_lock,
@@ -148,7 +151,7 @@ class TestTheSteps:
 
         async def main(live: bool, cut: int, waited: list[float]) -> None:
             world = full(live=live)
-            seen = FakeHistory(world)
+            seen = FakeHistory(world, volume_size=8192 * MIB)
             done = await heal(world, seen)
             assert (done.ending, world.nospace) == (Ending.DONE, False)
             assert (seen.cut, seen.told, seen.waited) == (cut, cut, waited)
@@ -203,3 +206,64 @@ class TestTheSteps:
             assert (done.ending, world.nospace) == (Ending.ALARM_LEFT, True)
 
         timeless(main())
+
+
+def asked(world):
+    return [member.asked for member in world.members.values()]
+
+
+@pytest.mark.parametrize("volume_size", [None, 2500 * MIB, 2220 * MIB])
+def test_history_goes_first_unless_the_copy_is_known_to_fit(volume_size):
+    """D24: half of each file is free, which would have been enough."""
+    world = full(live=True)
+    for member in world.members.values():
+        member.in_use = 1000 * MIB
+    done = timeless(heal(world, FakeHistory(world, volume_size=volume_size)))
+    assert (done.ending, done.compacted, asked(world)) == (Ending.DONE, HEAD, [1, 1, 1])
+    assert {member.db_size for member in world.members.values()} == {100 * MIB}
+
+
+def test_a_member_whose_copy_never_fits_is_named_and_the_others_are_done():
+    world = full(live=True)
+    world.members[2].db_size = 2450 * MIB
+    done = result_of(timeless(heal(world, FakeHistory(world, volume_size=2500 * MIB))))
+    assert (done.reason, asked(world)) == ("NoDiskSpace", [1, 0, 1])
+    assert ("m2" in done.message, "enlarge" in done.advice) == (True, True)
+
+
+def test_an_alarm_that_is_left_over_is_only_disarmed_on_any_release():
+    world = full()
+    world.members[1].version = "3.5.5"
+    done = timeless(heal(world, FakeHistory(world)))
+    assert (done.ending, done.compacted, asked(world)) == (Ending.DONE, 0, [0, 0, 0])
+    assert not world.nospace
+
+
+def test_a_defect_of_defragmentation_blocks_only_that_until_each_release_is_allowed():
+    """D17."""
+
+    async def main():
+        world = full(live=True)
+        world.members[1].version, world.members[2].version = "3.5.5", "3.5.4"
+        seen = FakeHistory(world, volume_size=8192 * MIB)
+        assert (await look(world, seen)).unsafe_versions == ("3.5.4", "3.5.5")
+        done = await heal(world, seen)
+        assert (done.ending, seen.cut, asked(world)) == (Ending.UNSAFE, HEAD, [0, 0, 0])
+        assert "--allow-unsafe-version 3.5.4 --allow-unsafe-version 3.5.5" in result_of(done).advice
+        for allowed, ending in (("3.5.5", Ending.UNSAFE), ("3.5.4,3.5.5", Ending.DONE)):
+            done = await rescuing(world, seen, allow_unsafe_version=allowed).carry_out(0)
+            assert done.ending is ending
+
+    timeless(main())
+
+
+def test_members_that_begin_to_differ_during_the_wait_keep_their_history():
+    world = full(live=True)
+
+    class Diverging(FakeHistory):
+        async def count_down(self, seconds, what):
+            world.members[2].lost_writes = 3
+
+    seen = Diverging(world)
+    done = timeless(heal(world, seen))
+    assert (done.reason, seen.cut, world.nospace) == ("MembersDiffer", 0, True)

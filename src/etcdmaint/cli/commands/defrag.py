@@ -11,8 +11,8 @@ import click
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.console import confirm, print_note, show
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.options import VERSION, WAIT, output_option
-from etcdmaint.cli.run_options import RunOptions, with_run_options
+from etcdmaint.cli.options import WAIT, output_option
+from etcdmaint.cli.run_options import ALLOW_UNSAFE_VERSION, RunOptions, with_run_options
 from etcdmaint.cli.signals import run
 
 if TYPE_CHECKING:
@@ -38,11 +38,7 @@ if TYPE_CHECKING:
     help="How long to wait until the cluster is healthy and its lock is free, before the first and before "
     "each further member.",
 )
-@click.option(
-    "--allow-unsafe-version",
-    type=VERSION,
-    help="Defragment this release of etcd although it is known to lose data when it is defragmented.",
-)
+@ALLOW_UNSAFE_VERSION
 @output_option()
 def defrag(
     connection: ConnectionOptions,
@@ -50,7 +46,7 @@ def defrag(
     dry_run: bool,
     move_leader: str,
     wait: float,
-    allow_unsafe_version: str | None,
+    allow_unsafe_version: tuple[str, ...],
     style: str,
 ) -> int:
     """Defragment the members that have enough free space: one at a time, followers before the leader.
@@ -58,6 +54,8 @@ def defrag(
     A member is defragmented only while all members are healthy and have caught up with the leader, except
     those that --accept-down names. Ctrl-C (or SIGTERM) stops after the member that is being defragmented.
     A second Ctrl-C ends the command at once, but etcd finishes that member.
+
+    The command starts without asking, unless a member is down. Use --dry-run to see what it would do.
     """
     from etcdmaint.cli.outcome import CODES, DefragResult, advise
     from etcdmaint.cli.terminal import TerminalRun
@@ -68,7 +66,7 @@ def defrag(
         "defrag",
         leader_transfer=LeaderTransfer(move_leader.capitalize()),
         dry_run=dry_run,
-        allow_unsafe_version=allow_unsafe_version or "",
+        allow_unsafe_version=",".join(allow_unsafe_version),
         patience=wait,
     )
 

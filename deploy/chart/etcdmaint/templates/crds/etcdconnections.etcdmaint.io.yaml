@@ -80,8 +80,8 @@ spec:
               type: object
               required: [endpoints]
               x-kubernetes-validations:
-                - rule: "!has(self.auth) || has(self.tls)"
-                  message: "auth needs tls: a password never goes over plaintext"
+                - rule: "!has(self.auth) || has(self.tls) || (has(self.auth.allowPlaintextPassword) && self.auth.allowPlaintextPassword)"
+                  message: "auth needs tls, or auth.allowPlaintextPassword: true to send the password unencrypted"
                   fieldPath: .auth
                 - rule: "!has(self.tls) || self.endpoints.all(e, !e.lowerAscii().startsWith('http://'))"
                   message: endpoints must not be http:// where tls is given
@@ -168,10 +168,15 @@ spec:
                         - rule: self.matches('^(([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?\\.)*[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?|[0-9A-Fa-f:]*:[0-9A-Fa-f:.]*)$')
                           message: serverName must be a DNS name or an IP address
                 auth:
-                  description: The etcd user to log in as. Needs tls.
+                  description: The etcd user to log in as. Needs tls or allowPlaintextPassword.
                   type: object
                   required: [credentialsSecretRef]
                   properties:
+                    allowPlaintextPassword:
+                      description: >-
+                        Send the password although the connection has no TLS. Anyone on the network
+                        between the operator and etcd can read it.
+                      type: boolean
                     credentialsSecretRef:
                       description: >-
                         A Secret in the namespace of this object with password and, where it is not

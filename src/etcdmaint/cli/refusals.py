@@ -1,0 +1,39 @@
+"""Names the next step for each reason for which a defragmentation or a rescue is refused."""
+
+from __future__ import annotations
+
+ACCEPT_DOWN = "--accept-down MEMBER goes on without a member that is down"
+BREAK_LOCK = "--break-lock takes it if its holder is gone for good"
+
+_ADDRESSES = (
+    "if the members run but their addresses do not work from here, list an address of each in --endpoints "
+    "(one port-forward for each), or use --etcd-address-map"
+)
+_SILENT = f"{_ADDRESSES}; {ACCEPT_DOWN}"
+_ELECTION = "run this again after the election; if it does not end, ask `etcdmaint diagnose`"
+_BUSY = "run this again when that has finished"
+
+NEXT_STEPS = {
+    **dict.fromkeys(("MemberUnreachable", "RPCTimeout", "ConnectionLost"), _SILENT),
+    **dict.fromkeys(("WrongMember", "NotEtcd"), _ADDRESSES),
+    **dict.fromkeys(
+        ("NoLeader", "LeaderDisagreement", "TermDisagreement", "LeaderUnknown"), _ELECTION
+    ),
+    **dict.fromkeys(
+        ("DefragmentationInFlight", "SnapshotInProgress", "RaftSnapshotInProgress"), _BUSY
+    ),
+    "TLSFailed": "check --cacert, --cert and --key, and the member's own certificate; --accept-down MEMBER "
+    "goes on without that member",
+    "NoQuorum": f"start the members that are down; {_ADDRESSES}",
+    "MemberNotStarted": "start that member, or remove it with `etcdctl member remove ID`",
+    "MemberBusy": "run this again when the member answers, or give a longer --command-timeout",
+    "RaftLag": "run this again when the member has caught up, or stop it and name it in --accept-down",
+    "CorruptAlarm": "save a snapshot, replace the member whose data differs, and then run "
+    "`etcdctl alarm disarm`",
+    "MixedClusters": "list only members of one cluster in --endpoints",
+    "DowngradeEnabled": "finish the downgrade, or run `etcdctl downgrade cancel`",
+    "Paused": "remove the annotation, or use --profile or --endpoints instead of --connection",
+    "ForeignDefragmentation": "run this again when the other client has finished",
+    "NoDiskSpace": "enlarge the member's volume, then run this again with the new --volume-size",
+}
+"""By the reason of a run. The messages of other reasons name the next step themselves."""
