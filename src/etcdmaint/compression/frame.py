@@ -21,6 +21,7 @@ This module knows no policy, no encryption and no etcd.
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -97,6 +98,7 @@ _extend_crc: Final[Callable[[int, bytes], int]] = google_crc32c.extend
 
 _STORED_HEAD: Final = b"\x00k8s\x00"
 _DEFLATE_HEAD: Final = b"\x00k8s\x01"
+_unpack_header: Final = struct.Struct("<5sI").unpack_from
 _STORED_CRC: Final[int] = _crc(_STORED_HEAD)
 _DEFLATE_CRC: Final[int] = _crc(_DEFLATE_HEAD)
 
@@ -162,7 +164,7 @@ def decode(value: bytes, slot: AbstractContextManager[object] | None = None) -> 
     if not value or value[0]:
         return value
     declared, start = _check(value)
-    if value[4] == Algorithm.STORED:
+    if start == HEADER_BYTES:
         return value[start:]
     if slot is None:
         return _inflate(memoryview(value)[start:], declared)
@@ -183,18 +185,21 @@ def _check(value: bytes) -> tuple[int, int]:
     if len(value) < HEADER_BYTES:
         raise ChecksumMismatch(f"{len(value)} bytes, too short for the header of a frame")
     body = value[HEADER_BYTES:]
-    head = value[:5]
-    if _extend_crc(_crc(head), body) != int.from_bytes(value[5:HEADER_BYTES], "little"):
+    head, checksum = _unpack_header(value)
+    deflated = head == _DEFLATE_HEAD
+    if _extend_crc(_DEFLATE_CRC if deflated else _crc(head), body) != checksum:
         raise ChecksumMismatch("the checksum is not that of the bytes")
-    if head[1:4] != b"k8s":
-        raise MalformedFrame("the magic is not k8s")
-    algorithm = head[4]
-    if algorithm > Algorithm.DEFLATE:
-        raise UnsupportedAlgorithm(f"algorithm {algorithm} was added by a newer release")
-    if algorithm == Algorithm.DEFLATE:
+    if deflated:
+        # Two bytes hold 128 to 16,383. At those sizes the general case is a large share of the time.
+        if len(body) > 1 and body[0] > 127 and 0 < body[1] < 128:
+            return body[0] - 128 + 128 * body[1], HEADER_BYTES + 2
         declared, start = _declared_length(body)
         return declared, HEADER_BYTES + start
-    return len(body), HEADER_BYTES
+    if head == _STORED_HEAD:
+        return len(body), HEADER_BYTES
+    if head[1:4] != b"k8s":
+        raise MalformedFrame("the magic is not k8s")
+    raise UnsupportedAlgorithm(f"algorithm {head[4]} was added by a newer release")
 
 
 def describe(value: bytes) -> Description:
@@ -226,6 +231,8 @@ def describe(value: bytes) -> Description:
 
 def varint(number: int) -> bytes:
     """A number in LEB128, as protobuf has it too."""
+    if 127 < number < 16384:
+        return bytes((number & 127 | 128, number >> 7))
     octets = bytearray()
     while number > 127:
         octets.append(number & 127 | 128)
