@@ -42,7 +42,7 @@ with_history = click.option(
 class Rewritten(console.CommandResult):
     """How many values were written, and which cannot be read; `complete` if none is left in the old form.
 
-    `unopened` values are encrypted and could not be decrypted, so the rewrite is not complete.
+    `unopened` values are encrypted and could not be checked or converted.
     """
 
     form: str
@@ -60,13 +60,13 @@ class Rewritten(console.CommandResult):
         if more := self.damaged - len(self.unreadable):
             console.print_line(f"{more} more values cannot be read")
         for each in self.unopened_keys:
-            console.print_line(f"{each.key} was not decrypted: {each.reason}")
+            console.print_line(f"{each.key} stays as it is: {each.reason}")
         rest = "" if self.complete else "; other clients kept changing some of them: run it again"
         if self.unopened:
             rest = (
-                f". {self.unopened} encrypted values were not decrypted. They may be compressed if an API "
-                "server ever ran with --storage-compression-config: run it again with the API server's "
-                "file as --encryption-config"
+                f". {self.unopened} encrypted values could not be checked or converted. They may be compressed "
+                "if an API server ever ran with --storage-compression-config. To check them, "
+                "--encryption-config must be the API server's file"
             )
         done = {BARE: "written back uncompressed", FRAMED: "compressed"}[self.form]
         console.print_line(f"{self.written} values were {done}{rest}.")

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from etcdmaint.compression.frame import decode, is_framed
 from etcdmaint.compression.stored_value import Content, examine
-from etcdmaint.errors import DecryptionFailed, MalformedFrame
+from etcdmaint.errors import DecryptionFailed, EncryptionUnsupported, MalformedFrame
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import ResourceChain
@@ -36,7 +36,11 @@ def unframe_encrypted(value: bytes, key: bytes, chain: ResourceChain) -> bytes |
             raise DecryptionFailed("the plaintext is not an object")
         return None
     bare = unframe(plaintext)
-    stored = writer.to_storage(bare, key)
+    try:
+        stored = writer.to_storage(bare, key)
+    except EncryptionUnsupported as error:
+        error.args = ("it is compressed, and only an API server can write KMS v1",)
+        raise
     # An earlier aescbc key of the same name may accept the new padding.
     if chain.decrypt(stored, key).plaintext != bare:
         raise DecryptionFailed("another key of the same name would read the new value")

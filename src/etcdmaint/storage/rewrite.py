@@ -53,7 +53,7 @@ _LARGEST_REQUEST: Final = 2 << 20
 
 @dataclass(frozen=True, slots=True)
 class UnopenedKey:
-    """The key of an encrypted value, and why it was not decrypted."""
+    """The key of an encrypted value, and why it was left as it is."""
 
     key: str
     reason: str
@@ -64,7 +64,7 @@ class RewriteReport:
     """How many values were written, were changed by other clients meanwhile, and cannot be read.
 
     `unreadable` names the first of the latter. `unopened` counts encrypted values that could not be
-    decrypted and may hold a frame, and `unopened_keys` has the first of them with the reason.
+    decrypted, or not encrypted again, and `unopened_keys` has the first of them with the reason.
     """
 
     written: int = 0
