@@ -65,13 +65,13 @@ def difference(case: dict[str, Any], command: Sequence[str], seconds: float = SE
         plaintext = output.read()
     if len(plaintext) == MOST_BYTES:
         return f"{MOST_BYTES} bytes or more, and no frame holds as many"
-    wanted = case.get("accept") or [case.get("class", "passthrough")]
+    wanted = case.get("class", "passthrough")
     got = ERRORS.get(code, f"exit code {code}")
-    if wanted != ["passthrough"]:
-        reason = f"{' or '.join(wanted)}: {case['reason']}"
+    if wanted != "passthrough":
+        reason = f"{wanted}: {case['reason']}"
         if code == 0:
             return f"accepted, and is {reason}"
-        return "" if got in wanted else f"{got}, and is {reason}"
+        return "" if got == wanted else f"{got}, and is {reason}"
     if code != 0:
         return f"refused ({got}), and is good"
     # A value that is no frame is its own plaintext.

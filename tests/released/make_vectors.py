@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -95,20 +96,27 @@ def _policy(library: Library, given: Case) -> Case:
         for (group, resource), size in sizes.items()
     ]
     if "decisions" in given:
-        case["decisions"] = [
-            _decision(library, row, sizes[row["group"], row["resource"]])
+        asked = (
+            {name: row[name] for name in ("group", "resource", "length", "leading_zero")}
             for row in given["decisions"]
+        )
+        case["decisions"] = [
+            row
+            | _decision(
+                library, row["length"], row["leading_zero"], sizes[row["group"], row["resource"]]
+            )
+            for row in asked
         ]
     return case | {"verdict": "valid", "warns_about_secrets": loaded.compresses_secrets}
 
 
-def _decision(library: Library, given: Case, min_size: int | None) -> Case:
-    row = {name: given[name] for name in ("group", "resource", "length", "leading_zero")}
-    plaintext = (b"\0" if row["leading_zero"] else b"k") * row["length"]
-    row["framed"] = library.encode(plaintext, min_size) != plaintext
+@cache
+def _decision(library: Library, length: int, leading_zero: bool, min_size: int | None) -> Case:
+    plaintext = (b"\0" if leading_zero else b"k") * length
+    row = {"framed": library.encode(plaintext, min_size) != plaintext}
     if (frame := library.encode(plaintext)) != plaintext:
         row["stale_if_framed"] = library.stale(frame, min_size)
-    if not row["leading_zero"]:
+    if not leading_zero:
         row["stale_if_bare"] = library.stale(plaintext, min_size)
     return row
 
