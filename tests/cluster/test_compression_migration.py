@@ -83,6 +83,12 @@ def test_the_operator_migrates_through_kills_a_stuck_and_a_failed_migration(
         status = it.wait("Migrated", "MigrationStuck")["status"]
         assert [server["hash"] for server in status["apiServers"]] == [status["hash"]]
         (first,) = migrations()
+        for paused, reason, left in (("true", "Paused", []), (None, "MigrationStuck", [first])):
+            it.request(
+                "PATCH", OBJECT, {"metadata": {"annotations": {"etcdmaint.io/paused": paused}}}
+            )
+            it.wait("Migrated", reason)
+            assert migrations() == left
         kill()
         until(lambda: is_denied(it), "the admission policy applies")
         it.plane._controllers.start()
@@ -218,6 +224,17 @@ def test_install_waits_for_the_lease_refuses_a_missing_server_and_undoes_a_failu
         etc = it.pod.manifest.parents[1]
         assert [path.read_bytes() for path in etc.glob("etcdmaint-backup/*/*")] == [manifest]
         assert not it.request("GET", f"{leases}/{lease}")["spec"]["holderIdentity"]
+
+
+def test_frames_in_a_second_etcd_are_not_verified(etcd_cluster_factory, tmp_path):
+    etcd, second = etcd_cluster_factory(size=1), etcd_cluster_factory(size=1)
+    flags = [f"--etcd-servers-overrides=/configmaps#{second.client_urls[0]}"]
+    with compressing(tmp_path, etcd, extra_arguments=flags) as it:
+        it.change("enable", "configmaps")
+        it.fill("configmaps", range(1))
+        assert "configmaps had frames, and are not stored in this etcd" in it.change(
+            "disable", code=15
+        )
 
 
 def test_below_1_38_enable_points_to_the_gateway(plane, etcdmaint):

@@ -202,6 +202,7 @@ class MigrationStatus(Status):
 
     All API servers had loaded it at `revision`, and the last resource was migrated at `migrated_revision`.
     `compressed` outlives a policy: the resources that may have frames, which encryption hides.
+    `min_sizes` has those that were migrated whole, with the minSize that they follow.
     """
 
     hash: str | None = None
@@ -213,6 +214,7 @@ class MigrationStatus(Status):
     pending: Annotated[tuple[str, ...], AS_TUPLE] = ()
     migrated: Annotated[tuple[str, ...], AS_TUPLE] = ()
     compressed: Annotated[tuple[str, ...], AS_TUPLE] = ()
+    min_sizes: dict[str, Count] = Field(default_factory=dict)
     written: Count | None = None
     written_at: Time | None = None
     migrated_revision: Int64 | None = None

@@ -137,7 +137,7 @@ class ApiServerClient:
             return ApiServer(self.url, version, None)
         loaded = LoadedPolicy.parse(metrics)
         # Two processes have not begun in the same hundredth of a second.
-        return ApiServer(self.url, version, loaded.hash, loaded.started)
+        return ApiServer(self.url, version, loaded.hash, loaded.started, loaded.framed)
 
     async def cluster_uid(self) -> str:
         """Read the UID of Namespace kube-system, which no two clusters share."""
@@ -158,6 +158,11 @@ class ApiServerClient:
         """
         found = await served_resource(self._api, group, resource)
         return None if found is None else await self._count(found.path(), revision)
+
+    async def has_objects(self, group: str, resource: str) -> bool:
+        """Whether any object of this resource exists, in whichever etcd."""
+        found = await served_resource(self._api, group, resource)
+        return found is not None and bool((await self._page(f"{found.path()}?limit=1"))["items"])
 
     async def _count(self, path: str, revision: int) -> int:
         query = {"resourceVersion": str(revision), "resourceVersionMatch": "Exact"}

@@ -28,6 +28,7 @@ from etcdmaint.host.compression_install import Installation, exclusively, file_b
 from etcdmaint.kube.client import KubeError, NotFound, Unavailable
 from etcdmaint.kube.fleet import Fleet, FleetServer, LoadedPolicy, read_fleet, read_server
 from etcdmaint.kube.leases import Elector, LeaseTiming
+from etcdmaint.kube.migrations import unfinished
 from etcdmaint.kube.resources import LEASES
 from etcdmaint.quantities import format_duration
 
@@ -70,6 +71,11 @@ class Installer:
         if has_policy(server, file.policy) and not change.changes:
             console.print_line(f"API server {server.address} has loaded this policy already.")
             return None
+        if running := await unfinished(self._plane.api):
+            raise LockHeld(
+                f"StorageVersionMigration {running[0]} would rewrite objects under the new policy, whether "
+                "they fit or not: wait until it has ended"
+            )
         await self._plane.show_effect(obj, file.policy, fleet, force=self._accept_growth)
         for line in change.diff():
             console.print_indented(line)

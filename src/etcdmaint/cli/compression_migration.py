@@ -16,6 +16,7 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.names import MIGRATED_ANNOTATION, Resource
+from etcdmaint.api.vocabulary import Phase
 from etcdmaint.cli import console
 from etcdmaint.cli.compacting import compact_until_now
 from etcdmaint.cli.compression_plan import ControlPlane, file_of
@@ -181,4 +182,8 @@ class _Writer:
         await compact_until_now(self._plane.connection, self._follower.history)
 
     async def defragment(self) -> None:
-        console.print_note(await self._plane.objects.defragment())
+        ended = await self._plane.objects.defragment()
+        if not ended.endswith(Phase.COMPLETE):
+            raise click.ClickException(
+                f"{ended}; see `kubectl describe edf -A`, and run this again"
+            )

@@ -10,7 +10,11 @@ from typing import TYPE_CHECKING
 
 import click
 
-from etcdmaint.api.compression import StorageCompressionSpec, StorageCompressionStatus
+from etcdmaint.api.compression import (
+    MigrationStatus,
+    StorageCompressionSpec,
+    StorageCompressionStatus,
+)
 from etcdmaint.api.schema import parse
 from etcdmaint.cli import console
 from etcdmaint.cli.apiserver import check_etcd
@@ -30,7 +34,13 @@ from etcdmaint.handlers.compression_policy import (
 from etcdmaint.host.api_server_manifest import ApiServerManifest
 from etcdmaint.kube.fleet import Fleet, read_fleet
 from etcdmaint.quantities import format_bytes
-from etcdmaint.storage.migration_plan import EVENTS, MigrationPlan, ResourcePlan
+from etcdmaint.storage.migration_plan import (
+    EVENTS,
+    MigrationPlan,
+    ResourcePlan,
+    group_and_plural,
+    unchanged,
+)
 from etcdmaint.storage.migration_room import fits, measured_usage
 
 if TYPE_CHECKING:
@@ -76,7 +86,12 @@ class ControlPlane:
         return fleet
 
     async def plan(
-        self, policy: Policy, framed: Collection[str], resource: str = "", since: int | None = None
+        self,
+        policy: Policy,
+        framed: Collection[str],
+        resource: str = "",
+        since: int | None = None,
+        settled: Collection[str] = (),
     ) -> list[ResourcePlan]:
         """Compare all stored values with the policy; or those of one resource, and list them."""
         plan = MigrationPlan(
@@ -84,6 +99,7 @@ class ControlPlane:
             policy,
             framed,
             decrypt_for=self.scope.decrypt_for,
+            settled=settled,
             since=since,
             keep=bool(resource),
         )
@@ -94,11 +110,16 @@ class ControlPlane:
 
     async def show_effect(self, obj: Json, policy: Policy, fleet: Fleet, *, force: bool) -> None:
         """Print the sizes under this policy. Unless forced, raise where growth is not shown to fit."""
-        status = StorageCompressionStatus.of(obj).migration
-        # An API server without a file has framed nothing, and one with this file only what stays framed.
-        others = [s for s in fleet.servers if s.loaded and s.loaded.hash not in ("", policy.hash)]
-        framed = Fleet(tuple(others)).framed.union(status.compressed if status else ())
-        rows = await self.plan(policy, framed)
+        status = StorageCompressionStatus.of(obj).migration or MigrationStatus()
+        # While this file goes from host to host for the first time, what it has framed stays framed.
+        first = all(s.loaded and s.loaded.hash in ("", policy.hash) for s in fleet.servers)
+        framed = {
+            name
+            for name in fleet.framed
+            if not (first and policy.rule_for(*group_and_plural(name)).compresses)
+        }
+        settled = unchanged(status.min_sizes, policy)
+        rows = await self.plan(policy, framed.union(status.compressed), settled=settled)
         _print_sizes(rows)
         if not any(row.growth for row in rows):
             return
@@ -110,7 +131,10 @@ class ControlPlane:
         else:
             verdict, share = fits(rows, usage), usage.share(sum(row.growth for row in rows))
             if verdict.status:
-                console.print_line(f"Uncompressed, they fit: up to {share:.0%} of etcd's quota.")
+                console.print_line(
+                    f"Uncompressed, the current objects fit: {share:.0%} of etcd's quota would be in use. "
+                    "Old revisions of objects that change often grow too, and that is not counted."
+                )
                 return
             fault = f"{verdict.message}: give --encryption-config"
             if verdict.status is False:

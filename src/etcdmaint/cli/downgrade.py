@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import AsyncExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from etcdmaint.cli import console
@@ -73,6 +73,7 @@ async def verify_cluster(
 ) -> Verification:
     """Verify a running etcd, with the API servers at these URLs and the files that they may have loaded."""
     from etcdmaint.cli.apiserver import ApiServerClient
+    from etcdmaint.storage.migration_plan import group_and_plural
     from etcdmaint.storage.verification import fleet_faults
 
     wanted = _resources(scope)
@@ -92,7 +93,16 @@ async def verify_cluster(
             faults = fleet_faults(facts, known, policies, wanted)
         if faults:
             return Verification(asked, faults=faults)
-        return await _prove(scope, etcd, servers[0], asked)
+        result = await _prove(scope, etcd, servers[0], asked)
+        if asked or not result.verified:
+            return result
+        here = {each.resource for each in result.resources}
+        faults = [
+            f"{name} had frames, and are not stored in this etcd: see --etcd-servers-overrides"
+            for name in sorted({name for each in facts for name in each.framed} - here)
+            if await servers[0].has_objects(*group_and_plural(name))
+        ]
+        return replace(result, verified=not faults, faults=faults)
 
 
 def _resources(scope: Scope) -> list[tuple[str, str]]:

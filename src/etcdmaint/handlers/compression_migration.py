@@ -30,11 +30,23 @@ from etcdmaint.handlers.compression_audit import background_scanner
 from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.client import Json, NotFound
 from etcdmaint.kube.dependencies import Dependencies
-from etcdmaint.kube.migrations import MIGRATIONS, defragmentation, migration, succeeded
-from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.kube.migrations import (
+    MIGRATIONS,
+    defragmentation,
+    delete_migration,
+    migration,
+    succeeded,
+    unfinished,
+)
 from etcdmaint.kube.status import read_state
 from etcdmaint.quantities import format_duration
-from etcdmaint.storage.migration_plan import EVENTS, MigrationPlan, ResourcePlan, group_and_plural
+from etcdmaint.storage.migration_plan import (
+    EVENTS,
+    MigrationPlan,
+    ResourcePlan,
+    group_and_plural,
+    unchanged,
+)
 from etcdmaint.storage.migration_room import FITS, fits, measured_usage, room
 
 NEEDS_A_PERSON: Final = frozenset(
@@ -63,11 +75,16 @@ def changed(
     return new.model_copy(update={"progress": progress if new.revision else None})
 
 
-def resumed(status: MigrationStatus | None, digest: str, converged: Condition) -> MigrationStatus:
+def resumed(
+    status: MigrationStatus | None, policy: Policy, converged: Condition
+) -> MigrationStatus:
     """Return the status to go on from. It starts over if any API server has followed another policy."""
     status = status or MigrationStatus()
-    if status.hash != digest or converged.status is False:
-        status = MigrationStatus(hash=digest, compressed=status.compressed)
+    if status.hash != policy.hash:
+        kept = unchanged(status.min_sizes, policy)
+        status = MigrationStatus(hash=policy.hash, compressed=status.compressed, min_sizes=kept)
+    elif converged.status is False and status.revision is not None:
+        status = MigrationStatus(hash=policy.hash, compressed=status.compressed)
     if status.phase is None or not (converged.status or status.phase is MigrationPhase.COMPLETE):
         return changed(status, MigrationPhase.WAITING, converged.reason, converged.message)
     return status
@@ -77,7 +94,7 @@ def resumed(status: MigrationStatus | None, digest: str, converged: Condition) -
 class Migration:
     """The migration of one object, with an open connection to its etcd.
 
-    `framed`: the resources that may have frames. `allowed`: whether this object may have the operator create
+    `framed`, `settled`: as for `MigrationPlan`. `allowed`: whether this object may have the operator create
     StorageVersionMigrations. `confirm` checks again that the policy is current, and loaded by all API servers.
     `sizes` keeps what was measured between steps; the status must not tell it. `stuck_after` is in seconds.
     """
@@ -89,6 +106,7 @@ class Migration:
     cluster: ClusterClient
     bytes_per_second: int
     framed: frozenset[str]
+    settled: frozenset[str]
     allowed: bool
     confirm: Callable[[], Awaitable[bool]]
     sizes: dict[str, ResourcePlan]
@@ -101,11 +119,27 @@ class Migration:
             return FITS
         return fits(rows, await measured_usage(self.cluster, self.target.quota_bytes))
 
+    async def withdraw(self, status: MigrationStatus) -> None:
+        """Delete our StorageVersionMigrations that this status does not wait for.
+
+        Kubernetes retries one for ever. Under another policy it would write more than there was room for.
+        """
+        wanted = () if self._paused else [self._name(status, each) for each in status.pending[:1]]
+        for name in await unfinished(self.deps.api, ours=True) if self.allowed else ():
+            if name not in wanted:
+                self.deps.leadership.assert_held()
+                await delete_migration(self.deps.api, name)
+
+    @property
+    def _paused(self) -> str | None:
+        if is_paused(self.obj["metadata"].get("annotations")):
+            return "the object has the annotation etcdmaint.io/paused"
+        return self.target.paused
+
     async def step(self, status: MigrationStatus) -> MigrationStatus:
         """Do the next thing, while all API servers follow the policy. Raises EtcdmaintError."""
-        if self.target.paused or is_paused(self.obj["metadata"].get("annotations")):
-            why = self.target.paused or "the object has the annotation etcdmaint.io/paused"
-            return changed(status, MigrationPhase.WAITING, "Paused", why)
+        if self._paused:
+            return changed(status, MigrationPhase.WAITING, "Paused", self._paused)
         if status.revision is None:
             return await self._plan(status)
         if status.pending:
@@ -187,6 +221,12 @@ class Migration:
         if status.written_at is None or written > (status.written or 0):
             status = status.model_copy(update={"written": written, "written_at": now})
         elif (now - status.written_at).total_seconds() > self.stuck_after:
+            if name not in self.sizes and (rows := await self._scan(resource, status.revision)):
+                self.sizes[name] = rows[0]
+            if name in self.sizes and self.sizes[name].then.bytes > await self._room():
+                # It may go on at any time, and the room that it began with is gone.
+                self.deps.leadership.assert_held()
+                await delete_migration(self.deps.api, name)
             message = (
                 f"the migration of {resource} has written nothing for {format_duration(self.stuck_after)}: "
                 f"{see} and the log of kube-controller-manager; `etcdmaint storage scan` finds damaged objects"
@@ -196,7 +236,8 @@ class Migration:
         return changed(status, MigrationPhase.MIGRATING, "Running", message)
 
     async def _migrated(self, status: MigrationStatus, resource: str) -> MigrationStatus:
-        compresses = self.policy.rule_for(*group_and_plural(resource)).compresses
+        rule = self.policy.rule_for(*group_and_plural(resource))
+        framed = {resource: rule.min_size} if rule.compresses else {}
         return changed(
             status,
             MigrationPhase.MIGRATING,
@@ -204,7 +245,8 @@ class Migration:
             f"{resource} are migrated",
             pending=status.pending[1:],
             migrated=(*status.migrated, resource),
-            compressed=tuple(each for each in status.compressed if compresses or each != resource),
+            compressed=tuple(each for each in status.compressed if framed or each != resource),
+            min_sizes=status.min_sizes | framed,
             migrated_revision=await self._revision(),
             written=None,
             written_at=None,
@@ -221,7 +263,8 @@ class Migration:
                 message = f"waiting for etcd to be compacted to revision {status.migrated_revision}"
                 return changed(status, MigrationPhase.COMPACTING, "WaitingForCompaction", message)
             self.deps.leadership.assert_held()
-            await self._delete_migrations(status)
+            for resource in status.migrated if self.allowed else ():
+                await delete_migration(api, self._name(status, resource))
             wanted = defragmentation({"name": name}, self.obj["spec"]["clusterRef"])
             run = await api.create(ETCD_DEFRAGS, namespace, wanted)
         state = read_state(run)
@@ -244,11 +287,6 @@ class Migration:
                 await voter.compact(compacted, physical=True, timeout=PHYSICAL_TIMEOUT)
         return True
 
-    async def _delete_migrations(self, status: MigrationStatus) -> None:
-        for resource in status.migrated if self.allowed else ():
-            with suppress(NotFound):
-                await self.deps.api.delete(ObjectRef(MIGRATIONS, "", self._name(status, resource)))
-
     def _name(self, status: MigrationStatus, resource: str) -> str:
         unique = f"{self.obj['metadata']['uid']}/{status.revision}/{resource}"
         return f"compression-{hashlib.sha256(unique.encode()).hexdigest()[:10]}"
@@ -261,7 +299,7 @@ class Migration:
 
     def _new_plan(self, since: int | None) -> MigrationPlan:
         keyspace = Keyspace(self.target.kubernetes_prefix.encode())
-        return MigrationPlan(keyspace, self.policy, self.framed, since=since)
+        return MigrationPlan(keyspace, self.policy, self.framed, settled=self.settled, since=since)
 
     async def _scan(self, resource: str = "", since: int | None = None) -> list[ResourcePlan]:
         plan = self._new_plan(since)

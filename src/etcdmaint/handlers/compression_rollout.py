@@ -110,7 +110,7 @@ class Rollout:
         """Set Converged, and continue from the stored status with it."""
         self.converged, stored = why, StorageCompressionStatus.of(obj).migration
         if self._spec.migration.enabled:
-            self.migration = resumed(stored, self._policy.hash, why)
+            self.migration = resumed(stored, self._policy, why)
         else:
             self.migration = dormant(obj)
 
@@ -123,7 +123,7 @@ class Rollout:
                 prefix = target.kubernetes_prefix
                 self.hold(obj, await self.observer.converged(cluster, prefix, self._policy))
                 await report()
-                known = self.migration.compressed if self.migration else ()
+                known = self.migration or MigrationStatus()
                 work = Migration(
                     deps=self._deps,
                     obj=obj,
@@ -131,7 +131,8 @@ class Rollout:
                     target=target,
                     cluster=cluster,
                     bytes_per_second=self._spec.audit.bytes_per_second,
-                    framed=self.observer.fleet.framed.union(known),
+                    framed=self.observer.fleet.framed.union(known.compressed),
+                    settled=frozenset(known.min_sizes),
                     allowed=self._allowed,
                     confirm=lambda: self._is_still_converged(obj),
                     sizes=self._sizes,
@@ -150,9 +151,11 @@ class Rollout:
         status, now = self.migration, self._deps.clock.monotonic()
         if status is not None and status.phase is MigrationPhase.COMPLETE:
             return
+        if status is not None:
+            await work.withdraw(status)
         if now >= self._measure_at and not self.observer.fleet.fault:
             self._sizes.clear()
-            if not (self._fits and self._fits.status):
+            if not (self.converged.status and self._fits and self._fits.status):
                 try:
                     self._fits = await work.fits()
                 except ClusterNotHealthy as error:

@@ -85,9 +85,8 @@ class Installation:
 
     def restore(self) -> None:
         """Put the old files back, byte for byte. Raises OSError."""
-        if self.old_file is None:
-            self.file.unlink(missing_ok=True)
-        else:
+        # A new file stays: without it, an API server that still has the new manifest cannot start.
+        if self.old_file is not None:
             _write(self.file, self.old_file, 0o644)
         _write(self.manifest.path, self.manifest.data)
 

@@ -176,9 +176,9 @@ async def api_server_addresses(api: KubeApi) -> list[str]:
     labels = "kubernetes.io/service-name=kubernetes"
     found = []
     for each in await api.list(_ENDPOINT_SLICES, _NAMESPACE, labels=labels):
-        # API servers write it, with their one port.
-        port = each["ports"][0]["port"]
         for endpoint in each.get("endpoints") or ():
+            # API servers write it, with their one port. The last one that stops leaves it without any.
+            port = each["ports"][0]["port"]
             found += [Endpoint(address, port).target for address in endpoint["addresses"]]
     return found
 

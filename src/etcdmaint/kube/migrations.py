@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import suppress
 from typing import Final
 
 from etcdmaint.api.conditions import find_condition
@@ -24,6 +25,7 @@ MIGRATIONS: Final = Resource(
     namespaced=False,
 )
 
+_LABEL: Final = "app.kubernetes.io/managed-by"
 # An API server stands still while its member of etcd is defragmented.
 _RETRY_FOR: Final = 120.0
 _RETRY_EVERY: Final = 1.0
@@ -34,7 +36,7 @@ def migration(name: str, group: str, plural: str) -> Json:
     return {
         "apiVersion": MIGRATIONS.api_version,
         "kind": MIGRATIONS.kind,
-        "metadata": {"name": name, "labels": {"app.kubernetes.io/managed-by": FIELD_MANAGER}},
+        "metadata": {"name": name, "labels": {_LABEL: FIELD_MANAGER}},
         "spec": {"resource": {"group": group, "resource": plural}},
     }
 
@@ -56,6 +58,21 @@ def succeeded(obj: Json) -> bool | None:
         if (find_condition(conditions, kind) or {}).get("status") == "True":
             return result
     return None
+
+
+async def unfinished(api: KubeApi, *, ours: bool = False) -> list[str]:
+    """Name the StorageVersionMigrations that have not ended: all, or those that the operator created."""
+    try:
+        found = await api.list(MIGRATIONS, labels=f"{_LABEL}={FIELD_MANAGER}" if ours else "")
+    except NotFound:
+        return []
+    return [obj["metadata"]["name"] for obj in found if succeeded(obj) is None]
+
+
+async def delete_migration(api: KubeApi, name: str) -> None:
+    """Delete a StorageVersionMigration. That ends its retries, but not a pass that is under way."""
+    with suppress(NotFound):
+        await api.delete(ObjectRef(MIGRATIONS, "", name))
 
 
 async def migrate_object(api: KubeApi, resource: Resource, at: Location, revision: int) -> None:

@@ -6,7 +6,7 @@ uncompressed size is known, so the plan counts the largest size that the value c
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
@@ -37,6 +37,16 @@ def group_and_plural(name: str) -> tuple[str, str]:
     """Split a name such as `deployments.apps`."""
     plural, _, group = name.partition(".")
     return group, plural
+
+
+def unchanged(min_sizes: Mapping[str, int], policy: Policy) -> dict[str, int]:
+    """Keep the resources that this policy compresses from the same size on."""
+    rules = {name: policy.rule_for(*group_and_plural(name)) for name in min_sizes}
+    return {
+        n: size
+        for n, size in min_sizes.items()
+        if rules[n].compresses and rules[n].min_size == size
+    }
 
 
 class PendingValue(NamedTuple):
@@ -81,8 +91,8 @@ class ResourcePlan:
 class MigrationPlan:
     """Compares stored values with a policy. One thread at a time may add.
 
-    `framed` names the resources whose encrypted values may hold frames. Values written after the revision
-    `since` are known to follow the policy. With `keep`, each row lists its `pending` values.
+    `framed` names the resources whose encrypted values may hold frames. Those of the `settled` resources, and
+    those written after the revision `since`, follow the policy. With `keep`, rows list their `pending` values.
     """
 
     def __init__(
@@ -92,6 +102,7 @@ class MigrationPlan:
         framed: Collection[str],
         *,
         decrypt_for: Callable[[str, str], Decrypt | None] = none_for,
+        settled: Collection[str] = (),
         since: int | None = None,
         keep: bool = False,
     ) -> None:
@@ -102,6 +113,7 @@ class MigrationPlan:
 
         self._keyspace = keyspace
         self._table = ResourceTable(keyspace, make)
+        self._settled = settled
         self._since = since
         self._keep = keep
 
@@ -146,7 +158,8 @@ class MigrationPlan:
                 - len(inner)
                 + (len(plaintext) if is_frame else api_server_frame_size(plaintext))
             )
-        if form.content not in _UNREAD or (self._since and kv.mod_revision > self._since):
+        follows = row.name in self._settled or (self._since and kv.mod_revision > self._since)
+        if follows or form.content not in _UNREAD:
             return None
         # The largest plaintext that this rule stores uncompressed, and that an earlier one may have framed.
         largest = (rule.min_size or 0) if rule.compresses else MAX_PLAINTEXT_BYTES

@@ -18,7 +18,7 @@ from etcdmaint.storage.estimate import Packer
 from etcdmaint.storage.migration_plan import PendingValue, ResourcePlan
 from etcdmaint.storage.rewrite import QuotaUsage, quota_usage
 
-FITS: Final = Condition(True, "Fits", "etcd has room for what this policy stores uncompressed")
+FITS: Final = Condition(True, "Fits", "etcd has room for the current objects under this policy")
 
 # Of the quota. etcd arms NOSPACE by the size of the file, and free pages may be too scattered to be used.
 _FILE_RESERVE: Final = 0.05
@@ -47,6 +47,11 @@ def _unused(usage: QuotaUsage) -> int:
 def fits(rows: Sequence[ResourcePlan], usage: QuotaUsage) -> Condition:
     """Say whether etcd has room for the frames that a policy stores uncompressed. The message has no size."""
     growing = [row for row in rows if row.growth]
+    if growing and usage.spare < _FILE_RESERVE * usage.quota and _unused(usage) > 0:
+        message = (
+            "etcd's file has almost reached the quota, and values will grow: defragment it first"
+        )
+        return Condition(False, "NoRoom", message)
     if not growing or sum(row.growth for row in growing) <= _unused(usage):
         return FITS
     known = [row for row in growing if not row.growth_unknown]

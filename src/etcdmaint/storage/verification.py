@@ -37,6 +37,8 @@ class ApiServer:
     version: str
     policy_hash: str | None
     process: str = ""
+    framed: frozenset[str] = frozenset()
+    """The resources of which it has read or written frames."""
 
     @property
     def can_write_frames(self) -> bool | None:

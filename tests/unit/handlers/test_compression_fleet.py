@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from etcdmaint.api.compression import MigrationPhase, MigrationStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.handlers.compression_fleet import converged
 from etcdmaint.handlers.compression_migration import resumed
+from etcdmaint.kube.api_servers import api_server_addresses
 from etcdmaint.kube.fleet import Fleet, FleetServer, LoadedPolicy
+from tests.unit.kube.fakes import FakeApi
 from tests.unit.storage.test_migration import policy
 
 SOME, NOTHING = policy(1024), policy(None)
@@ -35,19 +39,33 @@ def test_converged_means_that_every_api_server_follows_this_policy(wanted, hashe
 
 
 @pytest.mark.parametrize(
-    ("digest", "loaded", "phase", "revision"),
+    ("wanted", "loaded", "phase", "revision", "settled"),
     [
-        ("a", True, "Migrating", 7),
-        ("a", None, "Waiting", 7),
-        ("a", False, "Waiting", None),
-        ("b", True, "Waiting", None),
+        (SOME, True, "Migrating", 7, True),
+        (SOME, None, "Waiting", 7, True),
+        (SOME, False, "Waiting", None, False),
+        (replace(SOME, hash="one more resource"), False, "Waiting", None, True),
+        (policy(2048), True, "Waiting", None, False),
+        (NOTHING, False, "Waiting", None, False),
     ],
 )
 def test_a_migration_starts_over_after_another_policy_and_remembers_the_frames(
-    digest, loaded, phase, revision
+    wanted, loaded, phase, revision, settled
 ):
-    before = MigrationStatus(
-        hash="a", phase=MigrationPhase.MIGRATING, revision=7, compressed=("pods",)
+    status = MigrationStatus(
+        hash=SOME.hash,
+        phase=MigrationPhase.MIGRATING,
+        revision=7,
+        compressed=("secrets",),
+        min_sizes={"secrets": 1024},
     )
-    after = resumed(before, digest, Condition(loaded, "Why", ""))
-    assert (after.phase, after.revision, after.compressed) == (phase, revision, ("pods",))
+    for _ in range(2):
+        status = resumed(status, wanted, Condition(loaded, "Why", ""))
+        assert (status.phase, status.revision, bool(status.min_sizes)) == (phase, revision, settled)
+        assert status.compressed == ("secrets",)
+
+
+async def test_the_slice_that_the_last_api_server_leaves_has_no_address():
+    api = FakeApi()
+    api.objects["endpointslices", "default", "kubernetes"] = {"endpoints": None, "ports": None}
+    assert await api_server_addresses(api) == []

@@ -51,7 +51,7 @@ def test_an_installation_is_repeatable_and_undone_byte_for_byte(path, save):
     assert new.with_compression(None)["spec"]["volumes"] == old.pod["spec"]["volumes"]
     change.restore()
     assert (path.read_bytes(), path.stat().st_mode & 0o777) == (old.data, 0o640)
-    assert (list(path.parent.iterdir()), file.exists()) == ([path], False)
+    assert list(path.parent.iterdir()) == [path]
 
 
 def test_a_flag_is_replaced_however_it_is_spelled(path):

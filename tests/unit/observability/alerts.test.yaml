@@ -346,7 +346,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, namespace: ns, name: a}
       exp_annotations:
-        summary: etcd has no room for the values that the compression policy stores uncompressed.
+        summary: etcd may have no room for the values that the compression policy stores uncompressed.
         description: >-
-          Do not give this policy to API servers before you have raised --quota-backend-bytes.
+          Check with `etcdmaint compression install --dry-run` before you give this policy to API servers.
         runbook: docs/runbooks/CompressionRollout.md

@@ -191,7 +191,8 @@ groups:
   - alert: EtcdCompressionMigrationStalled
     expr: |-
       max by (namespace, name) (etcdmaint_storage_compression_condition{
-        condition="Migrated", reason=~"NoRoom|SizeUnknown|NotAllowed|NotServed|MigrationStuck|.*Failed"}) > 0
+        condition="Migrated", status="False",
+        reason!~"Running|Paused|NotLoaded|FilesDiffer|BehindGateway|ApiServerUnknown"}) > 0
     for: 30m
     labels:
       severity: warning
@@ -203,14 +204,14 @@ groups:
   - alert: EtcdCompressionMayNotFit
     expr: |-
       max by (namespace, name) (etcdmaint_storage_compression_condition{
-        condition="Fits", status="False"}) > 0
+        condition="Fits", status!="True"}) > 0
     for: 5m
     labels:
       severity: warning
     annotations:
-      summary: etcd has no room for the values that the compression policy stores uncompressed.
+      summary: etcd may have no room for the values that the compression policy stores uncompressed.
       description: >-
-        Do not give this policy to API servers before you have raised --quota-backend-bytes.
+        Check with `etcdmaint compression install --dry-run` before you give this policy to API servers.
       runbook: docs/runbooks/CompressionRollout.md
   - alert: EtcdCompressionNotReversible
     expr: |-

@@ -327,6 +327,12 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
+                    minSizes:
+                      description: The resources that are compressed throughout, each with its minSize.
+                      type: object
+                      additionalProperties:
+                        type: integer
+                        format: int64
                     written:
                       description: How many objects of the current resource were written since that revision.
                       type: integer
