@@ -6,6 +6,7 @@ An old path gives the same module object as the new one, so classes and patched 
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
@@ -29,6 +30,33 @@ MODULES = {
     "etcdmaint.defrag.versions": "etcdmaint.health.versions",
 }
 """The present path of each module, by its old path."""
+
+NAMES = {
+    "etcdmaint.cli.commands.diagnose": {"etcdmaint.diagnosis.evidence": "facts_of"},
+    "etcdmaint.cli.commands.status": {
+        "etcdmaint.cli.cluster_report": "ClusterReport read_forecast report_of survey",
+        "etcdmaint.diagnosis.summary": "Holder MemberReport REFUSALS",
+        "etcdmaint.health.survey": "METRICS_SECONDS",
+    },
+    "etcdmaint.cli.conclusions": {
+        "etcdmaint.diagnosis.findings": "Evidence Step",
+        "etcdmaint.diagnosis.time_left": "HISTORY_SECONDS SOON_SECONDS",
+        "etcdmaint.health.quota": "NEARLY_FULL",
+    },
+}
+"""For a module that remains: the names that have left it, by their present module."""
+
+
+def moved_names(module: str) -> Callable[[str], object]:
+    """Return the `__getattr__` of a module in NAMES, which imports a name when it is asked for."""
+
+    def find(name: str) -> object:
+        for present, names in NAMES[module].items():
+            if name in names.split():
+                return getattr(import_module(present), name)
+        raise AttributeError(f"module {module!r} has no attribute {name!r}")
+
+    return find
 
 
 class MovedModules:

@@ -1,6 +1,8 @@
 """What the status of an EtcdConnection says, when it is written, and how it heals."""
 
 from __future__ import annotations
+import re
+from tests.etcd.diverging import lose_writes
 
 import time
 from pathlib import Path
@@ -65,6 +67,11 @@ def test_a_connection_shows_its_members_and_what_becomes_of_them(
     down.start()
     until(lambda: verdict(plane, namespace, "Healthy") == ("True", "Healthy"), "healed")
     assert "etcdmaint_member_db_size_bytes{" in operator.metrics()
+    lose_writes(etcd, down)
+    until(lambda: verdict(plane, namespace, "Ready") == ("False", "MembersDiffer"), "it differs")
+    until(lambda: verdict(plane, namespace, "ChecksPassed") == ("False", "SameDataFailed"), "the check")
+    failed = r'etcdmaint_cluster_check\{check="SameData",.*result="failed",urgent="true"'
+    until(lambda: re.search(failed, operator.metrics()), "its metric")
     assert operator.complaints() == []
 
 

@@ -35,6 +35,8 @@ QUIET = [
 @pytest.fixture
 def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
     monkeypatch.setattr(command, "WATCHING_SECONDS", 1.0)
+    # The disk of a busy test machine is really slow, which is not what these scenes are about.
+    monkeypatch.setattr("etcdmaint.health.performance._ENOUGH", 10**9)
     return PatientCommandLine(capsys, monkeypatch)
 
 
@@ -79,8 +81,13 @@ def test_full_of_the_history_of_one_object(
 
 @pytest.mark.parametrize("prefix", ["/registry", "/tenant"])
 def test_full_of_events_that_the_printed_commands_would_delete(
-    etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine, prefix: str
+    etcd_cluster_factory: EtcdClusterFactory,
+    etcdmaint: CommandLine,
+    prefix: str,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    """By a sample, as in a large etcd."""
+    monkeypatch.setattr("etcdmaint.storage.inventory.READ_WHOLE_BYTES", 0)
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=16 * MIB)
     chance = random.Random(1)
     value = objects.event("e", "acme-scaler", 20_000)
@@ -131,7 +138,7 @@ def test_a_member_down_and_then_the_majority(
     cluster.wait_healthy()
     screen, found = diagnose(etcdmaint, cluster)
     assert found["state"] == "AT RISK"
-    assert "etcd-1 is down. 2 of 3 members answer" in screen
+    assert "etcd-1 cannot be reached from here. 2 of 3 members answer" in screen
     cluster.members[2].kill()
     screen, found = diagnose(etcdmaint, cluster)
     assert found["state"] == "NO MAJORITY"

@@ -128,6 +128,7 @@ class ConnectionCondition(StrEnum):
     READY = "Ready"
     REACHABLE = "Reachable"
     HEALTHY = "Healthy"
+    CHECKS_PASSED = "ChecksPassed"
     COMPACTING = "Compacting"
     CLIENT_CERTIFICATE_EXPIRING = "ClientCertificateExpiring"
 

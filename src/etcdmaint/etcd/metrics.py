@@ -66,6 +66,7 @@ class MemberMetrics:
     server_id: int | None = None
     last_compaction: float | None = None
     compacted_revision: int | None = None
+    in_use: int | None = None
     put_bytes: int | None = None
     wal_fsync: Durations | None = None
     backend_commit: Durations | None = None
@@ -168,6 +169,7 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         server_id=_server_id(samples.get("etcd_server_id", ())),
         last_compaction=total("etcd_debugging_mvcc_db_compaction_last") or None,
         compacted_revision=_whole(total("etcd_debugging_mvcc_compact_revision")),
+        in_use=_whole(total("etcd_mvcc_db_total_size_in_use_in_bytes")),
         put_bytes=_whole(total("etcd_debugging_mvcc_total_put_size_in_bytes")),
         wal_fsync=durations("etcd_disk_wal_fsync_duration_seconds"),
         backend_commit=durations("etcd_disk_backend_commit_duration_seconds"),

@@ -25,6 +25,7 @@ from etcdmaint.diagnosis.forecast import forecast_file, forecast_in_use, with_sa
 from etcdmaint.errors import EtcdError, InvalidInput
 from etcdmaint.etcd.access import Tls
 from etcdmaint.handlers.cluster_object import ClusterObject, ClusterObjectController
+from etcdmaint.handlers.compaction import TOO_SHORT
 from etcdmaint.handlers.measurement import Measurement
 from etcdmaint.kube.client import Json
 
@@ -111,9 +112,14 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         ConnectionCondition.READY: ready(found.reachable, found.healthy),
         ConnectionCondition.REACHABLE: found.reachable,
         ConnectionCondition.HEALTHY: found.healthy,
+        ConnectionCondition.CHECKS_PASSED: found.checks_passed,
     }
     if found.compacting is not None:
         conditions[ConnectionCondition.COMPACTING] = found.compacting
+        if found.compacting.reason == TOO_SHORT:
+            conditions[ConnectionCondition.READY] = ready(
+                found.reachable, found.healthy, found.compacting
+            )
     if found.certificate_expires is not None:
         ref = part_of(obj, "spec", "tls", "clientCertSecretRef")
         secret = f"{obj['metadata']['namespace']}/{ref.get('name')}"

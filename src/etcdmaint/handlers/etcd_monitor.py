@@ -7,8 +7,9 @@ Secrets are read again every ten minutes, and at once after a failure.
 from __future__ import annotations
 
 import math
+from collections import deque
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
@@ -18,12 +19,13 @@ from etcdmaint.errors import (
     EtcdError,
     EtcdmaintError,
     PermissionDenied,
-    RPCTimeout,
 )
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.handlers.measurement import Measurement, measured, unreachable
-from etcdmaint.health.observation import Observation
+from etcdmaint.handlers.measurement import Measurement, measurement_of, unreachable
+from etcdmaint.health.performance import RECENT_SECONDS
+from etcdmaint.health.survey import Scrape, Survey, take_survey
 from etcdmaint.kube.client import KubeError
 from etcdmaint.kube.dependencies import Dependencies
 from etcdmaint.kube.resources import ObjectRef
@@ -63,9 +65,10 @@ class EtcdMonitor:
         self._ref = ref
         self._intervals = intervals
         self._generation = -1
-        self._read_at = self._refreshed_at = self._probed_at = self._quota_asked_at = -math.inf
+        self._read_at = self._refreshed_at = self._probed_at = self._scraped_at = -math.inf
         self._probe_error: EtcdError | None = None
-        self._quota: int | None = None
+        self._survey: Survey | None = None
+        self._scrapes: deque[Scrape] = deque()
 
     async def open(self, generation: int) -> ClusterClient | None:
         """Connect, and again where the spec (by its generation) or a Secret has changed.
@@ -90,8 +93,8 @@ class EtcdMonitor:
         return self.client
 
     def distrust(self) -> None:
-        """Something failed: read the object, its Secrets, the member list and the quota again."""
-        self._read_at = self._refreshed_at = self._quota_asked_at = -math.inf
+        """Something failed: read the object, its Secrets, the member list and the metrics again."""
+        self._read_at = self._refreshed_at = self._scraped_at = -math.inf
 
     async def close(self) -> None:
         """Close the connection; `open` makes another."""
@@ -117,7 +120,8 @@ class EtcdMonitor:
         if self.client is not None and same:
             return self.client
         await self.close()
-        self._quota, self._quota_asked_at = None, -math.inf
+        self._survey = None
+        self._scrapes.clear()
         client = await self._deps.dial(
             target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE
         )
@@ -125,53 +129,52 @@ class EtcdMonitor:
         return client
 
     async def measure(self, generation: int) -> Measurement:
-        """One Status RPC a member, and a read of one key; the rest as `open`."""
+        """One Status RPC a member and a read of one key; the rest as `open`.
+
+        Metrics are read and the members compared as often as the member list is read, and after a failure.
+        """
         client = await self.open(generation)
         if client is None:
             assert self.error is not None
             return unreachable(self.error)
         assert self.target is not None
-        statuses = await client.statuses(self._intervals.rpc_timeout)
-        if any(isinstance(status, EtcdError) for status in statuses.values()):
+        now = self._deps.clock.monotonic()
+        whole = self._survey is None or now - self._scraped_at >= self._intervals.refresh_members
+        survey = await take_survey(
+            client,
+            self._probe(client, self.target.kubernetes_prefix),
+            now=self._deps.clock.now().timestamp(),
+            timeout=self._intervals.rpc_timeout,
+            quota_bytes=self.target.quota_bytes,
+            previous=None if whole else self._survey,
+        )
+        if whole:
+            self._scraped_at = now
+            survey = self._with_earlier(survey)
+        if survey.silent:
             self.distrust()
+        self._survey = survey
+        return measurement_of(survey)
+
+    async def _probe(self, client: ClusterClient, prefix: str) -> EtcdError | None:
         now = self._deps.clock.monotonic()
         if now - self._probed_at >= PROBE_TIMEOUT / 2:
             self._probed_at = now
-            self._probe_error = await probe(client, self.target.kubernetes_prefix)
-        return measured(
-            client.cluster_id,
-            Observation(members=client.members, statuses=statuses),
-            quota_bytes=await self._quota_of(client, statuses) or self.target.quota_bytes,
-            defragmenting=await self._defragmenting(client, statuses),
-            probe_error=self._probe_error,
-        )
+            self._probe_error = await probe(client, prefix)
+        return self._probe_error
 
-    async def _quota_of(self, client: ClusterClient, statuses: Statuses) -> int | None:
-        """The quota where Status does not tell it (before 3.6.6): by /metrics, read again from time to time."""
-        silent = [
-            member_id
-            for member_id, status in statuses.items()
-            if isinstance(status, MemberStatus) and not status.db_size_quota
-        ]
-        if not silent:
-            return None
-        now = self._deps.clock.monotonic()
-        if now - self._quota_asked_at >= self._intervals.refresh_members:
-            self._quota_asked_at = now
-            metrics = await client.metrics(silent[0], timeout=self._intervals.rpc_timeout)
-            if metrics is not None and metrics.quota is not None:
-                self._quota = metrics.quota
-        return self._quota
-
-    async def _defragmenting(self, client: ClusterClient, statuses: Statuses) -> set[int]:
-        """The members that do not answer because they are defragmented: only /metrics tells."""
-        found = set()
-        for member_id, status in statuses.items():
-            if isinstance(status, RPCTimeout):
-                metrics = await client.metrics(member_id, timeout=self._intervals.rpc_timeout)
-                if metrics is not None and metrics.defrag_inflight:
-                    found.add(member_id)
-        return found
+    def _with_earlier(self, survey: Survey) -> Survey:
+        """Remember the scrape, and add that of 15 minutes ago. A page that fails keeps its last quota."""
+        scrapes, members = self._scrapes, dict(survey.latest.members)
+        for member_id, last in scrapes[-1].members.items() if scrapes else ():
+            if last and member_id in members and members[member_id] is None:
+                members[member_id] = MemberMetrics(quota=last.quota)
+        latest = Scrape(survey.latest.at, members)
+        while len(scrapes) > 1 and latest.at - scrapes[1].at >= RECENT_SECONDS:
+            scrapes.popleft()
+        earlier = scrapes[0] if scrapes else Scrape()
+        scrapes.append(latest)
+        return replace(survey, latest=latest, earlier=earlier)
 
 
 def _address(target: Target) -> tuple[object, ...]:

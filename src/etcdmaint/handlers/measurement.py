@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import CompactionStatus, ConnectionMember
 from etcdmaint.api.vocabulary import Role
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, Member
+from etcdmaint.health.availability import armed_alarms
+from etcdmaint.health.checks import run_checks
 from etcdmaint.health.observation import Observation, judge
+from etcdmaint.health.result import OPTIONAL, Check, CheckResult
+from etcdmaint.health.survey import Survey
 
 
 @dataclass(slots=True)
@@ -30,6 +35,20 @@ class Measurement:
     certificate_expires: datetime | None = None
     compacting: Condition | None = None
     compaction: CompactionStatus | None = None
+    checks: tuple[Check, ...] = ()
+
+    @property
+    def checks_passed(self) -> Condition:
+        """The condition ChecksPassed. It has no figures: each change of its message is a write to etcd."""
+        if not self.checks:
+            return Condition(None, "NotMeasured", "No member could be asked.")
+        details = "Run `etcdmaint diagnose -o wide` with --connection for details."
+        if failed := [check.name for check in self.checks if check.has_failed]:
+            return Condition(False, f"{failed[0]}Failed", f"Failed: {', '.join(failed)}. {details}")
+        unchecked = (each.name for each in self.checks if each.result is CheckResult.NOT_CHECKED)
+        if names := ", ".join(name for name in unchecked if name not in OPTIONAL):
+            return Condition(None, "NotChecked", f"Not checked: {names}. {details}")
+        return Condition(True, "ChecksPassed", "No check failed.")
 
     @property
     def answered(self) -> bool:
@@ -58,12 +77,30 @@ def measured(
     `defragmenting`: members that do not answer because they defragment. `probe_error`: why no
     linearizable read was answered (H2).
     """
+    busy = dict.fromkeys(defragmenting, MemberMetrics(defrag_inflight=1))
+    seen = replace(observation, metrics={**observation.metrics, **busy})
+    return measurement_of(
+        Survey(
+            cluster_id=cluster_id, observation=seen, read_error=probe_error, quota_bytes=quota_bytes
+        )
+    )
+
+
+def measurement_of(survey: Survey) -> Measurement:
+    """Return the conditions, the members and the checks of a survey."""
+    observation = survey.observation
+    defragmenting = [
+        each for each, told in observation.metrics.items() if told and told.defrag_inflight
+    ]
     answers = [observation.status(member.id) for member in observation.members]
     return Measurement(
-        reachable=_reachable(observation, defragmenting, probe_error),
-        healthy=_healthy(observation),
-        cluster_id=cluster_id,
-        members=tuple(_row(member, observation, quota_bytes) for member in observation.members),
+        reachable=_reachable(observation, defragmenting, survey.read_error),
+        healthy=_healthy(survey),
+        checks=run_checks(survey),
+        cluster_id=survey.cluster_id,
+        members=tuple(
+            _row(member, observation, survey.quota(member.id)) for member in observation.members
+        ),
         revision=max((answer.header.revision for answer in answers if answer), default=0),
         alarms=frozenset(alarm.kind for alarm in observation.alarms),
     )
@@ -89,16 +126,20 @@ def _reachable(
     return Condition(True, "AllMembersAnswer", f"{len(observation.members)} members answer.")
 
 
-def _healthy(observation: Observation) -> Condition:
+def _healthy(survey: Survey) -> Condition:
+    for difference in survey.data.differences:
+        # Not its message, whose revisions change with every write.
+        names = ", ".join(map(survey.observation.name, difference.member_ids)) or "no majority"
+        return Condition(
+            False, difference.reason, f"The members differ ({names}). {difference.advice}"
+        )
+    # Metrics are read only now and then, and a backup that is in progress is no fault.
+    observation = replace(survey.observation, metrics={})
     try:
         judge(observation)
     except ClusterNotHealthy as error:
         return Condition(False, error.reason, str(error))
-    full = [alarm for alarm in observation.alarms if alarm.kind is AlarmKind.NOSPACE]
-    if full:
-        whose = ", ".join(
-            sorted(observation.name(a.member_id) if a.member_id else "the cluster" for a in full)
-        )
+    if whose := ", ".join(each.owner for each in armed_alarms(observation)):
         return Condition(False, SpaceExceeded.reason, f"The NOSPACE alarm is armed for {whose}.")
     leader = observation.name(observation.leader)
     return Condition(True, "Healthy", f"Member {leader} leads, and no alarm is armed.")

@@ -31,5 +31,5 @@ def caught(monkeypatch: pytest.MonkeyPatch) -> list[ConnectionOptions]:
         found.append(connection)
         raise InvalidInput("test", "stops here")
 
-    monkeypatch.setattr("etcdmaint.cli.commands.status.survey", survey)
+    monkeypatch.setattr("etcdmaint.cli.cluster_report.survey", survey)
     return found

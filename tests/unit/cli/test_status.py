@@ -144,7 +144,7 @@ def test_the_document_has_null_for_the_unknown_and_nothing_of_the_locks_inside()
     known, unknown = document["members"]
     assert set(known) == set(unknown)
     told = {key for key, value in unknown.items() if value not in (None, [])}
-    assert told == {"name", "memberID", "endpoint", "error"}
+    assert told == {"name", "memberID", "endpoint", "error", "unreachable"}
     assert document["lock"]["memberID"] == "0000000000000002"
     assert "secret-epoch" not in json.dumps(document)
 
@@ -242,6 +242,9 @@ class Voters:
 
     async def __aexit__(self, *_: object) -> None:
         pass
+
+    def other_endpoints(self, skip: object) -> list[object]:
+        return []
 
     def client(self, member_id: int) -> Self:
         one = copy(self)

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
 
+from etcdmaint.api.conditions import Condition, find_condition
 from etcdmaint.errors import MemberUnreachable, NoLeader, PermissionDenied, WrongMember
+from etcdmaint.handlers.connection import wanted_status
 from etcdmaint.handlers.etcd_monitor import probe
+from etcdmaint.handlers.measurement import Measurement
 from tests.unit.compaction.stepped import FakeCluster
 from tests.unit.kube.fakes import Unavailable
 
@@ -55,7 +59,15 @@ async def test_a_quota_that_is_told_late_or_was_raised_counts_within_minutes() -
         await world.clock.advance(1000)
         assert told() == {8 << 30}
         # A page that never answers must not delay each measurement.
-        assert connection.metrics_asked <= 3 * 1000 / 300 + 1
+        assert connection.metrics_asked <= (3 * 1000 / 300 + 1) * len(connection.members)
+
+
+async def test_an_interval_that_is_refused_makes_the_connection_not_ready() -> None:
+    fine, refused = Condition(True, "Fine", ""), Condition(False, "IntervalTooShort", "")
+    found = Measurement(fine, fine, compacting=refused)
+    status = wanted_status({"metadata": {"generation": 1}}, found, datetime.now(UTC))
+    ready = find_condition(status["conditions"], "Ready")
+    assert (ready["status"], ready["reason"]) == ("False", "IntervalTooShort")
 
 
 async def test_a_changed_spec_is_followed_although_the_api_server_was_away_at_first() -> None:

@@ -7,19 +7,14 @@ from __future__ import annotations
 
 import click
 
-from etcdmaint.cli.cluster_report import METRICS_SECONDS as METRICS_SECONDS
-from etcdmaint.cli.cluster_report import REFUSALS as REFUSALS
-from etcdmaint.cli.cluster_report import ClusterReport as ClusterReport
-from etcdmaint.cli.cluster_report import Holder as Holder
-from etcdmaint.cli.cluster_report import MemberReport as MemberReport
-from etcdmaint.cli.cluster_report import read_forecast as read_forecast
-from etcdmaint.cli.cluster_report import report_of as report_of
-from etcdmaint.cli.cluster_report import survey
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.console import print_note, show
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
 from etcdmaint.cli.signals import run
+from etcdmaint.moved import moved_names
+
+__getattr__ = moved_names(__name__)
 
 
 @click.command("status")
@@ -29,11 +24,14 @@ def status(connection: ConnectionOptions, style: str) -> int:
     """Show every member, who holds the cluster's lock, and how far history is compacted.
 
     Of each member: sizes, what a defragmentation would give back, quota, role, raft lag, alarms, and
-    whether it is being defragmented right now. -o wide adds its address, release and raft term. With
+    whether it is being defragmented right now. -o wide adds its address, release and raft term, and lists
+    every check; those that fail are always shown. With
     --connection also when the database reaches its quota at its present pace.
 
     Exits 1 when a member gave no figures; the others are shown all the same.
     """
+    from etcdmaint.cli.cluster_report import survey
+
     report = run(survey(connection))
     show(report, style)
     silent = [member.error for member in report.members if member.error is not None]

@@ -1,9 +1,9 @@
-"""What `etcdmaint diagnose` makes of everything that a file holds."""
+"""Whose the bytes of a file are."""
 
 from __future__ import annotations
 
-from etcdmaint.cli.commands.diagnose import _counted
 from etcdmaint.storage.groups import Group, Heaviest
+from etcdmaint.storage.usage import by_resource
 
 
 def test_a_cause_that_is_spread_over_namespaces_is_told_as_one() -> None:
@@ -13,9 +13,7 @@ def test_a_cause_that_is_spread_over_namespaces_is_told_as_one() -> None:
         counts.add(Group("reports.example.com", f"ns-{number}", "kyverno"), 10, 1000)
     counts.add(Group("events", "shop", "acme-scaler"), 40, 30_000)
     counts.add(Group("events", "kube-system", "kubelet"), 1, 100)
-    reports, events = _counted(counts)
-    assert (reports.resource, reports.namespace, reports.writer) == (
-        "reports.example.com", "", "kyverno",
-    )  # fmt: skip
-    assert (reports.objects, reports.percent) == (1000, 76)
-    assert (events.namespace, events.writer, events.objects) == ("shop", "acme-scaler", 40)
+    assert {group: count.values for group, count in by_resource(counts)} == {
+        Group("reports.example.com", "", "kyverno"): 1000,
+        Group("events", "shop", "acme-scaler"): 40,
+    }

@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.cli.commands.status import MemberReport
-from etcdmaint.cli.conclusions import Diagnosis, Evidence, Facts, State, conclude
+from etcdmaint.cli.conclusions import Diagnosis, conclude
+from etcdmaint.diagnosis.findings import Evidence, Facts, State
+from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
 
 MIB = 1 << 20
@@ -94,7 +95,7 @@ CASES = {
     ),
     "one of three down": (
         diagnosed(member(), down("m1"), member("m2"), live=MIB), State.AT_RISK,
-        "m1 is down. 2 of 3 members answer: there is a majority, and one more loss ends it.", [],
+        "2 of 3 members answer: there is a majority, and if the rest is down, one more loss ends it.", [],
     ),
     "one of five down": (
         diagnosed(*map(member, "abcd"), down("e"), live=MIB), State.AT_RISK, "1 more member may fail", [],
@@ -103,14 +104,14 @@ CASES = {
         diagnosed(
             member(size=99, in_use=46, quota=100), down("m1"), member("m2", 99, 46, quota=100), live=MIB
         ),
-        State.AT_RISK, "m1 is down",
+        State.AT_RISK, "m1 cannot be reached",
         [
             f"etcdmaint defrag --accept-down=m1 {RULE} {FLAGS}",
         ],
     ),
     "no majority": (
         diagnosed(member(), down("m1"), down("m2")), State.NO_MAJORITY,
-        "m1, m2 are down: 1 of 3 members answer", [f"etcdmaint status {FLAGS}"],
+        "m1, m2 cannot be reached from here. 1 of 3 members answer", [f"etcdmaint status {FLAGS}"],
     ),
     "a majority that cannot be reached from here": (
         diagnosed(member(), down("m1"), down("m2"), majority=True, live=MIB), State.AT_RISK,
@@ -174,6 +175,27 @@ def test_live_data_that_cannot_be_purged_is_not_suggested_to_be(resource: str) -
     needed = replace(EVENTS, resource=resource)
     found = diagnosed(full, alarms=FULL, live=60 * MIB, largest=(needed,))
     assert commands(found) == [f"etcdmaint rescue {FLAGS}"]
+
+
+@pytest.mark.parametrize(
+    ("live", "quota", "evidence"),
+    [
+        (35, 64, EVENTS),
+        (60, 0, EVENTS),
+        (60, 640, EVENTS),
+        (60, 64, replace(EVENTS, namespace="", writer="")),
+    ],
+    ids=["a rescue is enough", "unknown quota", "raised quota", "a whole resource"],
+)
+def test_no_purge_is_advised_without_proof(live, quota, evidence):
+    full = member(size=64, in_use=64, quota=quota)
+    found = diagnosed(full, alarms=FULL, live=live * MIB, largest=(evidence,))
+    assert commands(found) == [f"etcdmaint rescue {FLAGS}"]
+
+
+def test_no_change_is_advised_for_a_damaged_cluster():
+    found = diagnosed(member(size=64, in_use=9, quota=64), alarms=frozenset(AlarmKind), live=MIB)
+    assert commands(found) == []
 
 
 def test_a_file_does_not_tell_where_its_etcd_is() -> None:

@@ -1,0 +1,161 @@
+"""Turns facts into findings, the worst first. Pure.
+
+Every check that failed gives a finding. "Nothing is wrong" is said only after checks that passed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcdmaint.diagnosis import fragmentation, members, space
+from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.health.configuration import MANY_REVISIONS, judge_compaction
+from etcdmaint.health.result import OPTIONAL, Check, CheckName, CheckResult
+from etcdmaint.quantities import format_bytes
+
+_BUSY = 100.0
+"""Writes a second."""
+_DISK = (
+    "Find what else uses that disk (`iostat -x 1`), or move etcd's data directory to a fast disk of its own. "
+    "A defragmentation does not help."
+)
+# What a finding begins with, and its step. The other checks have findings of their own.
+_ADVICE = {
+    CheckName.LEADER: ("", members.CHECK_PEERS),
+    CheckName.RAFT_LAG: (
+        "",
+        f"If it does not catch up, check its disk and its CPU. {members.CHECK_PEERS}",
+    ),
+    CheckName.WAL_FSYNC: ("slow disk. ", _DISK),
+    CheckName.BACKEND_COMMIT: ("slow disk. ", _DISK),
+    CheckName.PEER_LATENCY: (
+        "slow network. ",
+        (
+            "Check the links between the members. If they are far apart, set --heartbeat-interval to the round "
+            "trip and --election-timeout to ten times that."
+        ),
+    ),
+    CheckName.LEADER_CHANGES: (
+        "the leader changes often. ",
+        (
+            "Unless the members were just restarted on purpose, look for a slow disk, a lack of CPU, or packet "
+            "loss between them. Raise --election-timeout only if none of these can be cured."
+        ),
+    ),
+    CheckName.PROPOSALS: (
+        "proposals fail or wait. ",
+        "Check the member's disk, CPU and link to the leader, and reduce the load of its clients.",
+    ),
+    CheckName.SAME_QUOTA: (
+        "",
+        (
+            "The smallest quota stops the writes of all. Give every member the largest one with "
+            "--quota-backend-bytes, and restart them one at a time."
+        ),
+    ),
+    CheckName.SAME_RELEASE: ("", "Finish the upgrade or downgrade, one member at a time."),
+    CheckName.KNOWN_DEFECTS: ("", "Upgrade to the latest patch release, one member at a time."),
+    CheckName.VOTERS: (
+        "",
+        "Run an odd number of voters. Promote a learner that has caught up with `etcdctl member promote`.",
+    ),
+}
+
+
+def findings_of(facts: Facts) -> tuple[Finding, ...]:
+    """Find what is wrong. Without anything wrong, one finding says so."""
+    rules = (
+        members.silent,
+        space.full,
+        _failed_checks,
+        _uncompacted,
+        _busy,
+        fragmentation.fragmented,
+    )
+    found = [finding for rule in rules for finding in rule(facts)]
+    if damaged := list(members.damaged(facts)):
+        # Nothing else may be done first.
+        found = [*damaged, *(replace(finding, steps=()) for finding in found)]
+    return tuple(sorted(found or [_healthy(facts)], key=lambda each: list(State).index(each.state)))
+
+
+def unknown_of(facts: Facts) -> Iterator[str]:
+    """Say what could not be found out; checks with the same reason share a line."""
+    yield from facts.unknown
+    names: dict[str, list[str]] = {}
+    for check in _unchecked(facts):
+        names.setdefault(check.message, []).append(check.name)
+    for reason, checks in names.items():
+        yield f"{', '.join(checks)}: not checked, {reason}."
+    if any(member.quota is None for member in facts.measured) and facts.checks:
+        yield "The quota: give it with --quota-backend-bytes, or give --metrics-port."
+
+
+def _unchecked(facts: Facts) -> list[Check]:
+    optional = OPTIONAL - {CheckName.SAME_HASHES} if facts.deep else OPTIONAL
+    required = (check for check in facts.checks if check.name not in optional)
+    return [check for check in required if check.result is CheckResult.NOT_CHECKED]
+
+
+def _finding(check: Check, lead: str, *steps: Step) -> Finding:
+    return Finding(
+        State.AT_RISK if check.urgent else State.WORKS, f"{lead}{check.message}.", steps=steps
+    )
+
+
+def _failed_checks(facts: Facts) -> Iterator[Finding]:
+    explained: set[CheckName] = set()
+    if facts.silent:
+        explained.add(CheckName.VOTERS)
+        if facts.majority is False:
+            explained |= {CheckName.LEADER, CheckName.PROPOSALS}
+    for check in facts.checks:
+        if check.has_failed and check.name in _ADVICE.keys() - explained:
+            lead, advice = _ADVICE[check.name]
+            yield _finding(check, lead, Step(advice))
+
+
+def _uncompacted(facts: Facts) -> Iterator[Finding]:
+    check = next((each for each in facts.checks if each.name is CheckName.COMPACTION), None)
+    if check is None:
+        kept = facts.never_compacted or MANY_REVISIONS + 1
+        check = judge_compaction(
+            kept, facts.compacted_seconds_ago, never=bool(facts.never_compacted)
+        )
+    if check.has_failed:
+        steps = [Step("See who should, and why it does not:", facts.command("status"))]
+        steps += [] if facts.alarms else [space.compact_now(facts)]
+        yield _finding(check, "", *steps, space.lasting_compaction(facts))
+
+
+def _busy(facts: Facts) -> Iterator[Finding]:
+    if facts.writes_per_second < _BUSY or not facts.writers:
+        return
+    share = facts.writers[0].percent
+    whose = "nearly all" if share > 80 else f"{share}%"
+    rates = (
+        f"{facts.writes_per_second:.0f} writes and {format_bytes(round(facts.bytes_per_second))}"
+    )
+    yield Finding(
+        State.BUSY,
+        f"{rates} a second, {whose} of them by one writer.",
+        evidence=facts.writers,
+        steps=(Step("See who writes what, live:", facts.command("top")),),
+    )
+
+
+def _healthy(facts: Facts) -> Finding:
+    text = "nothing is wrong with this etcd."
+    if facts.live is None:
+        text = "nothing wrong was found, but what etcd holds could not be looked at."
+    elif _unchecked(facts) or any(
+        each.quota is None or each.role is None for each in facts.members
+    ):
+        text = "no check failed, but not everything could be checked."
+    if member := facts.fullest:
+        text += (
+            f" The fullest member, {member.name}, has {member.size_of_quota}; "
+            f"{facts.writes_per_second:.0f} writes a second."
+        )
+    return Finding(State.WORKS, text, evidence=facts.largest)

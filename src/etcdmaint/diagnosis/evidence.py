@@ -1,0 +1,187 @@
+"""Turns counts of keys and writes into the facts and the evidence of a diagnosis. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+
+from etcdmaint.clock import SystemClock
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.diagnosis.findings import Evidence, Facts
+from etcdmaint.diagnosis.summary import ClusterSummary
+from etcdmaint.diagnosis.time_left import time_left
+from etcdmaint.storage.activity import Activity, GroupWrites, Writes, common_name
+from etcdmaint.storage.groups import By, Group, Grouper
+from etcdmaint.storage.inventory import Weighted
+from etcdmaint.storage.sample import ResourceSample
+from etcdmaint.storage.usage import Usage, size_of
+
+_SHOWN = 3
+
+
+def of_summary(report: ClusterSummary) -> Facts:
+    """Return the facts that need no key to be read."""
+    history = report.history
+    return Facts(
+        members=report.members,
+        majority=report.read_error is None,
+        alarms=frozenset(report.alarms).union(*(member.alarms for member in report.members)),
+        armed_alarms=report.armed_alarms,
+        checks=report.checks,
+        never_compacted=history.kept if history and not history.compacted_revision else 0,
+    )
+
+
+def with_live(facts: Facts, live: Usage, samples: Sequence[ResourceSample]) -> Facts:
+    """Add what the keys hold. Where `live` comes from `samples`, those have the exact numbers of objects."""
+    resources = {group.resource for group in live.groups.counts}
+    counted = {each.group.resource: each for each in samples if each.group.resource in resources}
+    largest = _significant(
+        _stored(counted[group.resource], sum(each.bytes for each in samples))
+        if group.resource in counted
+        else Evidence(
+            resource=group.resource,
+            namespace=group.namespace,
+            writer=group.by,
+            objects=count.values,
+            bytes=count.bytes,
+            percent=100 * count.bytes // max(live.bytes, 1),
+        )
+        for group, count in live.largest()[:_SHOWN]
+    )
+    subtrees = frozenset(each.resource for each in largest) - resources
+    return replace(
+        facts, live=live.bytes, largest=largest, subtrees=subtrees, kubernetes=bool(resources)
+    )
+
+
+def with_writers(facts: Facts, now: Activity) -> Facts:
+    """Add who writes now."""
+    return replace(
+        facts,
+        writers=of_writes(now),
+        growing=tuple(replace(each, bytes=None) for each in of_writes(now, bytes_of_all=0)),
+        writes_per_second=now.writes_per_second,
+        bytes_per_second=now.bytes_per_second,
+    )
+
+
+def of_old(
+    revisions: Weighted,
+    size: int,
+    keyspace: Keyspace,
+    decrypt_for: Callable[[str, str], Decrypt | None],
+) -> tuple[Evidence, ...]:
+    """Say whose `size` bytes of old revisions are, by some that stand for all."""
+    grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+    past = Activity(SystemClock(), keyspace, decrypt_for)
+    for entry, number in revisions:
+        count = past.groups.setdefault(grouper.group(entry), GroupWrites())
+        for each in (count, count.keys.setdefault(entry.key, Writes())):
+            each.add(size_of(entry) * number)
+    return of_writes(past, bytes_of_all=size)
+
+
+def facts_of(
+    report: ClusterSummary,
+    samples: list[ResourceSample] | None,
+    latest: Activity,
+    now: Activity,
+    flags: str,
+    unknown: list[str],
+) -> Facts:
+    """Return the facts from a caller's own samples, and its watches of the `latest` revisions and `now`."""
+    live = sum(each.bytes for each in samples or ())
+    replaced = sum(each.bytes for each in latest.groups.values()) - latest.grown
+    old = round(replaced * (report.history.kept if report.history else 0) / max(latest.counted, 1))
+    full_in, full_by = time_left(report, now)
+    return replace(
+        with_writers(of_summary(report), now),
+        live=None if samples is None else live,
+        largest=_significant(_stored(each, live) for each in (samples or [])[:_SHOWN]),
+        old=old,
+        rewritten=of_writes(latest, bytes_of_all=old),
+        full_in=full_in,
+        full_by=full_by,
+        flags=flags,
+        unknown=tuple(unknown),
+    )
+
+
+def _significant(rows: Iterable[Evidence]) -> tuple[Evidence, ...]:
+    """The first one, and those that are not negligible beside it."""
+    return tuple(each for number, each in enumerate(rows) if number == 0 or each.percent >= 5)
+
+
+def _stored(each: ResourceSample, live: int) -> Evidence:
+
+    # What is true of half of the sample only is not said of all.
+    mostly = each.group if each.share > 0.5 else each.group._replace(by="")
+    inside = each.in_group * 2 > each.values
+    size = each.bytes * each.in_group // each.values if inside else each.bytes
+    return Evidence(
+        resource=mostly.resource,
+        namespace=mostly.namespace if inside else "",
+        writer=mostly.by,
+        objects=each.in_group if inside else each.values,
+        bytes=size,
+        percent=100 * size // max(live, 1),
+    )
+
+
+def of_writes(activity: Activity, bytes_of_all: int | None = None) -> tuple[Evidence, ...]:
+    """Who wrote most. `bytes_of_all`: what all old revisions take, of which each has its share."""
+
+    def weight(item: tuple[Group, GroupWrites]) -> float:
+        return item[1].writes if bytes_of_all is None else item[1].bytes
+
+    found = sorted(_merged(activity.groups).items(), key=weight, reverse=True)
+    total = sum(map(weight, found))
+    if bytes_of_all is not None:
+        found = [(group, _without_bystanders(count)) for group, count in found[:_SHOWN]]
+    rows = (
+        Evidence(
+            resource=group.resource,
+            namespace=group.namespace,
+            name=common_name(count.keys, activity.keyspace),
+            writer=group.by,
+            objects=len(count.keys),
+            bytes=None
+            if bytes_of_all is None
+            else round(bytes_of_all * count.bytes / max(total, 1)),
+            percent=round(100 * weight((group, count)) / max(total, 1)),
+        )
+        for group, count in found[:_SHOWN]
+    )
+    return _significant(rows)
+
+
+def _without_bystanders(count: GroupWrites) -> GroupWrites:
+    """Narrow a group to one key if that has nearly all of its bytes."""
+    for key, each in count.keys.items():
+        if each.bytes > 0.8 * count.bytes:
+            return GroupWrites(each.writes, each.bytes, {key: each})
+    return count
+
+
+def _merged(groups: dict[Group, GroupWrites]) -> dict[Group, GroupWrites]:
+    """Join a writer's namespaces, and the subtrees of a folder, where none of them stands out."""
+    total = sum(count.bytes for count in groups.values())
+    writes = sum(count.writes for count in groups.values())
+    parts: dict[Group, list[Group]] = {}
+    for group, count in groups.items():
+        wider = group
+        if 4 * count.bytes < total and 4 * count.writes < writes:
+            name = group.resource
+            wider = Group(
+                name[: name.find("/", 1) + 1] if name.endswith("/") else name, "", group.by
+            )
+        parts.setdefault(wider, []).append(group)
+    found = {}
+    for wider, inside in parts.items():
+        counts = [groups[group] for group in inside]
+        keys = {key: each for count in counts for key, each in count.keys.items()}
+        joined = GroupWrites(sum(c.writes for c in counts), sum(c.bytes for c in counts), keys)
+        found[wider if len(inside) > 1 else inside[0]] = joined
+    return found

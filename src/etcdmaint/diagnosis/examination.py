@@ -1,0 +1,208 @@
+"""Gathers the facts of a diagnosis, from a cluster or from a file. It changes nothing."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, field, replace
+
+from etcdmaint.clock import SystemClock
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.diagnosis.space import LEASES, METADATA, USERS
+from etcdmaint.diagnosis.summary import ClusterSummary, MemberReport
+from etcdmaint.diagnosis.time_left import time_left
+from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.database_file import DatabaseFile
+from etcdmaint.etcd.ranges import RangeReader
+from etcdmaint.health.checks import run_checks
+from etcdmaint.health.consistency import Comparison
+from etcdmaint.health.survey import Survey, scrape
+from etcdmaint.storage.activity import Activity, follow
+from etcdmaint.storage.inventory import Inventory
+from etcdmaint.storage.source import ClusterSource, choose
+from etcdmaint.storage.usage import Usage, size_of
+
+# A lease is an element of about 40 bytes, in pages that bbolt leaves half full.
+_LEASE_BYTES = 80
+_BUCKETS = {b"lease": LEASES, b"authUsers": USERS, b"authRoles": USERS}
+# The size in use of an idle member moves by a few pages.
+_NOISE_BYTES = 64 << 10
+
+DecryptFor = Callable[[str, str], Decrypt | None]
+
+
+class _OneMember(ClusterSource):
+    """Always reads from the same member, so that no time of a short watch goes into choosing one."""
+
+    def __init__(self, cluster: ClusterClient, client: MemberClient) -> None:
+        super().__init__(cluster)
+        self._client = client
+
+    async def reader(self) -> RangeReader:
+        return RangeReader(self._client)
+
+
+@dataclass(slots=True)
+class Examination:
+    """Looks at what a surveyed cluster stores and who writes, within the given seconds."""
+
+    cluster: ClusterClient
+    survey: Survey
+    report: ClusterSummary
+    keyspace: Keyspace
+    decrypt_for: DecryptFor
+    counting_seconds: float
+    watching_seconds: float
+    _unknown: list[str] = field(default_factory=list)
+
+    async def facts(
+        self, compare_hashes: Callable[[], Awaitable[Comparison]] | None = None
+    ) -> Facts:
+        """Return what could be seen. What could not is listed in `Facts.unknown`."""
+        facts = replace(evidence.of_summary(self.report), majority=self.survey.has_quorum)
+        if (member_id := self._reader()) is not None:
+            facts = await self._stored(facts, member_id)
+            facts = await self._written(facts, member_id)
+        if compare_hashes is not None:
+            # Last, so that the members' latencies do not include it.
+            self.survey = replace(self.survey, hashes=await compare_hashes())
+        return replace(
+            facts,
+            differences=self.survey.data.differences or self.survey.hashes.differences,
+            checks=run_checks(self.survey),
+            deep=compare_hashes is not None,
+            unknown=tuple(self._unknown),
+        )
+
+    def _reader(self) -> int | None:
+        """The member that is best to read from, or else the one that has applied most."""
+        seen = self.survey.observation
+        with suppress(ClusterNotHealthy):
+            return choose(seen.members, seen.statuses, seen.metrics).id
+        ranked = ((not s.is_learner, s.raft_applied_index, i) for i, _, s in self.survey.answers())
+        return best[2] if (best := max(ranked, default=None)) else None
+
+    @asynccontextmanager
+    async def _trying(self, what: str, seconds: float) -> AsyncIterator[None]:
+        try:
+            async with asyncio.timeout(seconds):
+                yield
+        except (EtcdmaintError, TimeoutError) as error:
+            self._unknown.append(f"{what}: {str(error) or f'it takes more than {seconds:g} s'}.")
+
+    async def _stored(self, facts: Facts, member_id: int) -> Facts:
+        client, status = self.cluster.client(member_id), self.survey.observation.status(member_id)
+        assert status is not None
+        in_use = status.db_size_in_use
+        found = Inventory(client, in_use, self.keyspace, self.decrypt_for)
+        async with self._trying(
+            "What fills etcd (`storage scan` counts it)", self.counting_seconds
+        ):
+            await found.count_live()
+            facts = evidence.with_live(facts, found.live, found.samples)
+        if facts.live is None or (history := self.report.history) is None:
+            return facts
+        rest = max(in_use - facts.live, 0)
+        async with self._trying("Whose the old revisions are", self.counting_seconds / 2):
+            await found.count_old(history.compacted_revision, history.revision)
+        old = attributed = min(found.old_bytes, rest)
+        metrics = self.survey.latest.members.get(member_id)
+        if metrics and metrics.put_bytes and not history.compacted_revision and not found.samples:
+            # Everything that was ever written is still there.
+            old = max(old, min(metrics.put_bytes - facts.live, rest))
+        if 2 * attributed > old:
+            rewritten = evidence.of_old(found.old, attributed, self.keyspace, self.decrypt_for)
+            facts = replace(facts, rewritten=rewritten)
+        if 10 * rest > in_use:
+            async with self._trying("How many leases there are", self.counting_seconds / 2):
+                leases = await client.lease_count(timeout=self.counting_seconds)
+                facts = replace(facts, leases=leases, other={LEASES: leases * _LEASE_BYTES})
+        return replace(facts, old=old)
+
+    async def _written(self, facts: Facts, member_id: int) -> Facts:
+        """Watch the writes, and read the metrics again to tell what is recent."""
+        now = Activity(SystemClock(), self.keyspace, self.decrypt_for)
+        try:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self.watching_seconds):
+                    await follow(_OneMember(self.cluster, self.cluster.client(member_id)), now)
+        except EtcdmaintError as error:
+            self._unknown.append(f"Who writes: {error}.")
+            if facts.majority:
+                await asyncio.sleep(self.watching_seconds - now.seconds)
+        facts = evidence.with_writers(facts, now)
+        earlier = self.survey.latest
+        readable = [each for each, metrics in earlier.members.items() if metrics]
+        latest = await scrape(
+            self.cluster, readable, now=time.time(), timeout=self.counting_seconds
+        )
+        self.survey = replace(self.survey, earlier=earlier, latest=latest)
+        before, after, grown = earlier.members.get(member_id), latest.members.get(member_id), 0
+        if before and after and before.in_use and after.in_use:
+            grown = after.in_use - before.in_use
+        seconds = max(latest.at - earlier.at, self.watching_seconds)
+        # What was written just before the survey is committed just after it: that is no growth.
+        moving = before and after and before.proposals_applied != after.proposals_applied
+        growth = grown / seconds if moving and grown > _NOISE_BYTES else 0.0
+        full_in, full_by = time_left(self.report, now, growth)
+        if self.report.forecast is None and full_in is None and not facts.alarms:
+            self._unknown.append(
+                "When etcd will be full: that takes hours of measurements. --connection shows those of the "
+                "operator."
+            )
+        return replace(facts, full_in=full_in and max(full_in - seconds, 0), full_by=full_by)
+
+
+def facts_of_file(
+    file: DatabaseFile, keyspace: Keyspace, decrypt_for: DecryptFor, quota: int | None
+) -> Facts:
+    """Read a file whole, with every bucket. Raises InvalidInput."""
+    live = Usage(keyspace, decrypt_for)
+    rewritten = Activity(SystemClock(), keyspace, decrypt_for)
+    old_bytes = 0
+    for found in file.revisions():
+        for entry in found.current:
+            live.add(entry)
+        rewritten.add(found.old)
+        old_bytes += sum(map(size_of, found.old))
+    in_use, buckets, other = file.in_use, file.other_buckets(), Counter[str]()
+    for name, (_, size) in buckets.items():
+        other[_BUCKETS.get(name, METADATA)] += size
+    in_use += other.total()
+    kinds = tuple(sorted({alarm.kind for alarm in file.alarms}))
+    member = MemberReport(
+        name=str(file.path),
+        member_id=0,
+        endpoint=None,
+        role=None,
+        db_size=file.size,
+        db_size_in_use=in_use,
+        reclaimable=max(file.size - in_use, 0),
+        quota=quota,
+        alarms=kinds,
+        defragmenting=None,
+        error=None,
+    )
+    unknown = ["Who writes now, and how the members are: a file does not tell."]
+    if quota is None:
+        unknown.append("The quota: give it with --quota-backend-bytes.")
+    facts = Facts(
+        members=(member,),
+        alarms=frozenset(kinds),
+        file_fault=file.fault() or file.checksum_fault(),
+        old=old_bytes,
+        other=other,
+        slack=max(in_use - other.total() - live.bytes - old_bytes, 0),
+        leases=buckets.get(b"lease", (0, 0))[0],
+        rewritten=evidence.of_writes(rewritten, bytes_of_all=old_bytes),
+        unknown=tuple(unknown),
+    )
+    return evidence.with_live(facts, live, ())

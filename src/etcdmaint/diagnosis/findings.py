@@ -1,0 +1,175 @@
+"""The facts that a diagnosis starts from, and the findings that it ends with."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.availability import ArmedAlarm
+from etcdmaint.health.consistency import Difference
+from etcdmaint.health.result import Check
+from etcdmaint.quantities import format_bytes
+
+
+class State(StrEnum):
+    """How bad it is, the worst first."""
+
+    DAMAGED = "DAMAGED"
+    NO_MAJORITY = "NO MAJORITY"
+    READ_ONLY = "READ-ONLY"
+    UNKNOWN = "UNKNOWN"
+    AT_RISK = "AT RISK"
+    BUSY = "BUSY"
+    WORKS = "WORKS"
+
+
+@dataclass(frozen=True, slots=True)
+class Evidence:
+    """Objects that cause it: of one resource and namespace, with what their names have in common.
+
+    `objects` are those that were seen. `bytes` are of the values that they hold or, where history is the cause,
+    of their old revisions; null where that is not known. `percent` of all that were counted with them.
+    """
+
+    resource: str
+    namespace: str = ""
+    name: str = ""
+    writer: str = ""
+    objects: int = 0
+    bytes: int | None = None
+    percent: int = 0
+
+    @property
+    def place(self) -> str:
+        """Where they are. The name of another application's key is the whole key."""
+        if (
+            self.name.startswith(self.resource)
+            and self.resource not in BUILT_IN
+            and not self.namespace
+        ):
+            return self.name
+        return "/".join(filter(None, (self.resource, self.namespace, self.name)))
+
+    def __str__(self) -> str:
+        parts = [
+            f"{self.percent}%",
+            f"about {format_bytes(self.bytes)}" if self.bytes else "",
+            f"{self.objects} object{'s' if self.objects > 1 else ''}",
+            f"by {self.writer}" if self.writer else "",
+        ]
+        return f"{self.place}: {', '.join(filter(None, parts))}"
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """What to do: a sentence, and the command for it, if there is one."""
+
+    text: str
+    command: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """One thing that is wrong."""
+
+    state: State
+    summary: str
+    cause: str = ""
+    evidence: tuple[Evidence, ...] = ()
+    steps: tuple[Step, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Facts:
+    """What was seen. `largest`: what live data consists of; `rewritten`: what wrote the old revisions.
+
+    `live` bytes are those of all keys and values, None where they were not counted. `writers` are those of the
+    last seconds, by their writes, of all `writes_per_second`. `full_in`: seconds until the quota is reached,
+    and `full_by` what says so. `majority`: whether a read was answered that takes one; None where that is not
+    known. `never_compacted`: how many revisions are kept where none was ever dropped. `file_fault`: what of a
+    file is missing or damaged. `flags` lead a command to this etcd; `storage_prefix` is where its keys are, ""
+    where that is known without.
+    """
+
+    members: tuple[MemberReport, ...]
+    majority: bool | None = None
+    file_fault: str = ""
+    alarms: frozenset[AlarmKind] = frozenset()
+    live: int | None = None
+    largest: tuple[Evidence, ...] = ()
+    rewritten: tuple[Evidence, ...] = ()
+    writers: tuple[Evidence, ...] = ()
+    writes_per_second: float = 0.0
+    bytes_per_second: float = 0.0
+    full_in: float | None = None
+    full_by: str = ""
+    compacted_seconds_ago: float | None = None
+    never_compacted: int = 0
+    flags: str = ""
+    storage_prefix: str = ""
+    unknown: tuple[str, ...] = ()
+    checks: tuple[Check, ...] = ()
+    armed_alarms: tuple[ArmedAlarm, ...] = ()
+    differences: tuple[Difference, ...] = ()
+    old: int | None = None
+    """Bytes of old revisions; None for those of `rewritten`."""
+    other: Mapping[str, int] = field(default_factory=dict)
+    """Bytes of what etcd stores beside keys, by name."""
+    slack: int = 0
+    """Bytes of partly filled pages. Only a file shows them."""
+    leases: int = 0
+    growing: tuple[Evidence, ...] = ()
+    """The `writers`, by their bytes."""
+    subtrees: frozenset[str] = frozenset()
+    """Those of `largest` that are no Kubernetes resources."""
+    kubernetes: bool = False
+    deep: bool = False
+    run_flags: tuple[str, ...] = ()
+    """What the user had to tell about the members, and a defragmentation needs too."""
+
+    @property
+    def voters(self) -> list[MemberReport]:
+        """The members that count for a majority, also those that have never started."""
+        return [member for member in self.members if member.role != "learner"]
+
+    @property
+    def silent(self) -> list[MemberReport]:
+        """The voters that do not answer, although nothing defragments them."""
+        return [member for member in self.voters if member.error and not member.defragmenting]
+
+    @property
+    def measured(self) -> tuple[MemberReport, ...]:
+        """The members that told their sizes, the fullest first."""
+        found = (member for member in self.members if member.db_size is not None)
+        return tuple(sorted(found, key=lambda member: -(member.db_size or 0)))
+
+    @property
+    def fullest(self) -> MemberReport | None:
+        """The member that is nearest to its quota."""
+        return max(self.measured, key=lambda member: member.usage, default=None)
+
+    @property
+    def accept_down(self) -> list[str]:
+        """The flags to go on without the silent members; none if one of them is known to run."""
+        missing = [each for each in self.members if each.error and not each.defragmenting]
+        if 2 * len(self.silent) >= len(self.voters) or not all(
+            each.may_be_down for each in missing
+        ):
+            return []
+        return [f"--accept-down={member.name}" for member in missing]
+
+    def armed(self, kind: AlarmKind) -> str:
+        """Say that an alarm is armed, and for whom."""
+        owners = " and ".join(each.owner for each in self.armed_alarms if each.alarm is kind)
+        return f"the alarm {kind} is armed" + (f" for {owners}" if owners else "")
+
+    def command(self, *words: str) -> str:
+        """A command for this etcd. What objects say of themselves does not become words of the shell."""
+        if words[:1] in (("defrag",), ("rescue",), ("diagnose",)):
+            words += self.run_flags
+        return f"etcdmaint {shlex.join(words)} {self.flags}".rstrip()

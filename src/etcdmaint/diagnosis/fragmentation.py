@@ -1,0 +1,86 @@
+"""The finding that a file has many free pages, and the command that gives them back. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from fractions import Fraction
+
+from etcdmaint.defrag.rule import (
+    DEFAULT_FREE_SPACE_ABOVE,
+    MemberSizes,
+    Rule,
+    effective_quota,
+    evaluate,
+    is_fragmented,
+)
+from etcdmaint.defrag.turn_limit import predict
+from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.quantities import format_bytes, rough_duration
+
+# As in the alert etcdDatabaseHighFragmentationRatio.
+_FRAGMENTED, _FRAGMENTED_BYTES = Fraction(1, 2), 100 << 20
+
+
+def fragmented(facts: Facts) -> Iterator[Finding]:
+    """A defragmentation would give much back."""
+    if AlarmKind.NOSPACE in facts.alarms or facts.silent:
+        return
+    due = [member for member in facts.measured if is_due(member)]
+    if not due:
+        return
+    worst = max(due, key=lambda member: member.reclaimable or 0)
+    text = (
+        f"{format_bytes(worst.reclaimable or 0)} of {worst.name}'s {format_bytes(worst.db_size or 0)} are "
+        "free pages."
+    )
+    if _alerts(worst):
+        text += " The alert etcdDatabaseHighFragmentationRatio fires for this."
+    yield Finding(
+        State.WORKS,
+        text,
+        steps=(
+            Step(
+                f"Give them back to the disk. This starts at once, and blocks one member at a time for about "
+                f"{defrag_duration(facts)}:",
+                defrag_command(facts),
+            ),
+        ),
+    )
+
+
+def _sizes(member: MemberReport) -> MemberSizes:
+
+    quota = effective_quota(member.quota or 0)
+    return MemberSizes(member.db_size or 0, member.db_size_in_use or 0, quota)
+
+
+def _alerts(member: MemberReport) -> bool:
+
+    sizes = _sizes(member)
+    return is_fragmented(_FRAGMENTED, sizes) and sizes.db_size > _FRAGMENTED_BYTES
+
+
+def is_due(member: MemberReport) -> bool:
+    """Whether the command of `defrag_command` does something for it."""
+
+    rule = Rule(quota_usage_above=NEARLY_FULL, fragmentation_above=_FRAGMENTED)
+    return evaluate(rule, _sizes(member))[0]
+
+
+def defrag_command(facts: Facts, *flags: str) -> str:
+    """The command that defragments each member that is due, with options only where the defaults do not."""
+
+    due = (member.reclaimable or 0 for member in facts.measured if is_due(member))
+    if any(free <= DEFAULT_FREE_SPACE_ABOVE for free in due):
+        flags = (*flags, "--quota-usage-above=80%", "--fragmentation-above=50%")
+    return facts.command("defrag", *flags)
+
+
+def defrag_duration(facts: Facts) -> str:
+    """How long the defragmentation of one member takes."""
+
+    sizes = [member.db_size_in_use or 0 for member in facts.measured]
+    return rough_duration(max(predict(0, max(sizes, default=0), (), ()).seconds, 1.0))

@@ -1,0 +1,145 @@
+"""Findings on the members: whether they hold the same data, have a majority, and answer. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.fragmentation import defrag_command, defrag_duration, is_due
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.errors import EtcdError, EtcdmaintError
+from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.consistency import MIXED_CLUSTERS
+
+CHECK_PEERS = (
+    "Check that the members reach each other at their peer URLs (`etcdctl member list`): firewalls, DNS and "
+    "peer certificates. Their logs name the peer that fails."
+)
+_CHANGE_NOTHING = Step("Do not compact or defragment: that may destroy the only good copy.")
+
+
+def damaged(facts: Facts) -> Iterator[Finding]:
+    """The members differ, or a file cannot be read whole."""
+    for each in facts.differences:
+        again = Step("Compare the members again:", facts.command("diagnose", "--deep"))
+        yield Finding(
+            State.DAMAGED, f"{each.message}.", steps=(_CHANGE_NOTHING, Step(each.advice), again)
+        )
+    if AlarmKind.CORRUPT in facts.alarms:
+        yield Finding(
+            State.DAMAGED,
+            f"{facts.armed(AlarmKind.CORRUPT)}: etcd found that its members do not hold the same data, and "
+            "takes no writes.",
+            steps=(
+                _CHANGE_NOTHING,
+                Step(
+                    "Save a snapshot of each member. Unless the member that differs was replaced already, "
+                    "remove it and add it again empty: https://etcd.io/docs/v3.6/op-guide/data_corruption/"
+                ),
+                Step(
+                    "When `etcdctl endpoint hashkv --cluster` shows one hash, run `etcdctl alarm disarm`."
+                ),
+            ),
+        )
+    if facts.file_fault:
+        step = Step("Do not restore it while there is another one: take that of another member.")
+        yield Finding(State.DAMAGED, f"{facts.file_fault}.", steps=(step,))
+
+
+def not_connected(error: EtcdmaintError) -> Finding:
+    """The endpoints do not lead to one cluster."""
+    if error.reason == MIXED_CLUSTERS:
+        steps = (
+            Step("If these are separate clusters on purpose, give only the endpoints of one."),
+            Step(
+                "Otherwise a member was restored or started anew on its own, and its clients see other data. "
+                "Stop that member and keep a copy of its data. Remove it from the right cluster with `etcdctl "
+                "member remove`, add it again, and start it with an empty data directory and "
+                "--initial-cluster-state=existing."
+            ),
+        )
+        return Finding(State.DAMAGED, f"{error}.", steps=steps)
+    why = why_unreachable(error) if isinstance(error, EtcdError) else Unreachable.UNKNOWN
+    advice = [Step(why.advice)]
+    if why.may_be_down:
+        advice.append(
+            Step("If a member does not start, give its member/snap/db to `diagnose --file`.")
+        )
+    return Finding(State.UNKNOWN, "no member could be asked.", f"{error}.", steps=tuple(advice))
+
+
+def silent(facts: Facts) -> Iterator[Finding]:
+    """Some members do not answer. The advice follows what each connection showed."""
+    again = Step("See whether every member answers:", facts.command("status"))
+    if missing := facts.silent:
+        state, consequence = _majority(facts)
+        steps = _advice(missing, removable=state is State.AT_RISK and bool(facts.accept_down))
+        if state is State.NO_MAJORITY:
+            steps.append(
+                Step(
+                    "Restore a snapshot only if a majority can never run again: "
+                    "https://etcd.io/docs/v3.6/op-guide/recovery/"
+                )
+            )
+        elif facts.accept_down and not facts.alarms and any(map(is_due, facts.measured)):
+            text = "If it stays down, and the others must give space back now (each one stalls for {}):"
+            steps.append(
+                Step(text.format(defrag_duration(facts)), defrag_command(facts, *facts.accept_down))
+            )
+        names = ", ".join(member.name for member in missing)
+        summary = f"{names} cannot be reached from here. {consequence}"
+        cause = " ".join(f"{member.error}." for member in missing)
+        yield Finding(state, summary, cause, steps=(*steps, again))
+    # A single member has its majority back when its defragmentation ends.
+    elif facts.majority is False and not any(member.defragmenting for member in facts.voters):
+        summary = "each member answers, but etcd as a whole does not: it takes no writes."
+        yield Finding(State.NO_MAJORITY, summary, steps=(Step(CHECK_PEERS), again))
+    for member in facts.members:
+        if member.defragmenting:
+            yield Finding(
+                State.BUSY,
+                f"{member.name} is being defragmented, and does not answer until that has ended.",
+                steps=(Step("Wait for it, and do not restart it:", facts.command("status")),),
+            )
+        elif member.error and member.role == "learner":
+            summary = (
+                f"learner {member.name} cannot be reached. It does not count for the majority."
+            )
+            yield Finding(
+                State.AT_RISK, summary, f"{member.error}.", steps=(*_advice([member]), again)
+            )
+
+
+def _majority(facts: Facts) -> tuple[State, str]:
+    voters = len(facts.voters)
+    answer = voters - len(facts.silent)
+    counted = f"{answer} of {voters} members answer"
+    if not answer and facts.majority is not False:
+        return State.UNKNOWN, "No member gave its status, so sizes and alarms are not known."
+    if facts.majority is False or (2 * answer <= voters and not facts.majority):
+        return State.NO_MAJORITY, f"{counted}, and have no majority: they take no writes."
+    if 2 * answer <= voters:
+        return State.AT_RISK, "etcd has a majority all the same, so at least one runs."
+    if not all(member.may_be_down for member in facts.silent):
+        return State.AT_RISK, f"{counted}: there is a majority."
+    spare = answer - voters // 2 - 1
+    more = (
+        f"{spare} more member{'s' if spare > 1 else ''} may fail"
+        if spare
+        else "one more loss ends it"
+    )
+    return State.AT_RISK, f"{counted}: there is a majority, and if the rest is down, {more}."
+
+
+def _advice(members: list[MemberReport], *, removable: bool = True) -> list[Step]:
+    names: dict[Unreachable, list[str]] = {}
+    for member in members:
+        names.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(member.name)
+    steps = [Step(f"{', '.join(them)}: {why.advice}") for why, them in names.items()]
+    if gone := [each for each in members if each.may_be_down and removable]:
+        commands = ", ".join(f"`etcdctl member remove {each.member_id:x}`" for each in gone)
+        steps.append(
+            Step(f"Only if it is gone for good, run {commands} before you add its replacement.")
+        )
+    return steps

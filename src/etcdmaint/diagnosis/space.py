@@ -1,0 +1,245 @@
+"""The finding that etcd is full, or soon will be: what takes the space decides what helps. Pure."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State, Step
+from etcdmaint.diagnosis.fragmentation import defrag_command, is_due
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
+from etcdmaint.health.versions import refused_releases
+from etcdmaint.quantities import format_bytes, rough_duration
+
+LIVE, OLD, FREE, UNEXPLAINED = "live data", "old revisions", "free pages", "not explained"
+SLACK = "unused space in pages"
+LEASES, USERS, METADATA = "leases", "users and roles", "etcd's own records"
+
+# etcd arms NOSPACE when the file and one request together exceed the quota.
+_LARGEST_REQUEST = 3 << 19
+# Kubernetes does not work without them.
+_NEEDED = ("kube", "etcd")
+# With them go the objects and APIs that they define.
+_NEVER_PURGED = (
+    "customresourcedefinitions.apiextensions.k8s.io",
+    "apiservices.apiregistration.k8s.io",
+)
+_RAISE = "raise --quota-backend-bytes and restart the members one at a time."
+_UNSAFE = Step(
+    "This release can lose data if a member crashes while it is defragmented. Upgrade first, or save a "
+    "snapshot and accept that with --allow-unsafe-version."
+)
+_ADVICE = {
+    LEASES: "Find the client that grants leases and does not revoke them (`etcdctl lease list`, `etcdctl lease "
+    "timetolive --keys`). Revoke those without keys: revoking a lease deletes its keys.",
+    USERS: "Find the client that creates users or roles (`etcdctl user list`, `etcdctl role list`).",
+    UNEXPLAINED: "To see what these bytes are, save a snapshot with `etcdctl snapshot save` and give it to "
+    "`diagnose --file`, which reads all of it.",
+}
+
+
+def account(facts: Facts, member: MemberReport) -> dict[str, int]:
+    """Divide a member's file into parts that add up to its size. No part gets more than was measured."""
+    left = member.db_size_in_use or 0
+    old = sum(each.bytes or 0 for each in facts.rewritten) if facts.old is None else facts.old
+    parts = {}
+    for name, measured in {
+        LIVE: facts.live or 0,
+        **facts.other,
+        OLD: old,
+        SLACK: facts.slack,
+    }.items():
+        parts[name] = min(measured, left)
+        left -= parts[name]
+    return {**parts, FREE: member.reclaimable or 0, UNEXPLAINED: left}
+
+
+def full(facts: Facts) -> Iterator[Finding]:
+    """NOSPACE is armed, a file is near its quota, or it grows towards it."""
+    if (member := facts.fullest) is None:
+        return
+    armed = AlarmKind.NOSPACE in facts.alarms
+    parts, soon, told = account(facts, member), "", f"{member.name} has {member.size_of_quota}."
+    if facts.full_in is not None:
+        soon = f"full in about {rough_duration(_rounded(facts.full_in))}, {facts.full_by}"
+    if armed:
+        summary = f"{facts.armed(AlarmKind.NOSPACE)}: etcd takes no writes. {told}"
+    elif member.usage > NEARLY_FULL:
+        summary = f"etcd is nearly full. {told}" + (f" It is {soon}." if soon else "")
+    elif soon:
+        summary = f"etcd is {soon}. {told}"
+    elif facts.never_compacted and 0 < (member.quota or 0) < 4 * parts[OLD]:
+        summary = f"this etcd has never been compacted, and its history fills it. {told}"
+    else:
+        return
+    cause, evidence, steps = _explain(facts, member, parts)
+    if armed:
+        steps += _rescue(facts)
+    else:
+        steps += _reclaim(facts, member, parts)
+    if 4 * parts[OLD] > (member.db_size or 0):
+        steps.append(lasting_compaction(facts))
+    yield Finding(
+        State.READ_ONLY if armed else State.AT_RISK, summary, cause, evidence, tuple(steps)
+    )
+
+
+def _explain(
+    facts: Facts, member: MemberReport, parts: dict[str, int]
+) -> tuple[str, tuple[Evidence, ...], list[Step]]:
+    """Return the cause, whose it is, and the steps that remove it."""
+    armed = AlarmKind.NOSPACE in facts.alarms
+    told = ", ".join(f"{format_bytes(size)} {part}" for part, size in parts.items() if size)
+    quota = max(_quota(each) for each in facts.measured)
+    if armed and all(map(_has_room, facts.measured)):
+        if any(each.alarms for each in facts.members if each.error):
+            return "not known: the member that raised the alarm does not answer.", (), []
+        return (
+            "no member that answers is full now. etcd keeps an alarm until it is disarmed.",
+            (),
+            [],
+        )
+    if 0 < _quota(member) < quota and (member.db_size or 0) < NEARLY_FULL * quota:
+        others = format_bytes(int(quota)) if quota < math.inf else "none"
+        flag = f"--quota-backend-bytes={quota if quota < math.inf else -1}"
+        cause = (
+            f"{member.name} has a smaller quota than another member, which has {others} ({told})."
+        )
+        return cause, (), [Step(f"Restart {member.name} with {flag}.")]
+    most = max(parts, key=parts.__getitem__)
+    if not armed and facts.full_in is not None and facts.growing and member.usage <= NEARLY_FULL:
+        rate = format_bytes(round(facts.bytes_per_second))
+        return (
+            f"{rate} are written a second ({told}).",
+            facts.growing,
+            [_stop(facts.growing, armed=False)],
+        )
+    evidence = {LIVE: facts.largest, OLD: facts.rewritten}.get(most, ())
+    cause = f"{'not known' if most == UNEXPLAINED else most} ({told})."
+    if most == LEASES:
+        cause += f" etcd holds {facts.leases} leases."
+    steps = [_stop(evidence, armed=armed)] if evidence else []
+    if most in _ADVICE:
+        steps.append(Step(_ADVICE[most]))
+    lasting = parts[LIVE] + sum(parts[name] for name in facts.other)
+    if 0 < HEADROOM_LIMIT * quota <= lasting:
+        cause += " Dropping history will not suffice."
+    if 0 < NEARLY_FULL * quota < parts[LIVE] and evidence:
+        steps.append(_deletion(facts, evidence[0]))
+    if most not in (OLD, FREE, SLACK, UNEXPLAINED):
+        steps.append(Step(f"If all of it is needed, {_RAISE}"))
+    return cause, evidence, steps
+
+
+def _rescue(facts: Facts) -> Iterator[Step]:
+    """The command that disarms NOSPACE, and what its flags accept."""
+    flags = facts.accept_down
+    if flags:
+        yield Step("Leave out --accept-down for each member that you can bring back first.")
+    elif facts.silent:
+        yield Step("Make every member reachable from here, as their own finding says.")
+    if unsafe := _unsafe_release(facts):
+        yield _UNSAFE
+    again = "Make etcd accept writes again. Only old revisions are lost:"
+    yield Step(again, facts.command("rescue", *flags, *unsafe))
+
+
+def _unsafe_release(facts: Facts) -> list[str]:
+    releases = refused_releases(each.version for each in facts.members if each.version)
+    return [f"--allow-unsafe-version={','.join(releases)}"] if releases else []
+
+
+def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Iterator[Step]:
+    """The commands that make room while etcd still takes writes."""
+    history = 10 * (parts[OLD] + parts[UNEXPLAINED]) > (member.db_size or 0)
+    deleted = parts[LIVE] + sum(facts.other.values()) > NEARLY_FULL * _quota(member) > 0
+    if history or deleted:
+        yield compact_now(facts)
+    if not facts.silent:
+        text = "Give free space back to the disk. This starts at once, and blocks one member at a time:"
+        if is_due(member) and not (history or deleted):
+            yield Step(text, defrag_command(facts))
+        elif member.usage > NEARLY_FULL:
+            if unsafe := _unsafe_release(facts):
+                yield _UNSAFE
+            yield Step(text, facts.command("defrag", "--all", *unsafe))
+    if facts.full_in is not None:
+        yield Step(
+            f"If the writes must go on, {_RAISE} See who writes what, live:", facts.command("top")
+        )
+
+
+def compact_now(facts: Facts) -> Step:
+    """Compact once."""
+    text = (
+        "Drop all history but the last 5 seconds. Watchers that are further behind must list again:"
+    )
+    return Step(text, facts.command("compact", "--interval=5s"))
+
+
+def lasting_compaction(facts: Facts) -> Step:
+    """Have history compacted regularly."""
+    if facts.kubernetes:
+        return Step(
+            "Check that kube-apiserver compacts: its --etcd-compaction-interval must not be 0 (default: 5m)."
+        )
+    return Step(
+        "Keep history short: start each member with --auto-compaction-mode=periodic and "
+        "--auto-compaction-retention=5m, or as much history as its clients need and its quota holds."
+    )
+
+
+def _quota(member: MemberReport) -> float:
+    """Bytes; 0 where it is not known."""
+    return math.inf if (member.quota or 0) < 0 else member.quota or 0
+
+
+def _has_room(member: MemberReport) -> bool:
+    return member.usage <= NEARLY_FULL and (member.db_size or 0) + _LARGEST_REQUEST < _quota(member)
+
+
+def _stop(evidence: tuple[Evidence, ...], *, armed: bool) -> Step:
+    """Who has to be stopped. Nothing can be scaled down or deleted by kubectl while etcd takes no writes."""
+    most = evidence[0]
+    if most.percent < 30:
+        return Step("No single writer has most of it: `storage scan --history` lists them all.")
+    if not most.writer:
+        return Step(f"Find out who writes {most.place}, or etcd fills again.")
+    if most.writer.startswith(_NEEDED):
+        return Step(f"Find out why {most.writer} writes so much, or etcd fills again.")
+    later = " If that takes kubectl, do it right after the rescue: it cannot change anything now."
+    return Step(f"Stop {most.writer}, or etcd fills again.{later if armed else ''}")
+
+
+def _deletion(facts: Facts, most: Evidence) -> Step:
+    """A command is given only for the Events or custom resources of one namespace or writer."""
+    resource, prefix = most.resource, facts.storage_prefix
+    if most.resource in facts.subtrees:
+        return Step(f"Have the application that owns {resource} remove what it no longer needs.")
+    if "/" in resource:
+        prefix, _, resource = resource.rpartition("/")
+    plural = resource.partition(".")[0]
+    scope = [f"--namespace={most.namespace}"] if most.namespace else []
+    scope += [f"--writer={most.writer}"] if most.writer else []
+    text = f"Delete the {most.resource} that are not needed."
+    built_in = plural in BUILT_IN and plural != "events"
+    if (
+        built_in
+        or resource in _NEVER_PURGED
+        or resource.startswith("(")
+        or not scope
+        or most.percent < 30
+    ):
+        return Step(text)
+    scope += [f"--storage-prefix={prefix}"] if prefix else []
+    command = facts.command("storage", "purge", resource, *scope)
+    return Step(f"{text} This command counts them first, and asks:", command)
+
+
+def _rounded(seconds: float) -> float:
+    """To the hour, the minute or ten seconds: more would pretend to be known."""
+    unit = 3600 if seconds > 2 * 3600 else 60 if seconds > 120 else 10
+    return max(round(seconds / unit), 1) * unit

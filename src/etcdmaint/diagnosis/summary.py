@@ -1,0 +1,286 @@
+"""Summarizes a survey for people: every member, the lock and the history.
+
+What no member tells is None, never a guess. Sizes are in bytes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from fractions import Fraction
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from etcdmaint.compaction.manual import History, read_history
+from etcdmaint.defrag.lock import HeldLock, read_lock
+from etcdmaint.errors import AuthenticationRequired, EtcdError, PermissionDenied
+from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.types import AlarmKind, Member
+from etcdmaint.health.availability import ArmedAlarm, armed_alarms
+from etcdmaint.health.checks import run_checks
+from etcdmaint.health.result import Check
+from etcdmaint.health.survey import Survey, take_survey
+from etcdmaint.quantities import format_bytes, rough_duration
+
+if TYPE_CHECKING:
+    from etcdmaint.api.connection import ForecastStatus
+
+T = TypeVar("T")
+REFUSALS = (PermissionDenied, AuthenticationRequired)
+"""What etcd says only once it has read."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MemberReport:
+    """One member; `error` says why it has no figures. As etcd tells it, a `quota` of -1 is none."""
+
+    name: str
+    member_id: int
+    endpoint: str | None
+    role: str | None
+    version: str | None = None
+    db_size: int | None = None
+    db_size_in_use: int | None = None
+    reclaimable: int | None = None
+    quota: int | None
+    raft_term: int | None = None
+    lag: int | None = None
+    alarms: tuple[AlarmKind, ...]
+    defragmenting: bool | None
+    error: str | None
+    unreachable: Unreachable | None = None
+    raft_index: int | None = None
+    raft_applied_index: int | None = None
+    reclaimable_percent: float | None = None
+    quota_source: str | None = None
+
+    @property
+    def may_be_down(self) -> bool:
+        """Whether it is silent in a way that a stopped member is."""
+        return bool(self.error) and (self.unreachable or Unreachable.UNKNOWN).may_be_down
+
+    @property
+    def usage(self) -> Fraction:
+        """The file's share of the quota; 0 without a known quota."""
+        quota = self.quota or 0
+        return Fraction(self.db_size or 0, quota) if quota > 0 else Fraction(0)
+
+    @property
+    def size_of_quota(self) -> str:
+        """The same in words."""
+        return _size(self.db_size) + (f" of its quota of {_size(self.quota)}" if self.usage else "")
+
+    def cells(self) -> list[str]:
+        """Return the member's line of the table."""
+        free = _size(self.reclaimable)
+        if self.reclaimable is not None:
+            free += f" ({100 * self.reclaimable / (self.db_size or 1):.0f}%)"
+        return [
+            self.name,
+            self.role or "?",
+            _size(self.db_size),
+            _size(self.db_size_in_use),
+            free,
+            "none" if (self.quota or 0) < 0 else _size(self.quota),
+            _text(self.lag),
+            ",".join(self.alarms) or ("?" if self.error else "-"),
+            {True: "running", False: "-", None: "?"}[self.defragmenting],
+            f"{self.member_id:016x}",
+            *map(_text, (self.endpoint, self.version, self.raft_term)),
+        ]
+
+
+def _text(value: object) -> str:
+    return "?" if value is None else str(value)
+
+
+def _size(size: int | None) -> str:
+    return "?" if size is None else format_bytes(size)
+
+
+@dataclass(frozen=True, slots=True)
+class Holder:
+    """Who holds the cluster's lock, for which run, since when, and which member is in flight (D60)."""
+
+    holder: str
+    run: str
+    since: str
+    member_id: int | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterSummary:
+    """The whole cluster. `lock` is None where no run holds it, and where `lock_error` says why that is not
+    known; `read_error` says why no linearizable read is answered (H2). `alarms` are those of no member.
+    `compaction` is a sentence on how far `history` is compacted, and what compact_rev_key says of it (C30)."""
+
+    cluster_id: int
+    members: tuple[MemberReport, ...]
+    alarms: tuple[AlarmKind, ...]
+    lock: Holder | None
+    lock_error: str | None
+    read_error: str | None
+    history: History | None
+    compacted_at: datetime | None
+    compaction: str
+    forecast: ForecastStatus | None = None
+    armed_alarms: tuple[ArmedAlarm, ...] = ()
+    checks: tuple[Check, ...] = ()
+
+
+async def read_summary(
+    cluster: ClusterClient, *, timeout: float, quota_bytes: int | None, count_keys: bool = False
+) -> tuple[Survey, ClusterSummary]:
+    """Take a survey, and read the lock and the history beside it. The arguments are `take_survey`'s."""
+
+    async def any_answer(question: Callable[..., Awaitable[T]]) -> T | EtcdError:
+        try:
+            async with asyncio.timeout(timeout):
+                return (await ask_any(cluster, lambda one: question(one, timeout=timeout)))[1]
+        except TimeoutError:
+            return EtcdError(f"no answer within {timeout:g} s")
+        except EtcdError as error:
+            return error
+
+    async def read() -> EtcdError | None:
+        return read_error_of(await lock)
+
+    async with asyncio.TaskGroup() as group:
+        lock = group.create_task(any_answer(read_lock))
+        asked = group.create_task(any_answer(read_history))
+        survey = await take_survey(
+            cluster,
+            read(),
+            now=time.time(),
+            timeout=timeout,
+            quota_bytes=quota_bytes,
+            count_keys=count_keys,
+        )
+    if isinstance(history := asked.result(), History):
+        survey = replace(survey, compacted_revision=history.compacted_revision)
+    endpoints = {}
+    for member in cluster.members:
+        with contextlib.suppress(EtcdError):
+            endpoints[member.id] = cluster.endpoint(member.id).url
+    return survey, summarize(survey, endpoints, lock.result(), history)
+
+
+def read_error_of(answer: object) -> EtcdError | None:
+    """Return the error of a linearizable read. A refusal for lack of rights is an answer."""
+    return answer if isinstance(answer, EtcdError) and not isinstance(answer, REFUSALS) else None
+
+
+def summarize(
+    survey: Survey,
+    endpoints: dict[int, str],
+    lock: HeldLock | EtcdError | None,
+    history: History | EtcdError,
+) -> ClusterSummary:
+    """Put the answers together."""
+    observation, alarms = survey.observation, armed_alarms(survey.observation)
+    lock_error = str(lock) if isinstance(lock, EtcdError) else None
+    told = [each.last_compaction for each in observation.metrics.values() if each]
+    seconds = max((each for each in told if each), default=None)
+    compacted_at = datetime.fromtimestamp(seconds, UTC) if seconds else None
+    holder = None
+    if lock is not None and not isinstance(lock, EtcdError):
+        value = lock.value
+        holder = Holder(value.holder, value.run, value.since, value.member)
+    return ClusterSummary(
+        cluster_id=survey.cluster_id,
+        members=tuple(
+            _member(member, survey, endpoints.get(member.id))
+            for member in sorted(observation.members, key=lambda member: member.name)
+        ),
+        alarms=tuple(sorted({each.alarm for each in alarms if each.member is None})),
+        lock=holder,
+        lock_error=lock_error,
+        read_error=str(survey.read_error) if survey.read_error else None,
+        history=None if isinstance(history, EtcdError) else history,
+        compacted_at=compacted_at,
+        compaction=_compaction(history, compacted_at),
+        armed_alarms=alarms,
+        checks=run_checks(survey),
+    )
+
+
+def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberReport:
+    observation = survey.observation
+    found, answer = observation.status(member.id), observation.statuses.get(member.id)
+    lead, name = observation.status(observation.leader), observation.name(member.id)
+    metrics = observation.metrics.get(member.id)
+    inflight = metrics.defrag_inflight if metrics else None
+    quotas = {
+        "status": found and found.db_size_quota,
+        "metrics": metrics and metrics.quota,
+        "spec": survey.quota_bytes,
+    }
+    role, error = None, None
+    figures: dict[str, Any] = {}
+    if found is not None:
+        role = "leader" if found.leader == member.id else "follower"
+        figures = {
+            "version": found.version,
+            "db_size": found.db_size,
+            "db_size_in_use": found.db_size_in_use,
+            "reclaimable": (free := max(0, found.db_size - found.db_size_in_use)),
+            "reclaimable_percent": round(100 * free / (found.db_size or 1), 1),
+            "raft_index": found.raft_index,
+            "raft_applied_index": found.raft_applied_index,
+            "raft_term": found.raft_term,
+            "lag": max(0, lead.raft_index - found.raft_applied_index) if lead else None,
+        }
+    elif inflight:
+        error = f"{name} does not answer because it is being defragmented ({endpoint})"
+    else:
+        error = f"{name} gives no status: {answer}"
+    if member.is_learner or not member.started:
+        role = "learner" if member.is_learner else "unstarted"
+    return MemberReport(
+        name=name,
+        member_id=member.id,
+        endpoint=endpoint,
+        role=role,
+        quota=survey.quota(member.id),
+        quota_source=next((source for source, quota in quotas.items() if quota), None),
+        unreachable=why_unreachable(answer) if isinstance(answer, EtcdError) else None,
+        alarms=tuple(sorted(a.kind for a in observation.alarms if a.member_id == member.id)),
+        defragmenting=None if inflight is None else inflight > 0,
+        error=error,
+        **figures,
+    )
+
+
+def _compaction(history: History | EtcdError, compacted_at: datetime | None) -> str:
+    if isinstance(history, EtcdError):
+        return f"How far history is compacted is not known: {history}"
+    text = "History has never been compacted"
+    if history.compacted_revision:
+        text = f"History is compacted to revision {history.compacted_revision}"
+        if compacted_at:
+            ago = max(0.0, (datetime.now(UTC) - compacted_at).total_seconds())
+            text += f", {rough_duration(ago)} ago"
+    return f"{text}; etcd is at revision {history.revision}. {_by_whom(history)}".strip()
+
+
+def _by_whom(history: History) -> str:
+    """Say what is unusual about the two revisions; "" if the elected compactor has compacted."""
+    if not history.key_version:
+        return "No compactor takes part in its election: there is no key compact_rev_key."
+    if history.key_revision is None:
+        return "The key compact_rev_key holds no revision: a client that is no compactor wrote it."
+    if history.compacted_revision > history.key_revision:
+        return (
+            "History was compacted without the election: by etcdctl compact, etcd's auto-compaction, or "
+            f"etcdmaint while NOSPACE was armed. The key compact_rev_key says {history.key_revision}."
+        )
+    if history.compacted_revision < history.key_revision:
+        return (
+            "The compactor that won the last election has not compacted: the key compact_rev_key says "
+            f"{history.key_revision}."
+        )
+    return ""

@@ -1,0 +1,142 @@
+"""Checks whether the cluster serves reads and writes, with the same data on every member. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.consistency import Comparison
+from etcdmaint.health.observation import START_LAG, Observation, leadership_objections
+from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.health.result import Check, CheckName
+from etcdmaint.health.survey import Survey
+from etcdmaint.quantities import format_bytes, rough_duration
+
+_STUCK_SECONDS = 3.0
+
+
+@dataclass(frozen=True, slots=True)
+class ArmedAlarm:
+    """An alarm with the ID that it carries; `member` is None where no member has that ID."""
+
+    alarm: AlarmKind
+    member_id: int
+    member: str | None
+
+    @property
+    def owner(self) -> str:
+        """For whom it is armed."""
+        if not self.member_id:
+            return "the cluster"
+        return self.member or f"{self.member_id:016x}, which is not in the member list"
+
+
+def armed_alarms(seen: Observation) -> tuple[ArmedAlarm, ...]:
+    """Return every alarm. One that outlives its member still stops all writes."""
+    names = {member.id: seen.name(member.id) for member in seen.members}
+    found = (ArmedAlarm(a.kind, a.member_id, names.get(a.member_id)) for a in seen.alarms)
+    return tuple(sorted(found, key=lambda each: (each.alarm, each.owner)))
+
+
+def same_data(survey: Survey) -> Check:
+    """All members and all given endpoints are one cluster at one revision."""
+    return _compared(
+        CheckName.SAME_DATA, survey.data, "all endpoints are one cluster at one revision"
+    )
+
+
+def same_hashes(survey: Survey) -> Check:
+    """All members have the same HashKV at one revision."""
+    return _compared(
+        CheckName.SAME_HASHES, survey.hashes, "no member's hash differs from another's"
+    )
+
+
+def _compared(check: CheckName, found: Comparison, passed: str) -> Check:
+    if found.differences:
+        return check.failed("; ".join(each.message for each in found.differences))
+    return check.not_checked(found.unchecked) if found.unchecked else check.passed(passed)
+
+
+def quorum(survey: Survey) -> Check:
+    """A linearizable read is answered."""
+    if survey.has_quorum:
+        return CheckName.QUORUM.passed("a linearizable read is answered")
+    return CheckName.QUORUM.failed(f"no linearizable read is answered: {survey.read_error}")
+
+
+def alarms(survey: Survey) -> Check:
+    """No alarm is armed. Any member that has a leader knows them all."""
+    check = CheckName.ALARMS
+    if armed := armed_alarms(survey.observation):
+        return check.failed("; ".join(f"{each.alarm} is armed for {each.owner}" for each in armed))
+    if not any(status.leader for _, _, status in survey.answers()):
+        return check.not_checked("no member that has a leader gave a status")
+    return check.passed("no alarm is armed")
+
+
+def members(survey: Survey) -> Check:
+    """Every member answers."""
+    seen, faults, urgent = survey.observation, [], False
+    for member in survey.silent:
+        metrics = seen.metrics.get(member.id)
+        if metrics and metrics.defrag_inflight:
+            faults.append(f"{member} is being defragmented")
+        else:
+            faults.append(f"{member} gives no status: {seen.statuses.get(member.id)}")
+            urgent = True
+    if faults:
+        return CheckName.MEMBERS.failed("; ".join(faults), urgent=urgent)
+    return CheckName.MEMBERS.passed(f"{len(seen.members)} of {len(seen.members)} members answer")
+
+
+def leader(survey: Survey) -> Check:
+    """The voters agree on one leader in one term."""
+    seen = survey.observation
+    if any(seen.voices()):
+        for _, why in leadership_objections(seen):
+            return CheckName.LEADER.failed(why)
+    return CheckName.LEADER.unless_missing(survey.silent, f"{seen.name(seen.leader)} leads")
+
+
+def raft_lag(survey: Survey) -> Check:
+    """No member has applied much less than is committed."""
+    committed = max((status.raft_index for _, _, status in survey.answers()), default=0)
+    behind = [
+        f"{name} is {lag} raft entries behind"
+        for _, name, status in survey.answers()
+        if (lag := committed - status.raft_applied_index) > START_LAG
+    ]
+    if behind := behind or list(_stuck(survey)):
+        return CheckName.RAFT_LAG.failed("; ".join(behind))
+    fine = f"no member is more than {START_LAG} raft entries behind"
+    return CheckName.RAFT_LAG.unless_missing(survey.silent, fine)
+
+
+def _stuck(survey: Survey) -> Iterator[str]:
+    """With few writes, a member that has stopped is few entries behind: time shows it."""
+    seconds = survey.latest.at - survey.earlier.at
+    earlier = (each.proposals_applied or 0 for each in survey.earlier.members.values() if each)
+    reached = max(earlier, default=0) if seconds >= _STUCK_SECONDS else 0
+    for member_id, name, status in survey.answers():
+        metrics = survey.latest.members.get(member_id)
+        if metrics and max(metrics.proposals_applied or 0, status.raft_applied_index) < reached:
+            yield f"{name} has not applied what another member had {rough_duration(seconds)} earlier"
+
+
+def space(survey: Survey) -> Check:
+    """No member's file is near its quota."""
+    check, full, unknown = CheckName.SPACE, [], []
+    for member_id, name, status in survey.answers():
+        if (quota := survey.quota(member_id)) is None:
+            unknown.append(name)
+        elif 0 < NEARLY_FULL * quota < status.db_size:
+            full.append(f"{name} has {format_bytes(status.db_size)} of {format_bytes(quota)}")
+    if full:
+        return check.failed("; ".join(full))
+    if unknown:
+        return check.not_checked(f"the quota of {', '.join(unknown)} is not known")
+    return check.unless_missing(
+        survey.silent, f"no file is above {NEARLY_FULL * 100}% of its quota"
+    )

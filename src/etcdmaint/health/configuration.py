@@ -1,0 +1,105 @@
+"""Checks how the cluster is set up: quotas, releases, compaction and voters. Pure."""
+
+from __future__ import annotations
+
+from etcdmaint.health.result import Check, CheckName
+from etcdmaint.health.survey import Survey
+from etcdmaint.health.versions import Action, find_hazards, parse_version
+from etcdmaint.quantities import format_bytes, rough_duration
+
+MANY_REVISIONS = 10_000
+"""A history that is shorter needs no compaction, however old it is."""
+# Revisions. A new cluster writes fewer before its first compaction.
+_NEVER_COMPACTED = 100_000
+# etcd's periodic compactor runs once an hour at the least.
+_STALLED_SECONDS = 4000.0
+
+
+def same_quota(survey: Survey) -> Check:
+    """All members have the same quota: the smallest one stops the writes of all."""
+    check = CheckName.SAME_QUOTA
+    quotas = {name: survey.quota(member_id) for member_id, name, _ in survey.answers()}
+    known = {name: max(quota, 0) for name, quota in quotas.items() if quota}
+    told = ", ".join(
+        f"{name} has {format_bytes(size) if size else 'none'}" for name, size in known.items()
+    )
+    if len(set(known.values())) > 1:
+        return check.failed(f"the quotas differ: {told}")
+    if unknown := [name for name in quotas if name not in known]:
+        return check.not_checked(f"the quota of {', '.join(unknown)} is not known")
+    return check.unless_missing(survey.silent, told)
+
+
+def same_release(survey: Survey) -> Check:
+    """All members run the same release. Different patch releases are not urgent."""
+    check = CheckName.SAME_RELEASE
+    releases = {name: status.version for _, name, status in survey.answers()}
+    told = ", ".join(f"{name} runs {release}" for name, release in releases.items())
+    if len(set(releases.values())) > 1:
+        lines = {tuple(release.split(".")[:2]) for release in releases.values()}
+        return check.failed(f"the releases differ: {told}", urgent=len(lines) > 1)
+    if any(status.downgrade_enabled for _, _, status in survey.answers()):
+        return check.failed(f"a downgrade was enabled and has not ended: {told}", urgent=False)
+    return check.unless_missing(survey.silent, told)
+
+
+def known_defects(survey: Survey) -> Check:
+    """No member runs a release with a defect that `versions` lists."""
+    check = CheckName.KNOWN_DEFECTS
+    releases = sorted({status.version for _, _, status in survey.answers()})
+    found = [hazard for each in releases if parse_version(each) for hazard in find_hazards(each)]
+    if found:
+        urgent = any(action is Action.REFUSE for action, _ in found)
+        return check.failed(". ".join(text for _, text in found), urgent=urgent)
+    if not all(map(parse_version, releases)):
+        return check.not_checked("a member's release has no version number")
+    return check.unless_missing(survey.silent, f"none is listed for {', '.join(releases)}")
+
+
+def compaction(survey: Survey) -> Check:
+    """Something compacts the history."""
+    metrics = [each for each in survey.latest.members.values() if each]
+    compacted = survey.compacted_revision
+    if compacted is None:
+        told = (each.compacted_revision for each in metrics)
+        compacted = max((each for each in told if each is not None), default=None)
+    revision = max((status.header.revision for _, _, status in survey.answers()), default=None)
+    if compacted is None or revision is None:
+        return CheckName.COMPACTION.not_checked("no member told how far history is compacted")
+    # A restart forgets the last compaction: then there was none since the oldest start.
+    last = max((each.last_compaction or 0 for each in metrics), default=0) or min(
+        (each.process_start for each in metrics if each.process_start), default=0
+    )
+    idle = survey.latest.at - last if last else None
+    return judge_compaction(revision - max(compacted, 0), idle, never=compacted <= 0)
+
+
+def judge_compaction(kept: int, idle: float | None, *, never: bool) -> Check:
+    """Judge `kept` revisions after at least `idle` seconds without a compaction."""
+    check, stalled = CheckName.COMPACTION, (idle or 0) > _STALLED_SECONDS
+    if kept > MANY_REVISIONS:
+        if never:
+            text = f"this etcd has never been compacted: all {kept} revisions are kept"
+            return check.failed(text, urgent=stalled or kept > _NEVER_COMPACTED)
+        if idle is None:
+            return check.not_checked("no member's /metrics tell when history was last compacted")
+        if stalled:
+            since = rough_duration(idle)
+            return check.failed(
+                f"nothing has compacted this etcd for {since}: old revisions pile up"
+            )
+    return check.passed(
+        f"{kept} revisions are kept" + ("; none was compacted yet" if never else "")
+    )
+
+
+def voters(survey: Survey) -> Check:
+    """Every member adds to the failures that the cluster survives."""
+    check, seen = CheckName.VOTERS, survey.observation
+    number = len(seen.voters)
+    text = f"{number} of {len(seen.members)} members vote, and {(number - 1) // 2} may fail"
+    if learners := sorted(str(member) for member in seen.members if member.is_learner):
+        return check.failed(f"{text}: learner {', '.join(learners)} is not promoted", urgent=False)
+    if number % 2 == 0:
+        return check.failed(f"{text}: no more than with one voter less", urgent=False)
+    return check.passed(text)

@@ -1,0 +1,183 @@
+"""Checks the disks and raft by the members' own metrics. Pure.
+
+Limits come from etcd's FAQ (a 99th percentile of 10 ms for fsync, 25 ms for a commit), from its default
+heartbeat, and from the alerts in its contrib/mixin. What is recent decides where there is enough of it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from etcdmaint.etcd.metrics import Durations, MemberMetrics
+from etcdmaint.health.result import Check, CheckName
+from etcdmaint.health.survey import Survey
+from etcdmaint.quantities import rough_duration
+
+RECENT_SECONDS = 900.0
+"""The window of etcd's own alerts on raft."""
+_LEADER_CHANGES = 4
+_FAILED_A_SECOND = 5
+# Fewer slow operations may be those of a member's start, or of one defragmentation.
+_ENOUGH = 5
+# Seconds. A shorter time without a slow operation may lie between two stalls.
+_RECOVERED = 240.0
+
+
+@dataclass(frozen=True, slots=True)
+class _Metrics:
+    """A member's metrics `now`, and those of the same process `seconds` `before`."""
+
+    name: str
+    now: MemberMetrics
+    before: MemberMetrics
+    seconds: float
+    uptime: float | None
+
+    @property
+    def recently(self) -> str:
+        return f"in the last {rough_duration(max(self.seconds, 1))}"
+
+    @property
+    def since_start(self) -> str:
+        return "since its start" + (f" {rough_duration(self.uptime)} ago" if self.uptime else "")
+
+
+def _of_each(check: CheckName, survey: Survey, judge: Callable[[_Metrics], Check | None]) -> Check:
+    """Join the results of all members; `judge` gives None where a metric is missing."""
+    results, missing = [], []
+    for member in sorted(survey.observation.members, key=str):
+        now = survey.latest.members.get(member.id) or MemberMetrics()
+        before, seconds = (
+            survey.earlier.members.get(member.id),
+            survey.latest.at - survey.earlier.at,
+        )
+        if before is None or before.process_start != now.process_start:
+            before, seconds = MemberMetrics(), 0.0
+        uptime = now.process_start and max(survey.latest.at - now.process_start, 1.0)
+        if result := judge(_Metrics(str(member), now, before, seconds, uptime)):
+            results.append(result)
+        else:
+            missing.append(str(member))
+    if failed := [each for each in results if each.has_failed]:
+        urgent = any(each.urgent for each in failed)
+        return check.failed("; ".join(each.message for each in failed), urgent=urgent)
+    if missing:
+        return check.not_checked(f"no measurement from the /metrics of {', '.join(missing)}")
+    return check.passed("; ".join(each.message for each in results))
+
+
+def _exceeds(found: Durations, limit: float) -> bool:
+    """Whether the 99th percentile is above the limit. Buckets double, so the mean counts too."""
+    slow = found.slower_than(limit)
+    return (slow >= _ENOUGH and 100 * slow > found.count) or _mostly(found, limit)
+
+
+def _mostly(found: Durations, limit: float) -> bool:
+    slow = found.slower_than(limit / 2)
+    return slow >= _ENOUGH and 2 * slow > found.count and found.seconds > limit * found.count
+
+
+def _latency(
+    check: CheckName,
+    survey: Survey,
+    histogram: Callable[[MemberMetrics], Durations | None],
+    what: str,
+    *,
+    limit: float,
+    urgent_limit: float,
+) -> Check:
+    def describe(found: Durations, when: str) -> str:
+        return (
+            f"{when}, {found.count} {what} took {1000 * found.seconds / found.count:.1f} ms on average, "
+            f"at least {found.slower_than(limit)} of them over {1000 * limit:g} ms"
+        )
+
+    def judge(member: _Metrics) -> Check | None:
+        total, before = histogram(member.now), histogram(member.before)
+        if total is None or total.count <= 0:
+            return None
+        text, deciding = f"{member.name}: {describe(total, member.since_start)}", total
+        if before and (recent := total.since(before)).count > 0:
+            text += f" ({describe(recent, member.recently)})"
+            calm = recent.count >= _ENOUGH and not recent.slower_than(limit)
+            if calm or _exceeds(recent, limit) or member.seconds >= _RECOVERED:
+                deciding = recent
+        if _exceeds(deciding, limit):
+            return check.failed(
+                text, urgent=_mostly(deciding, limit) or _exceeds(deciding, urgent_limit)
+            )
+        if member.seconds < _RECOVERED and _exceeds(total, limit):
+            return check.failed(f"{text}, so it was slow earlier and is not now", urgent=False)
+        return check.passed(text)
+
+    return _of_each(check, survey, judge)
+
+
+def wal_fsync(survey: Survey) -> Check:
+    """The disk syncs the write-ahead log in time."""
+    check, what = CheckName.WAL_FSYNC, "fsyncs of the log"
+    return _latency(check, survey, lambda m: m.wal_fsync, what, limit=0.01, urgent_limit=0.1)
+
+
+def backend_commit(survey: Survey) -> Check:
+    """The disk takes commits of the database in time."""
+    check, what = CheckName.BACKEND_COMMIT, "commits of the database"
+    return _latency(check, survey, lambda m: m.backend_commit, what, limit=0.025, urgent_limit=0.25)
+
+
+def peer_latency(survey: Survey) -> Check:
+    """The members reach each other in time."""
+    check, what = CheckName.PEER_LATENCY, "round trips to peers"
+    if len(survey.observation.members) == 1:
+        return check.passed("a single member has no peers")
+    return _latency(check, survey, lambda m: m.peer_round_trip, what, limit=0.15, urgent_limit=0.15)
+
+
+def leader_changes(survey: Survey) -> Check:
+    """The leader changes fewer than four times in 15 minutes."""
+    check = CheckName.LEADER_CHANGES
+
+    def judge(member: _Metrics) -> Check | None:
+        if member.now.leader_changes is None:
+            return None
+        # The first leader that a process learns of is counted too.
+        total, recent = max(member.now.leader_changes - 1, 0), 0
+        text = f"{member.name} saw {total} changes of leader {member.since_start}"
+        if member.before.leader_changes is not None:
+            recent = member.now.leader_changes - member.before.leader_changes
+            text += f" ({recent} {member.recently})"
+        if member.uptime and member.seconds < RECENT_SECONDS:
+            recent = max(recent, int(total * min(RECENT_SECONDS / member.uptime, 1)))
+        return check.failed(text) if recent >= _LEADER_CHANGES else check.passed(text)
+
+    return _of_each(check, survey, judge)
+
+
+def proposals(survey: Survey) -> Check:
+    """Proposals are applied. A busy member always has some pending, so they count only if none moves."""
+    check = CheckName.PROPOSALS
+
+    def judge(member: _Metrics) -> Check | None:
+        now, before = member.now, member.before
+        if now.proposals_failed is None or now.proposals_pending is None:
+            return None
+        failed, seconds = now.proposals_failed, member.uptime
+        text = f"{member.name} has {now.proposals_pending} pending, and {failed} failed {member.since_start}"
+        if before.proposals_failed is not None:
+            failed, seconds = failed - before.proposals_failed, member.seconds
+            text += f" ({failed} {member.recently})"
+        waiting = now.proposals_pending and before.proposals_pending
+        if waiting and now.proposals_applied == before.proposals_applied:
+            return check.failed(f"{text}, and applied none in that time")
+        if seconds and failed >= _ENOUGH and failed > _FAILED_A_SECOND * seconds:
+            return check.failed(text)
+        if (member.uptime or RECENT_SECONDS) < RECENT_SECONDS:
+            failed = now.proposals_failed
+        elif not member.seconds:
+            failed = 0
+        if failed >= _ENOUGH:
+            return check.failed(text, urgent=False)
+        return check.passed(text)
+
+    return _of_each(check, survey, judge)

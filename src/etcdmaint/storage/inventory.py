@@ -1,0 +1,149 @@
+"""Measures what takes the space in a member's file, within seconds.
+
+etcd reports only the total. Live data is read or sampled. Old revisions cannot be listed without loading them
+all into etcd's memory, so they are estimated twice: from how often live keys were written, and from the
+latest revisions, which also show deleted keys.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import heapq
+from collections import Counter
+from collections.abc import Callable, Iterable
+from contextlib import aclosing, suppress
+
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.errors import RevisionCompacted
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.ranges import RangeReader
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.sample import ResourceSample, sample
+from etcdmaint.storage.scan import EVERYTHING
+from etcdmaint.storage.usage import Usage, size_of
+
+READ_WHOLE_BYTES = 128 << 20
+"""Up to this size in use, every value is read, unless that takes too long."""
+_READ_SECONDS = 3.0
+# Of the latest history: etcd loads at once what a watch begins with.
+_MOST_REVISIONS, _MOST_BYTES = 1_000, 8 << 20
+_MOST_KEYS, _LOOKUPS, _LARGEST = 2_000, 60, 20
+
+Weighted = list[tuple[KeyValue, int]]
+"""Revisions, each with the number of revisions that it stands for."""
+
+
+class Inventory:
+    """Measures one member that has `in_use` bytes. Its methods raise EtcdError and KmsUnavailable.
+
+    `live` is exact where `samples` is empty. `old` has the larger estimate of old revisions so far, and
+    `old_bytes` their size.
+    """
+
+    def __init__(
+        self,
+        client: MemberClient,
+        in_use: int,
+        keyspace: Keyspace,
+        decrypt_for: Callable[[str, str], Decrypt | None],
+    ) -> None:
+        self.live = Usage(keyspace, decrypt_for)
+        self.samples: list[ResourceSample] = []
+        self.old: Weighted = []
+        self.old_bytes = 0
+        self._client = client
+        self._in_use = in_use
+        self._reading = keyspace, decrypt_for
+        self._rewritten: Weighted = []
+        self._rewritten_bytes = 0
+
+    async def count_live(self) -> None:
+        """Measure what the keys hold now. Needs no quorum."""
+        if self._in_use <= READ_WHOLE_BYTES:
+            chunks = RangeReader(self._client, low_memory=True).read(*EVERYTHING, 0)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_READ_SECONDS), aclosing(chunks):
+                    async for chunk in chunks:
+                        self._add((entry, 1) for entry in chunk.entries)
+                return
+            self.live, self._rewritten, self._rewritten_bytes = Usage(*self._reading), [], 0
+        self.samples = await sample(self._client, *self._reading)
+        for each in self.samples:
+            weights, read = Counter[KeyValue](), len(each.entries)
+            for place, entry in enumerate(each.entries):
+                weights[entry] += each.values * (place + 1) // read - each.values * place // read
+            self._add((+weights).items())
+
+    def _add(self, entries: Iterable[tuple[KeyValue, int]]) -> None:
+        for entry, number in entries:
+            self.live.add(entry, number)
+            if entry.version > 1:
+                self._rewritten.append((entry, number))
+                self._rewritten_bytes += _earlier_bytes((entry, number))
+        self._rewritten = heapq.nlargest(_MOST_KEYS, self._rewritten, key=_earlier_bytes)
+
+    async def count_old(self, compacted: int, revision: int) -> None:
+        """Estimate the old revisions between these two, after `count_live`."""
+        rest = self._in_use - self.live.bytes
+        if rest <= 0 or revision <= max(compacted, 1):
+            return
+        with suppress(RevisionCompacted):
+            await self._from_versions(compacted)
+            if self.old_bytes < 0.8 * rest:
+                await self._from_latest(max(compacted, 1), revision, rest)
+
+    async def _from_versions(self, compacted: int) -> None:
+        """A key's version counts its writes: those since the compaction have left old revisions."""
+        found: Weighted = []
+        lookups = covered = 0
+        for entry, number in self._rewritten:
+            first = entry.version if entry.mod_revision <= compacted else 1
+            if entry.create_revision <= compacted < entry.mod_revision:
+                if (lookups := lookups + 1) > _LOOKUPS:
+                    break
+                first = (await self._at(entry.key, compacted) or entry).version
+            covered += _earlier_bytes((entry, number))
+            if entry.version > first:
+                typical = None
+                if len(found) < _LARGEST:
+                    # The value may have grown or shrunk.
+                    middle = (max(entry.create_revision, compacted) + entry.mod_revision) // 2
+                    typical = await self._at(entry.key, middle)
+                found.append((typical or entry, number * (entry.version - first)))
+        self._offer(found, self._rewritten_bytes / max(covered, 1))
+
+    async def _from_latest(self, oldest: int, revision: int, rest: int) -> None:
+        """Each update or deletion makes one revision old: read some of those."""
+        kept = revision - oldest
+        number = min(_MOST_REVISIONS, _MOST_BYTES * kept // rest + 1, kept)
+        changes: list[KeyValue] = []
+        async with self._client.watch(*EVERYTHING, start_revision=revision - number + 1) as batches:
+            async for batch in batches:
+                seen = [event.kv for event in batch.events]
+                changes += [kv for kv in seen if kv.version != 1 and kv.mod_revision <= revision]
+                if seen and seen[-1].mod_revision >= revision:
+                    break
+        found: Weighted = []
+        # Odd, so that writes that alternate are all met.
+        step = len(changes) // _LOOKUPS | 1
+        for change in changes[::step]:
+            if replaced := await self._at(change.key, change.mod_revision - 1):
+                found.append((replaced, step))
+            if change.version == 0:
+                found.append((change, step))
+        self._offer(found, kept / number)
+
+    def _offer(self, found: Weighted, scale: float) -> None:
+        size = round(scale * sum(size_of(entry) * number for entry, number in found))
+        if size > self.old_bytes:
+            self.old, self.old_bytes = found, size
+
+    async def _at(self, key: bytes, revision: int) -> KeyValue | None:
+        answer = await self._client.range(key, revision=revision, serializable=True)
+        return answer.kvs[0] if answer.kvs else None
+
+
+def _earlier_bytes(weighted: tuple[KeyValue, int]) -> int:
+    entry, number = weighted
+    return number * (entry.version - 1) * size_of(entry)
