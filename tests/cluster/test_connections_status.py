@@ -1,9 +1,8 @@
 """What the status of an EtcdConnection says, when it is written, and how it heals."""
 
 from __future__ import annotations
-import re
-from tests.etcd.diverging import lose_writes
 
+import re
 import time
 from pathlib import Path
 from typing import Any
@@ -18,6 +17,7 @@ from tests.cluster.secrets import put_secret
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.tls import ClusterTls
+from tests.etcd.diverging import lose_writes
 
 pytestmark = pytest.mark.cluster
 
@@ -69,7 +69,10 @@ def test_a_connection_shows_its_members_and_what_becomes_of_them(
     assert "etcdmaint_member_db_size_bytes{" in operator.metrics()
     lose_writes(etcd, down)
     until(lambda: verdict(plane, namespace, "Ready") == ("False", "MembersDiffer"), "it differs")
-    until(lambda: verdict(plane, namespace, "ChecksPassed") == ("False", "SameDataFailed"), "the check")
+    until(
+        lambda: verdict(plane, namespace, "ChecksPassed") == ("False", "SameDataFailed"),
+        "the check",
+    )
     failed = r'etcdmaint_cluster_check\{check="SameData",.*result="failed",urgent="true"'
     until(lambda: re.search(failed, operator.metrics()), "its metric")
     assert operator.complaints() == []

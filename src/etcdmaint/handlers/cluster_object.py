@@ -91,6 +91,9 @@ class ClusterObjectController(Controller[ClusterObject]):
             if found.answered:
                 for alarm in AlarmKind:
                     metrics.CLUSTER_ALARM.show(alarm in found.alarms, *labels, alarm)
+            for check in found.checks:
+                urgent = str(check.urgent).lower()
+                metrics.CLUSTER_CHECK.show(1, *labels, check.name, check.result, urgent)
             for member in found.members:
                 of_member = (*labels, format_id(member.member_id))
                 metrics.MEMBER_REACHABLE.show(member.role is not None, *of_member)

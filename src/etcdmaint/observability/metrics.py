@@ -229,6 +229,12 @@ CLUSTER_REACHABLE = StateGauge(
     "Whether every member of the etcd cluster behind this object could be reached: 1 or 0.",
     _CLUSTER,
 )
+CLUSTER_CHECK = StateGauge(
+    "etcdmaint_cluster_check",
+    "Always 1; the labels say how each check of the etcd cluster ended (passed, failed or not checked), "
+    "and whether a failure is urgent.",
+    (*_CLUSTER, "check", "result", "urgent"),
+)
 CLUSTER_HEALTHY = StateGauge(
     "etcdmaint_cluster_healthy",
     "Whether the etcd cluster behind this object has a leader, its members and no alarm: 1 or 0.",

@@ -35,6 +35,39 @@ tests:
         runbook: docs/runbooks/NoSpaceAlarm.md
   - {alertname: EtcdNoSpace, eval_time: 45m, exp_alerts: [*own]}
 
+- name: A disk stays slow, a member is away for a short time, and later the members differ
+  interval: 1m
+  input_series:
+  - series: etcdmaint_cluster_check{namespace="a", name="etcd", kind="EtcdConnection", check="WalFsync", result="failed", urgent="true"}
+    values: 1x70
+  - series: etcdmaint_cluster_check{namespace="a", name="etcd", kind="EtcdConnection", check="Voters", result="failed", urgent="false"}
+    values: 1x70
+  - series: etcdmaint_cluster_check{namespace="a", name="etcd", kind="EtcdConnection", check="Members", result="failed", urgent="true"}
+    values: _x45 1x25
+  - series: etcdmaint_cluster_check{namespace="a", name="etcd", kind="EtcdConnection", check="SameData", result="passed", urgent="false"}
+    values: 1x20 stale
+  - series: etcdmaint_cluster_check{namespace="a", name="etcd", kind="EtcdConnection", check="SameData", result="failed", urgent="true"}
+    values: _x21 1x50
+  alert_rule_test:
+  - {alertname: EtcdMembersDiffer, eval_time: 20m}
+  - {alertname: EtcdCheckFailing, eval_time: 20m}
+  - alertname: EtcdMembersDiffer
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: a, name: etcd, kind: EtcdConnection}
+      exp_annotations:
+        summary: The members of etcd a/etcd do not hold the same data.
+        description: Do not compact or defragment it. Run `etcdmaint diagnose` to see which member differs.
+        runbook: docs/runbooks/CheckFailed.md
+  - alertname: EtcdCheckFailing
+    eval_time: 60m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection, check: WalFsync}
+      exp_annotations:
+        summary: The check WalFsync of etcd a/etcd fails.
+        description: Run `etcdmaint diagnose -o wide` for the figures and the steps.
+        runbook: docs/runbooks/CheckFailed.md
+
 - name: An EtcdConnection is deleted while its alarm is armed, and the operator leads on
   interval: 1m
   input_series:

@@ -22,6 +22,29 @@ groups:
         The NOSPACE alarm is armed. If this is the etcd of the Kubernetes API, run `etcdmaint rescue --profile
         kubeadm` on a control-plane host as root.
       runbook: docs/runbooks/NoSpaceAlarm.md
+  - alert: EtcdMembersDiffer
+    expr: |-
+      max by (namespace, name, kind) (
+        etcdmaint_cluster_check{check="SameData", result="failed"} or etcdmaint_cluster_alarm{alarm="CORRUPT"}
+      ) == 1
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: The members of etcd {{ $labels.namespace }}/{{ $labels.name }} do not hold the same data.
+      description: Do not compact or defragment it. Run `etcdmaint diagnose` to see which member differs.
+      runbook: docs/runbooks/CheckFailed.md
+  - alert: EtcdCheckFailing
+    # Alarms and members that differ have alerts of their own.
+    expr: |-
+      max by (namespace, name, kind, check) (etcdmaint_cluster_check{urgent="true", check!~"SameData|Alarms"}) == 1
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: The check {{ $labels.check }} of etcd {{ $labels.namespace }}/{{ $labels.name }} fails.
+      description: Run `etcdmaint diagnose -o wide` for the figures and the steps.
+      runbook: docs/runbooks/CheckFailed.md
   - alert: EtcdFullSoon
     # What is in use, not the file: a defragmentation does not help here.
     expr: |-

@@ -399,7 +399,9 @@ spec:
                         format: int64
                 conditions:
                   description: >-
-                    Ready (both Reachable and Healthy), Reachable (every member answers), Healthy (a run
+                    Ready (Reachable and Healthy, and the compaction interval is accepted),
+                    ChecksPassed (no check of data, space, disks, raft or configuration failed),
+                    Reachable (every member answers), Healthy (a run
                     could start now), Compacting, and ClientCertificateExpiring (True from 30 days before
                     the end; its message says how to renew the certificate).
                   type: array
