@@ -2,9 +2,19 @@
 
 import argparse
 import sys
+import tempfile
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
 from pathlib import Path
 
 from tests.compat import python_names, surface
+
+
+def record_surface(root, folder):
+    assert "etcdmaint" not in sys.modules
+    sys.path.insert(0, str(root / "src"))
+    for name, read in {**surface.PARTS, "python": python_names.record}.items():
+        surface.save(folder / f"{name}.txt", read(root))
 
 
 def main():
@@ -15,13 +25,15 @@ def main():
     root = given.checkout.resolve()
     if not (root / "src/etcdmaint").is_dir():
         parser.error(f"{root} is not a checkout of etcdmaint")
-    assert "etcdmaint" not in sys.modules
-    sys.path.insert(0, str(root / "src"))
-
     folder = surface.RELEASES / given.name
     folder.mkdir(exist_ok=True)
-    for name, read in {**surface.PARTS, "python": python_names.record}.items():
-        surface.save(folder / f"{name}.txt", read(root))
+    # The checkout's package is imported in a child; the test helpers need the present one.
+    with ProcessPoolExecutor(1, get_context("fork")) as child:
+        child.submit(record_surface, root, folder).result()
+    from tests.compat import recording
+
+    with tempfile.TemporaryDirectory() as scratch:
+        recording.record(root, folder, Path(scratch))
 
 
 if __name__ == "__main__":

@@ -29,8 +29,22 @@ def releases():
     return sorted(path.name for path in RELEASES.iterdir() if path.is_dir())
 
 
+def stored(release):
+    return yaml.safe_load((RELEASES / release / "stored.yaml").read_bytes())
+
+
+def leaves(node, path=()):
+    """Every scalar of a document, with its path."""
+    if not isinstance(node, dict | list):
+        return {(path, node)}
+    below = node.items() if isinstance(node, dict) else enumerate(node)
+    return {leaf for key, each in below for leaf in leaves(each, (*path, key))}
+
+
 def vanished(then, now):
-    return (then.keys() - now.keys()) | {
+    """The subjects and facts that are gone, without what was nested in such a subject."""
+    subjects = then.keys() - now.keys()
+    return {each for each in subjects if each.rpartition(".")[0] not in subjects} | {
         f"{subject} | {fact}"
         for subject in then.keys() & now.keys()
         for fact in {*then[subject]} - {*now[subject]}

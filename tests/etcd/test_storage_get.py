@@ -263,3 +263,9 @@ def test_without_a_namespace_it_looks_where_kubectl_would(
     assert get(etcdmaint, cluster, "configmaps", "plain")["metadata"]["name"] == "plain"
     missing = etcdmaint("storage", "get", endpoints(cluster), "pods", "web-0")
     assert "/registry/pods/default/web-0 does not exist; use --namespace" in one_sentence(missing)
+
+
+def test_a_key_of_another_program_needs_no_leading_slash(cluster, etcdmaint) -> None:
+    cluster.members[0].gateway.put(b"app/meta/1", b'{"rows":7}')
+    assert "rows: 7" in etcdmaint("storage", "get", endpoints(cluster), "app/meta/1").out
+    assert "not a resource" in etcdmaint("storage", "get", endpoints(cluster), "pdos/web").err

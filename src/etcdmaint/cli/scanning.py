@@ -10,7 +10,6 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -21,7 +20,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.options import DURATION, FILE, KEY, KEYSPACE, RATE, Parsed, grouped, option
 from etcdmaint.cli.resource_names import resource_named
 from etcdmaint.clock import SystemClock
-from etcdmaint.errors import EncryptionKeyMissing, InvalidInput
+from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_bytes, format_duration
 
 if TYPE_CHECKING:
@@ -29,7 +28,7 @@ if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import EncryptionChain
     from etcdmaint.compression.policy import Policy
     from etcdmaint.compression.resources import Keyspace
-    from etcdmaint.compression.stored_value import Decrypt, Decrypted
+    from etcdmaint.compression.stored_value import Decrypt
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.database_file import DatabaseFile
     from etcdmaint.etcd.types import KeyValue
@@ -56,6 +55,7 @@ def _read_chain(
     from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 
     chain = EncryptionChain(EncryptionConfiguration.read(path))
+    chain.reads_kms_v1 = False
     # It may have dialled a KMS plugin.
     ctx.call_on_close(chain.close)
     return chain
@@ -100,16 +100,7 @@ class Scope:
 
     def decrypt_for(self, group: str, resource: str) -> Decrypt | None:
         """Return what decrypts the values of a resource, or None."""
-        if self.chain is None:
-            return None
-        decrypt = self.chain.for_resource(group, resource).decrypt
-        return decrypt if self.decrypt_kms else partial(_except_kms_v1, decrypt)
-
-
-def _except_kms_v1(decrypt: Decrypt, value: bytes, key: bytes) -> Decrypted:
-    if value.startswith(b"k8s:enc:kms:v1:"):
-        raise EncryptionKeyMissing("decrypting kms v1 needs --decrypt-kms", provider="kms:v1")
-    return decrypt(value, key)
+        return self.chain.for_resource(group, resource).decrypt if self.chain else None
 
 
 def _scope(kms_rate: float, **values: Any) -> Scope:
@@ -120,6 +111,7 @@ def _scope(kms_rate: float, **values: Any) -> Scope:
     scope = Scope(**values)
     source = click.get_current_context().get_parameter_source("kms_rate")
     if scope.chain and (scope.decrypt_kms or source is ParameterSource.COMMANDLINE):
+        scope.chain.reads_kms_v1 = scope.decrypt_kms
         scope.chain.pace = Pace(kms_rate)
     return scope
 

@@ -149,9 +149,17 @@ class Decoder:
         return at == ("", "secrets") or found.is_secret or (unsure and b"Secret" in value)
 
 
+def _decoder(**values: Any) -> Decoder:
+    decoder = Decoder(**values)
+    if decoder.chain is not None:
+        # Unlike a scan, these commands decrypt few values.
+        decoder.chain.reads_kms_v1 = True
+    return decoder
+
+
 with_decoder = grouped(
     "decoder",
-    Decoder,
+    _decoder,
     storage_prefix,
     encryption_config,
     option("--show-secrets", "Show the data of Secrets.", is_flag=True),

@@ -17,6 +17,7 @@ from etcdmaint.compression.policy_file import PolicyReader, render
 from etcdmaint.compression.policy_selectors import SECRETS, Selector, covering, well_formed, written
 from etcdmaint.compression.resources import INTERNAL
 from etcdmaint.compression.rule import INERT, UNSELECTED, CompressionRule
+from etcdmaint.compression.rule import Rule as Rule
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
 

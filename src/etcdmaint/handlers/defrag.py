@@ -214,12 +214,14 @@ class DefragController(Controller[Tracked]):
     def show_metrics(self) -> None:
         """How many there are in each phase, and of each cluster the last results and the longest turn."""
         phases: Counter[Phase] = Counter()
+        orphans = 0
         newest: dict[tuple[Phase, ClusterKey], datetime] = {}
         longest: dict[ClusterKey, timedelta] = {}
         for it in self:
             status, cluster = EtcdDefragStatus.of(it.obj), cluster_of(it.obj)
             phase = status.phase or Phase.NEW
             phases[phase] += 1
+            orphans += self.listed and it.task is None and not (phase.terminal or it.deleting)
             for row in status.members:
                 if row.started_at and row.finished_at:
                     turn = row.finished_at - row.started_at
@@ -242,6 +244,7 @@ class DefragController(Controller[Tracked]):
             last.show(completed, *cluster, DEFRAGMENT)
         for cluster, turn in longest.items():
             metrics.LONGEST_TURN.show(turn.total_seconds(), *cluster, DEFRAGMENT)
+        metrics.ORPHANED_RUNS.show(orphans)
         metrics.ACTIVE_RUNS.show(self._deps.queue.running, DEFRAGMENT)
 
     async def _retire(self, it: Tracked) -> float | None:

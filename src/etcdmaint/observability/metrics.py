@@ -71,6 +71,11 @@ MAX_CONCURRENT_RUNS = Gauge(
     "etcdmaint_max_concurrent_runs",
     "How many runs, on different etcd clusters, this process carries out at the same time at most.",
 )
+ORPHANED_RUNS = StateGauge(
+    "etcdmaint_orphaned_runs",
+    "Unfinished runs that the leading replica has no task for. More than 0 is a fault of the operator.",
+    [],
+)
 ACTIVE_RUNS = StateGauge(
     "etcdmaint_active_runs",
     "Runs that hold their etcd cluster's lock in this process now; those that wait are not among them.",

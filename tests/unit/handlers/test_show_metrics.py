@@ -117,6 +117,14 @@ def test_a_deleted_cluster_leaves_no_series_behind(world: World) -> None:
         assert b"team-a" not in generate_latest(REGISTRY)
 
 
+def test_an_unfinished_run_without_a_task_is_orphaned_only_on_the_leader() -> None:
+    controller = runs({"phase": "Running"}, {"phase": "Pending"}, {"phase": "Failed"})
+    with shown(controller.show_metrics) as value:
+        assert value("orphaned_runs") == 0
+        controller._group = next(iter(controller)).task = object()
+        assert value("orphaned_runs") == 1
+
+
 def test_runs_are_counted_by_phase_and_phases_without_any_are_zero() -> None:
     known_runs = runs({"phase": "Pending"}, {"phase": "Pending"}, {"phase": "Failed"})
     with shown(known_runs.show_metrics) as value:

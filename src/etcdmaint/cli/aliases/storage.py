@@ -36,9 +36,11 @@ _Action = Callable[[Decoder, bytes, bytes, str], bytes | int]
 
 def _connection(**values: Any) -> ConnectionOptions | None:
     """Connect only for flags on the command line: ETCDCTL_* variables must not override FILE."""
-    source = click.get_current_context().get_parameter_source
+    context = click.get_current_context()
+    if ParameterSource.COMMANDLINE not in map(context.get_parameter_source, values):
+        return None
     build: Callable[..., ConnectionOptions] = with_connection(lambda connection, **_: connection)
-    return build(**values) if ParameterSource.COMMANDLINE in map(source, values) else None
+    return build(**values, keyspace=context.params["keyspace"])
 
 
 async def _from_etcd(connection: ConnectionOptions, key: bytes) -> bytes | None:

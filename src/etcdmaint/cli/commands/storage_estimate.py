@@ -9,6 +9,7 @@ from functools import partial
 import click
 
 from etcdmaint.cli import console
+from etcdmaint.cli.aliases.estimate import with_old_fields
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.options import SIZE, output_option
 from etcdmaint.cli.scanning import ClusterReading, Reading, Scope, reading, watched, with_scope
@@ -198,7 +199,11 @@ def estimate(
             fits=file.fits,
             conclusion=file.conclusion,
         )
-        console.show(report, style)
+        if style in (console.JSON, console.YAML):
+            document = with_old_fields(report.document(), estimator, report.file)
+            console.print_document(document, style)
+        else:
+            console.show(report, style)
         if progress.keys == 0:
             console.print_note("NO KEYS FOUND: check --resource and --storage-prefix")
         if include_secrets:

@@ -103,6 +103,8 @@ def get(
         key = at if isinstance(at, bytes) else decoder.keyspace.prefix(at.group, at.resource)
         async with _reader(connection, key) as reader:
             advice = ""
+            if isinstance(at, bytes) and not at.startswith(b"/"):
+                advice = "; it was read as a KEY, because its first part is not a resource"
             if isinstance(at, Location):
                 if not at.name:
                     return await _list(reader, key, at.namespace, style)
@@ -141,7 +143,7 @@ async def _reader(connection: ConnectionOptions, key: bytes) -> AsyncIterator[Ke
 
 def _parse(target: str, name: str, namespace: str) -> bytes | Location:
     """Read the arguments: a whole key, or a type with or without the name of an object."""
-    if target.startswith("/"):
+    if _is_key(target):
         if name or namespace:
             raise InvalidInput("KEY", "is complete: a name or namespace cannot be given beside it")
         return target.encode("utf-8", "surrogateescape")
@@ -149,6 +151,16 @@ def _parse(target: str, name: str, namespace: str) -> bytes | Location:
     if given and name:
         raise InvalidInput("NAME", "is given twice")
     return Location(*resource_named(kind), namespace, given or name)
+
+
+def _is_key(target: str) -> bool:
+    """Whether this cannot be TYPE/NAME. Keys of other programs need not begin with a slash."""
+    kind, slash, _ = target.partition("/")
+    try:
+        resource_named(kind)
+    except InvalidInput:
+        return bool(slash)
+    return False
 
 
 async def _in_namespace(reader: KeyReader, prefix: bytes, at: Location) -> Location:

@@ -42,6 +42,7 @@ from etcdmaint.errors import (
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.kms import Plugin
+    from etcdmaint.compression.encryption.kms_v1 import KmsV1
     from etcdmaint.compression.encryption.kms_v2 import KmsV2
 
 _CIPHERS: dict[Kind, Callable[[EncryptionKey], Cipher]] = {
@@ -176,6 +177,8 @@ class EncryptionChain:
         pace: Callable[[], None] | None = None,
     ) -> None:
         self.pace = pace
+        self.reads_kms_v1 = True
+        """Set to False to treat KMS v1 keys as missing: each such value takes a call to the plugin."""
         self._calls: Counter[str] = Counter()
         self._counting = threading.Lock()
         self._plugins: list[Plugin] = []
@@ -232,6 +235,11 @@ class EncryptionChain:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _open_v1(self, kms: KmsV1, name: str, body: bytes, key: bytes) -> tuple[bytes, bool, str]:
+        if not self.reads_kms_v1:
+            raise EncryptionKeyMissing("needs --decrypt-kms", provider="kms:v1", key_name=name)
+        return kms.decrypt(body, key)
+
     def _before_call(self, method: str) -> None:
         if method == "Decrypt" and self.pace is not None:
             self.pace()
@@ -266,7 +274,13 @@ class EncryptionChain:
         self._plugins.append(plugin)
         if provider.version == 1:
             old = KmsV1(plugin, provider.cache_size)
-            return _Link(prefix, version, provider.name, old.encrypt, old.decrypt)
+            return _Link(
+                prefix,
+                version,
+                provider.name,
+                old.encrypt,
+                partial(self._open_v1, old, provider.name),
+            )
         kms = KmsV2(plugin, self._clock)
         self._kms.append(kms)
         return _Link(prefix, version, provider.name, kms.encrypt, kms.decrypt)

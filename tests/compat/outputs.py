@@ -1,0 +1,88 @@
+"""Runs commands against a real etcd, and lists the fields of their JSON output with the types."""
+
+import json
+import subprocess
+from contextlib import contextmanager
+
+from etcdmaint.compression import frame
+from tests.controlplane import build
+from tests.controlplane.etcd import EtcdCluster
+from tests.unit.compression import objects
+from tests.unit.compression.encryption.files import IDENTITY, document, entry, keyed
+
+KEY = "/registry/configmaps/default/a"
+VALUE = objects.protobuf("a", size=4000)
+COMMANDS = (
+    "status {etcd}",
+    "diagnose {etcd}",
+    "storage scan --top=2 --encryption-config={aesgcm} {etcd}",
+    "storage scan --top=2 --history {etcd}",
+    "storage scan --policy={policy} {etcd}",
+    "storage estimate {etcd}",
+    "storage get configmaps {etcd}",
+    "storage get configmaps a -n default {etcd}",
+    "storage get configmaps a -n default --history {etcd}",
+    "storage decode {frame}",
+    "storage identify {frame}",
+    "storage show {frame}",
+    "storage validate {aesgcm}",
+    "storage verify-downgrade --file={snapshot}",
+    "storage rewrite --to=bare --yes {etcd}",
+    "compact status {etcd}",
+    "compact --interval=1s {etcd}",
+    "defrag --all {etcd}",
+    "rescue --yes --keep=0s {etcd}",
+)
+PROVIDERS = ("aescbc", "aesgcm", "secretbox")
+POLICY = b"""\
+apiVersion: apiserver.config.k8s.io/v1alpha1
+kind: StorageCompressionConfiguration
+resources: [{resources: [configmaps], algorithm: Deflate}]
+"""
+
+
+def files(folder):
+    """Write the files that commands name in braces; return their paths."""
+    contents = {
+        each: document(entry([keyed(each, "k"), IDENTITY], "configmaps")) for each in PROVIDERS
+    }
+    contents |= {"value": VALUE, "frame": frame.encode(VALUE), "policy": POLICY}
+    for name, content in contents.items():
+        (folder / name).write_bytes(content)
+    return {name: folder / name for name in contents}
+
+
+@contextmanager
+def scene(folder):
+    """Start an etcd with two ConfigMaps; yield the values for the braces in COMMANDS."""
+    places = files(folder)
+    with EtcdCluster(folder / "etcd", size=1) as cluster:
+        for key, name in ((KEY, "value"), (KEY, "frame"), (f"{KEY}2", "value")):
+            cluster.members[0].gateway.put(key.encode(), places[name].read_bytes())
+        places |= {"etcd": f"--endpoints={cluster.client_urls[0]}", "snapshot": folder / "db"}
+        save = words("snapshot save {snapshot} {etcd}", places)
+        subprocess.run([build.program("etcdctl"), *save], check=True, capture_output=True)
+        yield places | {"gateway": cluster.members[0].gateway}
+
+
+def words(command, places):
+    return [word.format(key=KEY, **places) for word in command.split()]
+
+
+def fields(command, output):
+    """A subject for each object, with the facts `name:type`, or only `name` for null."""
+    found = {}
+
+    def walk(path, node):
+        if isinstance(node, list):
+            for each in node:
+                walk(f"{path}[]", each)
+        elif isinstance(node, dict):
+            facts = found.setdefault(f"{command} {path}", set())
+            for name, value in node.items():
+                kind = type(value).__name__.replace("float", "number").replace("int", "number")
+                facts.add(name if value is None else f"{name}:{kind}")
+                walk(f"{path}.{name}", value)
+
+    walk("$", json.loads(output))
+    return {subject: sorted(facts) for subject, facts in found.items()}

@@ -1,0 +1,104 @@
+"""Runs a release against real servers, and saves what it prints and stores."""
+
+import contextlib
+import os
+import socket
+import subprocess
+import sys
+
+import yaml
+
+from tests.cluster import objects
+from tests.compat import outputs, surface
+from tests.controlplane.apiserver import ControlPlane
+from tests.controlplane.kubeapi import ApiError
+from tests.controlplane.processes import wait_until
+
+KEYS = (b"etcdmaint.io/lock", b"etcdmaint.io/turns", b"/etcdmaint.io/gateway/registry/policy")
+
+
+def record(root, folder, scratch):
+    os.environ.update(PYTHONPATH=str(root / "src"), ETCDCTL_DIAL_TIMEOUT="20s")
+    fields, values = {}, {}
+    with outputs.scene(scratch) as places:
+
+        def run(command):
+            words = [sys.executable, "-m", "etcdmaint", *outputs.words(command, places)]
+            done = subprocess.run(words, capture_output=True, check=False)
+            if not done.stdout:
+                print(f"not recorded: {command}: {done.stderr.decode().strip()}")
+            return done.stdout
+
+        (folder / "scan.json").write_bytes(run("storage scan -o json {etcd}"))
+        for command in outputs.COMMANDS:
+            if output := run(f"{command} -o json"):
+                fields |= outputs.fields(command, output)
+        framed = run("storage encode --frame {value}") or run("storage frame {value}")
+        places["frame"].write_bytes(framed)
+        values["frame"] = framed.hex()
+        for provider in outputs.PROVIDERS:
+            flags = f"{{frame}} --etcd-key={{key}} --encryption-config={{{provider}}}"
+            values[provider] = (
+                run(f"storage encode {flags}") or run(f"storage encrypt {flags}")
+            ).hex()
+    surface.save(folder / "json.txt", fields)
+    with ControlPlane(scratch / "plane") as plane:
+        stored = {"values": values, **_operated(root, plane)}
+    text = yaml.safe_dump(stored, default_flow_style=None, width=120)
+    (folder / "stored.yaml").write_text(text.replace(socket.gethostname(), "host"))
+
+
+def _operated(root, plane):
+    """Have the operator reconcile an object of each kind, and keep a record of a run in progress."""
+    crds = [yaml.safe_load(path.read_bytes()) for path in sorted((root / "crds").glob("*.yaml"))]
+    for crd in crds:
+        plane.api.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd)
+    paths = [objects.path_of(crd["spec"]["names"]["plural"], "default") for crd in crds]
+    for path in paths:
+        wait_until(lambda path=path: _served(plane, path), path, 60)
+
+    ref = {"clusterRef": {"kind": "EtcdConnection", "name": "etcd"}}
+    compression = {**ref, "resources": [{"resources": ["configmaps"], "algorithm": "Deflate"}]}
+    objects.connect(
+        plane, "default", plane.etcd, kubernetesStorage={}, compaction={"interval": "5m"}
+    )
+    if (root / "src/etcdmaint/gateway").exists():
+        compression["gateway"] = {}
+        policy = {**ref, "schedule": {"cron": "0 3 * * *"}}
+        objects.create(plane, "default", "EtcdDefragPolicy", "nightly", policy)
+    objects.create(plane, "default", "StorageCompressionConfiguration", "etcd", compression)
+
+    def listed():
+        return [each for path in paths for each in plane.api.request("GET", path)["items"]]
+
+    etcd = plane.etcd.members[0].gateway
+    keys, running = {}, []
+
+    def completed():
+        keys.update(
+            {key.decode(): value.decode() for key in KEYS if (value := etcd.get_value(key))}
+        )
+        run = objects.defrag(plane, "default")
+        phase = run.get("status", {}).get("phase")
+        if phase == "Running":
+            running.append(run)
+        return phase == "Complete"
+
+    flags = [f"--kubeconfig={plane.kubeconfig()}", "--listen-address=127.0.0.1:0"]
+    with subprocess.Popen([sys.executable, "-m", "etcdmaint", "operator", *flags]) as operator:
+        try:
+            wait_until(lambda: "lastAudit" in listed()[-1].get("status", {}), "an audit", 180)
+            plane.etcd.fill(bytes_live=100 << 20, compact=False)
+            objects.ask(plane, "default")
+            wait_until(completed, "the run", 180)
+        finally:
+            operator.kill()
+    found = [*listed(), running[len(running) // 2]]
+    for each in found:
+        del each["metadata"]["managedFields"]
+    return {"keys": keys, "objects": found}
+
+
+def _served(plane, path):
+    with contextlib.suppress(ApiError):
+        return plane.api.request("GET", path)
