@@ -27,7 +27,13 @@ from .processes import Server, Startable, wait_until
 from .tls import ClusterTls
 
 # What is asked for -> the program; the first is the default.
-VERSIONS = {"3.7": "etcd", "3.6": "etcd-3.6", "3.5": "etcd-3.5", "3.5.21": "etcd-3.5.21"}
+VERSIONS = {
+    "3.7": "etcd",
+    "3.6": "etcd-3.6",
+    "3.5": "etcd-3.5",
+    "3.5.21": "etcd-3.5.21",
+    "3.4": "etcd-3.4",
+}
 
 # From (member name, the URL it listens on) to the URLs it tells others.
 Advertise = Callable[[str, str], Sequence[str]]

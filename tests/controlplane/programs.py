@@ -82,6 +82,8 @@ PROGRAMS: dict[str, Program] = {
         _etcd("etcd-3.6", "3.6.16", "etcd36", 20),
         _etcd("etcd-3.5", "3.5.35", "etcd35", 20),
         _etcd("etcd-3.5.21", "3.5.21", "etcd3521", 20),
+        # The tags of 3.4 are no module versions: go.mod pins the commit of this release.
+        Program("etcd-3.4", "3.4.13", "etcd34", "go.etcd.io/etcd", ("--version",), 20),
         _kubernetes("kube-apiserver", 320),
         _kubernetes("kubectl", 30, ("version", "--client")),
         _kubernetes("kube-controller-manager", 135),
