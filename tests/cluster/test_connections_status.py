@@ -318,3 +318,16 @@ def test_a_wrong_password_is_told_apart_and_healed_by_the_right_one(
     seen = operator.log.read_text() + str(connection(plane, namespace)) + operator.metrics()
     assert "wrong-one" not in seen
     assert "right-one" not in seen
+
+
+def test_a_password_goes_without_tls_where_the_connection_allows_it(
+    plane, namespace, start_operator, etcd_cluster_factory
+):
+    """D51."""
+    etcd = etcd_cluster_factory(size=1)
+    etcd.enable_auth(root_password="right-one")
+    put_secret(plane, namespace, "etcd-root", password="right-one")
+    auth = {"credentialsSecretRef": {"name": "etcd-root"}, "allowPlaintextPassword": True}
+    connect(plane, namespace, etcd, auth=auth)
+    start_operator()
+    until(lambda: verdict(plane, namespace, "Healthy")[0] == "True", "logged in")

@@ -35,6 +35,8 @@ class Program:
     from_path: bool = False
     # What `--all` leaves out: only some tests ask for it, and not every machine can run them.
     on_demand: bool = False
+    # The commit of a release whose tag is no module version.
+    pseudo_version: str = ""
 
     @property
     def module_dir(self) -> Path:
@@ -82,8 +84,15 @@ PROGRAMS: dict[str, Program] = {
         _etcd("etcd-3.6", "3.6.16", "etcd36", 20),
         _etcd("etcd-3.5", "3.5.35", "etcd35", 20),
         _etcd("etcd-3.5.21", "3.5.21", "etcd3521", 20),
-        # The tags of 3.4 are no module versions: go.mod pins the commit of this release.
-        Program("etcd-3.4", "3.4.13", "etcd34", "go.etcd.io/etcd", ("--version",), 20),
+        Program(
+            "etcd-3.4",
+            "3.4.13",
+            "etcd34",
+            "go.etcd.io/etcd",
+            ("--version",),
+            20,
+            pseudo_version="0.5.0-alpha.5.0.20200910180754-dd1b699fc489",
+        ),
         _kubernetes("kube-apiserver", 320),
         _kubernetes("kubectl", 30, ("version", "--client")),
         _kubernetes("kube-controller-manager", 135),

@@ -53,13 +53,15 @@ def test_an_unknown_program_is_answered_with_the_known_ones() -> None:
 @pytest.mark.parametrize("name", [name for name, p in PROGRAMS.items() if not p.from_path])
 def test_the_version_asked_for_is_the_version_that_the_module_pins(name: str) -> None:
     program = PROGRAMS[name]
-    module = re.match(r"(?:[\w.-]+/)+v\d+|k8s\.io/kubernetes|[\w./-]+?(?=/cmd/)", program.package)
+    module = re.match(r"(?:[\w.-]+/)+v\d+|k8s\.io/kubernetes|[\w./-]+?(?=/cmd/|$)", program.package)
     assert module is not None
 
     go_mod = (program.module_dir / "go.mod").read_text()
 
     assert re.search(
-        rf"^\s*(?:require )?{module.group()} v{program.version}\b", go_mod, re.MULTILINE
+        rf"^\s*(?:require )?{module.group()} v{program.pseudo_version or program.version}\b",
+        go_mod,
+        re.MULTILINE,
     )
 
 

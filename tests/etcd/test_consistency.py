@@ -1,17 +1,27 @@
 """Real members that differ are found, and nothing is changed in their cluster."""
 
+import asyncio
+import re
+import subprocess
+import sys
+
 import pytest
 
 from etcdmaint.cli.connection import ConnectionOptions
 from etcdmaint.cli.hashing import compare_hashes_at
+from etcdmaint.compaction.compactor import Participant
 from etcdmaint.defrag.run import Target
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.handlers.compaction import condition_of
 from etcdmaint.health.consistency import Comparison, compare_members
-from tests.etcd.commandline import LOCK
+from tests.controlplane.processes import wait_until
+from tests.etcd.commandline import LOCK, endpoints, patient
+from tests.etcd.compacting import all_rpcs, connect, running, until
 from tests.etcd.dialling import at, seeds
 from tests.etcd.diverging import change_value, lose_writes, secede
+from tests.etcd.turbulence import survey_under_load
 
 pytestmark = pytest.mark.etcd
 
@@ -59,11 +69,12 @@ async def test_two_clusters_with_one_id_are_found_whichever_is_given_first(etcd_
         assert found.reason == "SplitCluster"
 
 
-@pytest.mark.parametrize("version", ["3.5", "3.7"])
+@pytest.mark.parametrize("version", ["3.4", "3.7"])
 async def test_checksums_find_a_changed_value_under_the_rules_of_a_defragmentation(
     etcd_cluster_factory, monkeypatch, version
 ):
-    cluster = etcd_cluster_factory(version=version)
+    # Without fsync, etcd 3.4.13 loses its log when it stops.
+    cluster = etcd_cluster_factory(version=version, unsafe_no_fsync=False)
     odd, other = cluster.followers()
     connection = ConnectionOptions(Target(seeds=tuple(seeds(cluster))), 20, 20)
     hash_kv, asked, compacting = MemberClient.hash_kv, [], False
@@ -97,3 +108,47 @@ async def test_checksums_find_a_changed_value_under_the_rules_of_a_defragmentati
     odd.kill()
     assert odd.name in (await compare_hashes_at(connection)).unchecked
     assert not asked
+
+
+async def test_load_lag_and_changes_of_leader_are_no_damage(etcd_cluster_factory):
+    """tests/bench/bench_consistency.py takes 200 surveys."""
+    outcome = await survey_under_load(etcd_cluster_factory(), 15)
+    assert outcome.damaged == 0
+    assert outcome.unchecked < outcome.surveys
+    assert outcome.unequal_statuses > 0
+
+
+def test_nothing_is_changed_until_the_advice_is_followed(etcd_cluster_factory):
+    cluster = etcd_cluster_factory()
+    *good, odd = cluster.members
+    lose_writes(cluster, odd)
+    alarm = {"action": "ACTIVATE", "memberID": odd.id, "alarm": "NOSPACE"}
+    good[0].gateway.post("/v3/maintenance/alarm", alarm)
+
+    def etcdmaint(words):
+        command = [sys.executable, "-m", "etcdmaint", *words.split(), endpoints(cluster)]
+        return subprocess.run(command, env=patient(), capture_output=True, text=True, check=False)
+
+    for words in ("defrag --all", "compact --interval=100ms", "rescue --yes"):
+        said = etcdmaint(words)
+        assert (said.returncode, "etcd-2 differs" in said.stderr) == (3, True), said.stderr
+    advice = re.search("`etcdctl (.*?)`", said.stderr)[1].split()
+
+    async def operator():
+        async with await connect(cluster) as client, running() as (compactors, rounds):
+            compactor = compactors.join(Participant(client, 2.0))
+            await until(lambda: len(rounds) >= 2, "two rounds")
+            assert "etcd-2 differs" in condition_of(compactor.progress, "").message
+            assert [all_rpcs(cluster, rpc) for rpc in ("Compact", "Defragment", "MoveLeader")] == [
+                0
+            ] * 3
+            assert "NOSPACE" in cluster.etcdctl("alarm", "list").stdout
+            wait_until(
+                lambda: not cluster.etcdctl(*advice, member=good[0], check=False).returncode,
+                "it is removed",
+            )
+            await until(lambda: compactor.progress.revision > 0, "it compacts again")
+
+    asyncio.run(operator())
+    assert etcdmaint("rescue --yes").returncode == 0
+    good[0].gateway.put(b"again", b"writable")

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import re
+import shutil
 import subprocess
 import sys
 import threading
@@ -13,15 +15,18 @@ from pathlib import Path
 
 import pytest
 
+from etcdmaint.compaction.manual import ManualCompaction
+from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import voters_of
 from etcdmaint.etcd.endpoint import Endpoint
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import patient
-from tests.etcd.compacting import compacted_to, read_key
+from tests.etcd.compacting import all_rpcs, compacted_to, connect, read_key
 
 pytestmark = pytest.mark.etcd
 
@@ -88,7 +93,7 @@ def revision_is_there(cluster: EtcdCluster, revision: int) -> bool:
     return True
 
 
-@pytest.mark.parametrize(("version", "size"), [("3.5", 1), ("3.6", 1), ("3.7", 3)])
+@pytest.mark.parametrize(("version", "size"), [("3.4", 3), ("3.5", 1), ("3.6", 1), ("3.7", 3)])
 def test_an_etcd_full_of_history_is_healed_step_by_step(
     etcd_cluster_factory: EtcdClusterFactory, version: str, size: int
 ) -> None:
@@ -323,3 +328,48 @@ def test_it_can_be_run_again_wherever_it_was_killed(
     assert last.returncode == 0, last.stderr
     assert "says less" in last.stdout
     assert read_key(cluster.members[0]).value == b"%d" % head
+
+
+def test_a_volume_without_room_for_a_copy_of_the_history_is_not_filled(small_disk, tmp_path):
+    """D24: a third of the file is free, so the rule calls for a defragmentation that cannot fit."""
+    with EtcdCluster(
+        tmp_path / "etcd",
+        size=1,
+        quota_backend_bytes=QUOTA,
+        data_dirs={0: small_disk / "data"},
+        extra_arguments=[f"--wal-dir={tmp_path / 'wal'}"],
+    ) as cluster:
+        (member,) = cluster.members
+        fill(cluster, history)
+        third = read_key(member).head // 3
+        for revision in range(third, third + 3):
+            member.gateway.compact(revision)
+        (small_disk / "ballast").write_bytes(bytes(shutil.disk_usage(small_disk).free - 3 * MIB))
+        done = rescue(cluster, "--yes", *SMALL_RULE)
+        assert done.returncode == 0, done.stderr
+        member.gateway.put(b"again", b"writable")
+
+
+def test_a_password_goes_without_tls_only_after_consent(etcd_cluster_factory):
+    """D51."""
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
+    cluster.enable_auth("made-up")
+    fill(cluster, history)
+    logins = all_rpcs(cluster, "Authenticate")
+    refused = rescue(cluster, "--yes", "--user=root:made-up")
+    assert (refused.returncode, all_rpcs(cluster, "Authenticate")) == (2, logins)
+    assert "spec.auth.allowPlaintextPassword" in refused.stderr
+    consent = re.search(r"--allow\S+", refused.stderr)[0]
+    done = rescue(cluster, "--yes", "--user=root:made-up", consent)
+    assert done.returncode == 0, done.stderr
+    assert "made-up" not in refused.stderr + done.stdout + done.stderr
+    cluster.leader().gateway.put(b"again", b"writable")
+
+
+async def test_a_store_without_any_key_can_be_compacted(etcd_cluster_factory):
+    """Leases alone can fill etcd, which then stays at revision 1."""
+    async with await connect(etcd_cluster_factory()) as cluster:
+        voters = list(voters_of(cluster).values())
+        await ManualCompaction(20, 20).compact(voters, 1)
+        with pytest.raises(RevisionCompacted):
+            await voters[0].compact(1)

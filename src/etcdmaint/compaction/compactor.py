@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
@@ -27,7 +28,7 @@ from etcdmaint.errors import EtcdError, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import KeyValue, format_id
-from etcdmaint.health.consistency import MembersDiffer, require_same_data
+from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
 
 log = logging.getLogger(__name__)
 
@@ -60,6 +61,7 @@ class Compactor:
         self._clock = clock
         self._count = count
         self._turn = 0
+        self._counted = -math.inf
         self._changed = asyncio.Event()
         # The watch may tell of our own round before its answer has come.
         self._in_round = asyncio.Lock()
@@ -93,9 +95,7 @@ class Compactor:
 
     async def _hold_round(self) -> None:
         try:
-            # A member that is being defragmented is silent, and must not delay the round for long.
-            timeout = min(_COMPARISON, self.progress.interval / 2)
-            await require_same_data(self.in_use.cluster, timeout=timeout)
+            await self._compare_members()
             held = await ask_until_sent(self._voters(), self.state)
         except MembersDiffer as error:
             cluster = format_id(self.cluster_id)
@@ -115,6 +115,15 @@ class Compactor:
             self._try_another(held.error)
         self.state = held.state
         self.progress.round_over(held)
+
+    async def _compare_members(self) -> None:
+        now = self._clock.monotonic()
+        thorough = now - self._counted > RECOUNT_AFTER
+        # A member that is being defragmented is silent, and must not delay the round for long.
+        timeout = min(_COMPARISON, self.progress.interval / 2)
+        await require_same_data(self.in_use.cluster, timeout=timeout, thorough=thorough)
+        if thorough:
+            self._counted = now
 
     async def _watch(self) -> None:
         """Follow the key; after each failure wait twice as long, up to an interval."""

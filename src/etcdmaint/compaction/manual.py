@@ -109,7 +109,8 @@ class ManualCompaction:
             with contextlib.suppress(RevisionCompacted):
                 await member.compact(revision, physical=True, timeout=self.limit)
         compacted = await read_compacted(first)
-        if compacted < revision:
+        # Revision 1 is the empty store: a compaction to it cannot be seen.
+        if max(compacted, 1) < revision:
             raise EtcdError(f"compacted to {revision}, but etcd says that it is at {compacted}")
 
     async def is_told(self, member: MemberClient, revision: int) -> bool:

@@ -23,7 +23,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient, RpcObserver
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import format_id
-from etcdmaint.health.consistency import require_same_data
+from etcdmaint.health.consistency import RECOUNT_AFTER, require_same_data
 from etcdmaint.health.observation import SETTLED_LAG, Observation, judge, observe
 from etcdmaint.health.versions import find_hazards, refused_releases
 
@@ -216,7 +216,7 @@ class ClusterView(ClusterConnection):
         judge(observation, desired=self.target.desired)
         clock, timing = self._deps.clock, self._deps.timing
         judged = clock.monotonic()
-        await self.compare(observation, thorough=judged - self._counted > timing.recount_after)
+        await self.compare(observation, thorough=judged - self._counted > RECOUNT_AFTER)
         if clock.monotonic() - judged > timing.queue_interval:
             # The comparison waited for a member, which may have failed since it was observed.
             observation = await self.observe()
@@ -232,14 +232,14 @@ class ClusterView(ClusterConnection):
     async def compare(self, observation: Observation, *, thorough: bool = True) -> None:
         """Raise MembersDiffer if the members that answer are shown to differ."""
         members = (*observation.members, *observation.down)
-        found = await require_same_data(
+        await require_same_data(
             self.cluster,
             timeout=self._deps.timing.rpc_timeout,
             skip={member.id for member in members if observation.status(member.id) is None},
             names=self.target.member_names,
             thorough=thorough,
         )
-        if thorough and not found.unchecked:
+        if thorough:
             self._counted = self._deps.clock.monotonic()
 
     async def settled(self) -> None:

@@ -190,8 +190,6 @@ class Timing:
     """How long what was written of a wait may be out of date, as long as its reason is the same."""
     gate_keeps: float = 5.0
     """How long after the gate a member may still be asked by what was seen there."""
-    recount_after: float = 60.0
-    """How often the health check also compares the number of keys, which costs a walk of each index."""
     dial_timeout: float = 5.0
     rpc_timeout: float = 5.0
     metrics_timeout: float = 2.0

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.cli import scanning
+from etcdmaint.cli import scanning, storage_prefix
 from etcdmaint.cli.commands.rescue import _finish, refused, result_of, show_plan
 from etcdmaint.cli.scanning import ClusterReading
 from etcdmaint.defrag.record import Ending, RunOver
@@ -75,6 +75,7 @@ class Counted:
         self.ending = Ending.DONE
         self._etcdmaint = etcdmaint
         monkeypatch.setattr(rescue, "Rescue", lambda *_, **__: self)
+        monkeypatch.setattr(storage_prefix, "detected", lambda expected, *_: expected)
         monkeypatch.setattr(scanning, "reading", self._reading)
 
     async def look(self) -> Findings:

@@ -27,6 +27,7 @@ from etcdmaint.errors import EtcdmaintError, InvalidInput
 
 if TYPE_CHECKING:
     from etcdmaint.cli.scan_report import ScannedResource
+    from etcdmaint.compression.resources import Keyspace
     from etcdmaint.protection.rescue import Findings, Rescue, Rescued
 
 PATIENCE = 60.0
@@ -62,6 +63,7 @@ def rescue(
     defragmented first; if that is enough, history is kept. The command shows its plan and asks before it
     changes anything. If it is interrupted, run it again.
     """
+    from etcdmaint.cli.storage_prefix import detected
     from etcdmaint.cli.terminal import TerminalRun
     from etcdmaint.compaction.manual import ManualCompaction
     from etcdmaint.defrag.record import Ending, RunOver
@@ -115,7 +117,9 @@ def rescue(
         if rescued.ending in (Ending.DONE, Ending.ALARM_LEFT):
             # The rescue has ended: a Ctrl-C only ends the counting.
             with contextlib.suppress(KeyboardInterrupt):
-                largest = run(largest_resources(connection), runner)
+                expected = KEYSPACE.read(connection.target.kubernetes_prefix)
+                keyspace = detected(expected, None, connection.open)
+                largest = run(largest_resources(connection, keyspace), runner)
     return _finish(result_of(rescued, largest), style)
 
 
@@ -131,14 +135,16 @@ def _agreed(findings: Findings) -> bool:
     return confirm("Continue without the lock?")
 
 
-async def largest_resources(connection: ConnectionOptions) -> tuple[ScannedResource, ...]:
+async def largest_resources(
+    connection: ConnectionOptions, keyspace: Keyspace | None = None
+) -> tuple[ScannedResource, ...]:
     """Count as `storage scan` does, and return the ten largest resources; none if etcd cannot be read."""
     from etcdmaint.cli.scan_report import resource_of
     from etcdmaint.cli.scanning import Scope, reading, watched
     from etcdmaint.storage.scan import ScanProgress
     from etcdmaint.storage.storage_statistics import StorageStatistics
 
-    keyspace = KEYSPACE.read(connection.target.kubernetes_prefix)
+    keyspace = keyspace or KEYSPACE.read(connection.target.kubernetes_prefix)
     statistics, progress = StorageStatistics(keyspace), ScanProgress()
     try:
         async with (
