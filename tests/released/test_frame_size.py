@@ -19,6 +19,7 @@ KINDS = {
     "small custom resources": lambda made, _: made.custom(1100),
     "custom resources": lambda made, _: made.custom(15_000),
     "certificates": lambda made, rng: made.lease() + base64.encodebytes(rng.randbytes(900)),
+    "base64 alone": lambda _, rng: base64.b64encode(rng.randbytes(2000)),
     "archives in base64": lambda made, rng: made.lease() + base64.b64encode(rng.randbytes(200_000)),
 }
 

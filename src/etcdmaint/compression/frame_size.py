@@ -16,7 +16,7 @@ from etcdmaint.compression.frame import encode
 _BLOCK: Final = 65535
 _WINDOW: Final = 32768
 _MATCH: Final = 5
-# Below this size, the metadata of an object nearly always gives Go a match.
+# Probing is slow, and a smaller object that shrinks by a third nearly always gives Go a match.
 _PROBED_FROM: Final = 4096
 # Fitted to objects of 0.4 to 6 KB: Go loses a sixth of our saving, up to about 40 bytes.
 _LOST_PART: Final = 6
@@ -30,11 +30,13 @@ def gateway_frame_size(plaintext: bytes) -> int:
 
 def api_server_frame_size(plaintext: bytes) -> int:
     """The approximate size of the frame that an API server writes."""
-    size, compressible = len(plaintext), plaintext
-    if size >= _PROBED_FROM:
+    size = len(plaintext)
+    saved = size - len(encode(plaintext))
+    if size >= _PROBED_FROM or saved < size // 3:
         blocks = (plaintext[at : at + _BLOCK] for at in range(0, size, _BLOCK))
         compressible = b"".join(block for block in blocks if _has_match(block))
-    saved = len(compressible) - len(encode(compressible))
+        if len(compressible) < size:
+            saved = len(compressible) - len(encode(compressible))
     return size - saved + min(max(saved, 0) // _LOST_PART, _MOST_LOST)
 
 
