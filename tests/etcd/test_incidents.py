@@ -5,6 +5,7 @@ import re
 import shlex
 import shutil
 import threading
+from contextlib import closing
 from itertools import count
 
 import pytest
@@ -13,6 +14,7 @@ from etcdmaint.cli.commands import diagnose as command
 from etcdmaint.health.result import CheckName
 from etcdmaint.storage import inventory
 from tests.controlplane.gateway import GatewayError
+from tests.controlplane.ports import Ports
 from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
 from tests.unit.compression import objects
@@ -268,6 +270,20 @@ def test_an_expired_certificate_is_not_called_down(start, tmp_path):
     tls.authority.issue("", organizations=["etcd"]).write(tmp_path, "own")
     scene.restart(member)
     scene.follow("status")
+    scene.assert_works()
+
+
+def test_a_second_member_that_never_starts_costs_the_majority(start):
+    scene = start(size=1)
+    with closing(Ports()) as ports:
+        scene.gateway.post(
+            "/v3/cluster/member/add", {"peerURLs": [f"http://127.0.0.1:{ports.take()}"]}
+        )
+        wait_until(lambda: not scene.gateway.status().leader, "no leader", 30)
+        worst = scene.diagnose("--command-timeout=5s")
+        assert worst["state"] == "NO MAJORITY"
+        assert "has never started. 1 of 2 members answer" in worst["summary"]
+        scene.restart(scene.cluster.members[0], re.search(r"--force[\w-]+", scene.advice)[0])
     scene.assert_works()
 
 

@@ -40,6 +40,7 @@ from etcdmaint.defrag.policy_record import (
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, evaluate
 from etcdmaint.defrag.schedule import Schedule, jitter, parse_schedule
 from etcdmaint.errors import InvalidInput
+from etcdmaint.health.quota import HEADROOM_LIMIT
 
 SUSPENDED: Final = "Suspended"
 LONGEST_PAUSE: Final = 60.0
@@ -48,7 +49,6 @@ LONGEST_PAUSE: Final = 60.0
 START: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 _NOT_HELD = ("Scheduled", PolicyResult.STAMP_FAILED)
-_NO_SPACE_SHARE: Final = Fraction(9, 10)
 _BACK_OFF, _LONGEST_BACK_OFF = timedelta(minutes=5), timedelta(hours=6)
 
 
@@ -224,7 +224,7 @@ def _rule(it: Situation, cause: Cause) -> Rule:
         return replace(
             rule, fragmentation_above=_lower(rule.fragmentation_above, when.fragmentation_above)
         )
-    share = when.quota_usage_above if cause is Cause.QUOTA_USAGE else _NO_SPACE_SHARE
+    share = when.quota_usage_above if cause is Cause.QUOTA_USAGE else HEADROOM_LIMIT
     return replace(rule, quota_usage_above=_lower(rule.quota_usage_above, share))
 
 

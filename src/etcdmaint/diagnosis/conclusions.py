@@ -154,8 +154,7 @@ def _healthy(facts: Facts) -> Finding:
     ):
         text = "no check failed, but not everything could be checked."
     if member := facts.fullest:
-        text += (
-            f" The fullest member, {member.name}, has {member.size_of_quota}; "
-            f"{facts.writes_per_second:.0f} writes a second."
-        )
+        # No writes are also counted where none could be watched.
+        rate = f"; {facts.writes_per_second:.0f} writes a second" if facts.writes_per_second else ""
+        text += f" The fullest member, {member.name}, has {member.size_of_quota}{rate}."
     return Finding(State.WORKS, text, evidence=facts.largest)

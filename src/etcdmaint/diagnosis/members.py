@@ -16,6 +16,11 @@ CHECK_PEERS = (
     "Check that the members reach each other at their peer URLs (`etcdctl member list`): firewalls, DNS and "
     "peer certificates. Their logs name the peer that fails."
 )
+_REJOIN = Step(
+    "If a member was restored or started anew on its own, its clients see other data. Stop it and keep a copy "
+    "of its data. Remove it from the right cluster with `etcdctl member remove`, add it again, and start it "
+    "with an empty data directory and --initial-cluster-state=existing."
+)
 _CHANGE_NOTHING = Step("Do not compact or defragment: that may destroy the only good copy.")
 
 
@@ -52,12 +57,7 @@ def not_connected(error: EtcdmaintError) -> Finding:
     if error.reason == MIXED_CLUSTERS:
         steps = (
             Step("If these are separate clusters on purpose, give only the endpoints of one."),
-            Step(
-                "Otherwise a member was restored or started anew on its own, and its clients see other data. "
-                "Stop that member and keep a copy of its data. Remove it from the right cluster with `etcdctl "
-                "member remove`, add it again, and start it with an empty data directory and "
-                "--initial-cluster-state=existing."
-            ),
+            _REJOIN,
         )
         return Finding(State.DAMAGED, f"{error}.", steps=steps)
     why = why_unreachable(error) if isinstance(error, EtcdError) else Unreachable.UNKNOWN
@@ -76,9 +76,15 @@ def silent(facts: Facts) -> Iterator[Finding]:
         state, consequence = _majority(facts)
         steps = _advice(missing, removable=state is State.AT_RISK and bool(facts.accept_down))
         if state is State.NO_MAJORITY:
+            if 2 * len(missing) < len(facts.voters) or not all(
+                each.may_be_down for each in missing
+            ):
+                steps.append(Step(CHECK_PEERS))
             steps.append(
                 Step(
-                    "Restore a snapshot only if a majority can never run again: "
+                    "No member can be removed without a majority. Only if the majority is lost for good, "
+                    "copy the data directories, then restore a snapshot or restart one member with "
+                    "--force-new-cluster: "
                     "https://etcd.io/docs/v3.6/op-guide/recovery/"
                 )
             )
@@ -89,6 +95,10 @@ def silent(facts: Facts) -> Iterator[Finding]:
             )
         names = ", ".join(member.name for member in missing)
         summary = f"{names} cannot be reached from here. {consequence}"
+        if all(member.unreachable is Unreachable.OTHER_CLUSTER for member in missing):
+            summary = f"another cluster answers at the address of {names}. {consequence}"
+        if all(member.role == "unstarted" for member in missing):
+            summary = f"member {names} was added and has never started. {consequence}"
         cause = " ".join(f"{member.error}." for member in missing)
         yield Finding(state, summary, cause, steps=(*steps, again))
     # A single member has its majority back when its defragmentation ends.
@@ -137,6 +147,12 @@ def _advice(members: list[MemberReport], *, removable: bool = True) -> list[Step
     for member in members:
         names.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(member.name)
     steps = [Step(f"{', '.join(them)}: {why.advice}") for why, them in names.items()]
+    if Unreachable.OTHER_CLUSTER in names:
+        steps.append(_REJOIN)
+    if Unreachable.REFUSED in names:
+        steps.append(
+            Step("If it does not stay up, read its log and check that its disk has free space.")
+        )
     if gone := [each for each in members if each.may_be_down and removable]:
         commands = ", ".join(f"`etcdctl member remove {each.member_id:x}`" for each in gone)
         steps.append(

@@ -9,6 +9,7 @@ from etcdmaint.compression.resources import BUILT_IN
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State, Step
 from etcdmaint.diagnosis.fragmentation import defrag_command, is_due
 from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.diagnosis.time_left import HISTORY_SECONDS
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.health.versions import refused_releases
@@ -28,6 +29,7 @@ _NEVER_PURGED = (
     "apiservices.apiregistration.k8s.io",
 )
 _RAISE = "raise --quota-backend-bytes and restart the members one at a time."
+_IS_IT_A_BURST = Step("Run `diagnose` again in some minutes: this may be a short burst.")
 _UNSAFE = Step(
     "This release can lose data if a member crashes while it is defragmented. Upgrade first, or save a "
     "snapshot and accept that with --allow-unsafe-version."
@@ -80,7 +82,7 @@ def full(facts: Facts) -> Iterator[Finding]:
         steps += _rescue(facts)
     else:
         steps += _reclaim(facts, member, parts)
-    if 4 * parts[OLD] > (member.db_size or 0):
+    if 4 * parts[OLD] > (member.db_size or 0) or (soon and facts.never_compacted):
         steps.append(lasting_compaction(facts))
     yield Finding(
         State.READ_ONLY if armed else State.AT_RISK, summary, cause, evidence, tuple(steps)
@@ -115,7 +117,11 @@ def _explain(
         return (
             f"{rate} are written a second ({told}).",
             facts.growing,
-            [_stop(facts.growing, armed=False)],
+            [
+                _stop(facts.growing, armed=False)
+                if facts.full_in < HISTORY_SECONDS
+                else _IS_IT_A_BURST
+            ],
         )
     evidence = {LIVE: facts.largest, OLD: facts.rewritten}.get(most, ())
     cause = f"{'not known' if most == UNEXPLAINED else most} ({told})."

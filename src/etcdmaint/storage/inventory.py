@@ -86,7 +86,9 @@ class Inventory:
     async def count_old(self, compacted: int, revision: int) -> None:
         """Estimate the old revisions between these two, after `count_live`."""
         rest = self._in_use - self.live.bytes
-        if rest <= 0 or revision <= max(compacted, 1):
+        # Less than a tenth is no cause, and is within the error of a sample.
+        negligible = self._in_use // 10 if self.samples else 0
+        if rest <= negligible or revision <= max(compacted, 1):
             return
         with suppress(RevisionCompacted):
             await self._from_versions(compacted)

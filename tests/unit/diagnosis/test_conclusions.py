@@ -193,6 +193,13 @@ def test_no_purge_is_advised_without_proof(live, quota, evidence):
     assert commands(found) == [f"etcdmaint rescue {FLAGS}"]
 
 
+def test_a_writer_is_not_stopped_where_compaction_helps_in_time():
+    found = diagnosed(live=15 * MIB, full_in=40_000.0, growing=(EVENTS,), never_compacted=900)
+    advice = " ".join(step.text for step in found.findings[0].steps)
+    assert "--auto-compaction" in advice
+    assert "Stop" not in advice
+
+
 def test_no_change_is_advised_for_a_damaged_cluster():
     found = diagnosed(member(size=64, in_use=9, quota=64), alarms=frozenset(AlarmKind), live=MIB)
     assert commands(found) == []
