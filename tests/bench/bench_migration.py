@@ -31,7 +31,7 @@ def seconds(call, *arguments):
 
 
 def measure(it, state, took=None):
-    """The bytes of the values, and a row of the table. A GET without resourceVersion reads etcd."""
+    """The bytes of the values, and a row of the table."""
     file, values = it.plane.etcd.leader().status().db_size, sum(map(it.size, PATHS))
     paths = [f"{PATHS['configmaps']}/o{number}" for number in range(200)]
     get = statistics.median(seconds(it.request, "GET", path) for path in paths)

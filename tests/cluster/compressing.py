@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import base64
+import itertools
 import json
 import subprocess
+import threading
 from contextlib import ExitStack, contextmanager, suppress
 
 import yaml
@@ -30,7 +32,7 @@ PATHS = {
 }
 PREFIXES = {
     "configmaps": b"/registry/configmaps/default/",
-    "widgets": b"/registry/example.com/widgets/",
+    "widgets": b"/registry/example.com/widgets/default/",
 }
 
 
@@ -50,6 +52,8 @@ def realistic(resource, number, size):
 
 
 class Compressing:
+    timeout = 240
+
     def __init__(self, plane, pod, operator):
         self.plane, self.pod, self.operator = plane, pod, operator
         self.request = plane.api.request
@@ -57,6 +61,38 @@ class Compressing:
     def fill(self, resource, numbers, size=6000):
         for number in numbers:
             self.request("POST", PATHS[resource], realistic(resource, number, size))
+
+    @contextmanager
+    def writing(self):
+        """Keep changing one small object of each resource; no write may be refused for space.
+
+        A StorageVersionMigration begins when its controller has seen a newer revision of the resource. Without
+        a write, that takes until the next bookmark, a minute later.
+        """
+        end, errors = threading.Event(), []
+        paths = {kind: path.replace("default", "kube-public") for kind, path in PATHS.items()}
+
+        def write():
+            for number, path in enumerate(itertools.cycle(paths.values())):
+                if end.wait(0.25):
+                    return
+                try:
+                    self.request(
+                        "PATCH", f"{path}/busy", {"metadata": {"labels": {"n": str(number)}}}
+                    )
+                except (ApiError, *UNANSWERED) as error:  # the API server restarts
+                    errors.append(str(error))
+
+        for kind, path in paths.items():
+            self.request("POST", path, realistic(kind, 0, 0) | {"metadata": {"name": "busy"}})
+        thread = threading.Thread(target=write)
+        thread.start()
+        try:
+            yield
+        finally:
+            end.set()
+            thread.join()
+        assert [error for error in errors if "space exceeded" in error] == []
 
     def contents(self, resource):
         """The objects as the API server has them, without resourceVersion."""
@@ -114,8 +150,6 @@ class Compressing:
                 process.kill()
                 error.add_note(process.communicate()[0])
                 raise
-
-    timeout = 240
 
     def etcdmaint(self, *words, code=0):
         with self.running(*words) as process:

@@ -51,7 +51,9 @@ SECRETS = {("", "secrets"): {"get"}}
 COMPRESSION = {
     ("", "configmaps"): {"get", "create", "update"},
     # To find out whether API servers read through gateways.
-    ("*", "*[etcdmaint-probe]"): {"get"},
+    ("*", "*[etcdmaint-probe]"): {"get", "list"},
+    ("", "/metrics"): {"get"},
+    ("storagemigration.k8s.io", "storageversionmigrations"): {"list", "create", "delete"},
     ("discovery.k8s.io", "endpointslices"): {"list"},
 }
 CONTROL_PLANE = {("", "pods"): {"list"}, ("", "namespaces[kube-system]"): {"get"}}
@@ -72,8 +74,8 @@ def rights(role: Manifest) -> dict[tuple[str, str], set[str]]:
     """The verbs by API group and resource, with the names in brackets where a rule is for those."""
     found: dict[tuple[str, str], set[str]] = {}
     for rule in role["rules"]:
-        for group in rule["apiGroups"]:
-            for resource in rule["resources"]:
+        for group in rule.get("apiGroups", [""]):
+            for resource in rule.get("resources") or rule["nonResourceURLs"]:
                 for name in rule.get("resourceNames", [""]):
                     key = (group, f"{resource}[{name}]" if name else resource)
                     found.setdefault(key, set()).update(rule["verbs"])

@@ -49,7 +49,7 @@ def test_the_operator_migrates_through_kills_a_stuck_and_a_failed_migration(
     etcd_cluster_factory, tmp_path
 ):
     etcd = etcd_cluster_factory(size=1)
-    with compressing(tmp_path, etcd, controllers=True) as it:
+    with compressing(tmp_path, etcd, controllers=True) as it, it.writing():
 
         def kill():
             it.operator.kill()
@@ -129,6 +129,7 @@ def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
         compressing(
             tmp_path, etcd, keys=document(entry([kms(plugin.endpoint)], "*.*")), controllers=True
         ) as it,
+        it.writing(),
     ):
         for number in itertools.count(step=10):
             it.fill("configmaps", range(number, number + 10), size=40_000)

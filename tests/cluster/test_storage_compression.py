@@ -261,6 +261,7 @@ def test_what_is_published_stays_as_it_is_and_goes_with_its_object(
 
 
 def test_what_a_release_that_has_the_kep_gets(
+    request: pytest.FixtureRequest,
     plane: ControlPlane,
     namespace: str,
     policies: Policies,
@@ -268,10 +269,20 @@ def test_what_a_release_that_has_the_kep_gets(
     start_operator: OperatorFactory,
 ) -> None:
     """R116, R118, R121, R176: by an API server that says it is a 1.38; whoever is older gets nothing new."""
+    groups, kinds = ["coordination.k8s.io", "discovery.k8s.io"], ["leases", "endpointslices"]
+    rules = [
+        {"nonResourceURLs": ["/metrics"], "verbs": ["get"]},
+        {"apiGroups": groups, "resources": kinds, "verbs": ["list"]},
+    ]
+    bind(plane, "operator", rules, "operator-api-servers", "")
+    request.addfinalizer(
+        lambda: plane.kubectl("delete", "clusterrolebinding", "operator-api-servers")
+    )
     api.version = version("1.38", "1.37")
     connect(plane, namespace, plane.etcd)
     policies.put(DEFLATE, {"resources": ["secrets"], "algorithm": "Deflate"})
-    start_operator(compression_intervals=QUICK, kubeconfig=api.kubeconfig)
+    # This API server changes its version without a restart.
+    start_operator(compression_intervals=QUICK | {"routes": 1.0}, kubeconfig=api.kubeconfig)
     policies.wait("Published", "False", "MinCompatibilityTooLow")
     assert policies.says("Valid") == ("True", "SecretsSelected")
     assert policies.map() is None

@@ -72,6 +72,8 @@ def test_every_field_that_is_found_out_is_kept(plane: ControlPlane, namespace: s
         "VALID",
         "PUBLISHED",
         "CONVERGED",
+        "PHASE",
+        "PROGRESS",
         "DAMAGED",
         "AUDITED",
         "AGE",

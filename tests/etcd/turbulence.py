@@ -7,11 +7,10 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcdmaint.health.survey import take_survey
-
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.health.survey import take_survey
 from tests.controlplane.gosource import go_program
 from tests.controlplane.processes import wait_until
 from tests.controlplane.programs import MODULES

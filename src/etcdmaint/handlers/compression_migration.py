@@ -27,6 +27,7 @@ from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.compression_audit import background_scanner
+from etcdmaint.health.consistency import require_same_data
 from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.client import Json, NotFound
 from etcdmaint.kube.dependencies import Dependencies
@@ -281,6 +282,7 @@ class Migration:
         _, compacted = await ask_any(self.cluster, read_compacted)
         if compacted < revision:
             return False
+        await require_same_data(self.cluster, timeout=_TIMEOUT)
         for voter in voters_of(self.cluster).values():
             # This compacts nothing more: the member answers when it has freed the pages.
             with suppress(RevisionCompacted):

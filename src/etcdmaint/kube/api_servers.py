@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
+from http import HTTPStatus
 from typing import Final
 
 import yaml
@@ -32,6 +33,12 @@ _NAMESPACE: Final = "default"
 _PASSES_WITHIN: Final = 3.0
 _LOOK_EVERY: Final = 0.1
 _QUESTIONS: Final = 8
+# From 1.38 on, the watch cache answers a GET (ConsistentGetFromCache). A list of that one name, at a revision
+# that no cache has, still asks etcd for the same key.
+_GETS_FROM_CACHE: Final = 38
+_AT_FIRST_REVISION: Final = (
+    f"fieldSelector=metadata.name%3D{PROBE}&resourceVersion=1&resourceVersionMatch=Exact"
+)
 # What it writes where nothing is said.
 _KUBEADMS_OWN: Final = {f"--etcd-servers=https://{host}:2379" for host in ("127.0.0.1", "[::1]")}
 
@@ -79,7 +86,7 @@ async def check_routes(
             else:
                 faults.append(f"{told} does not read {name} through a gateway each time")
         except Forbidden:
-            faults.append(f"the operator may not get {name} named {PROBE}")
+            faults.append(f"the operator may not get and list {name} named {PROBE}")
         except KubeError as error:
             faults.append(f"{told} does not answer: {error}")
         finally:
@@ -98,10 +105,18 @@ async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: 
     """
     namespace = f"etcdmaint-{secrets.token_hex(16)}"
     key = f"{prefix}{namespace}/{PROBE}" if resource.namespaced else f"{prefix}{PROBE}"
+    minor = str((await server.server_version()).get("minor")).rstrip("+")
+    by_get = minor.isdecimal() and int(minor) < _GETS_FROM_CACHE
     before = await probes(key)
     for _ in range(_QUESTIONS):
-        with suppress(NotFound):
-            await server.get(resource, namespace, PROBE)
+        try:
+            if by_get:
+                await server.get(resource, namespace, PROBE)
+            else:
+                await server.document(f"{resource.path(namespace)}?{_AT_FIRST_REVISION}")
+        except KubeError as error:
+            if not isinstance(error, NotFound) and error.status != HTTPStatus.GONE:
+                raise
     seen = 0
     with suppress(TimeoutError):
         async with asyncio.timeout(_PASSES_WITHIN):

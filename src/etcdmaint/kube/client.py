@@ -102,7 +102,7 @@ class KubeApi:
 
     def at(self, address: str) -> KubeApi:
         """A client of the API server at `host:port`, or "" for this one, as the same user; close it."""
-        access = self._access.at(f"https://{address}" if address else "")
+        access = self._access.at("" if address in ("", self.address) else f"https://{address}")
         return KubeApi(access, observe=self._observe, clock=self._clock, timeout=self._timeout)
 
     async def close(self) -> None:

@@ -104,6 +104,9 @@ class One:
             self._servers.probes[key.decode()] += 1
         raise NotFound(name)
 
+    async def server_version(self) -> Any:
+        return {"minor": "37"}
+
     async def close(self) -> None:
         pass
 
@@ -212,7 +215,7 @@ async def test_an_operator_that_may_not_ask_says_so() -> None:
     """G20: an answer that says no proves nothing."""
     servers = ApiServers({"a": ALWAYS})
     servers.may_get = False
-    fault = "the operator may not get configmaps named etcdmaint-probe"
+    fault = "the operator may not get and list configmaps named etcdmaint-probe"
     assert await servers.check() == Routes(1, 0, fault)
 
 

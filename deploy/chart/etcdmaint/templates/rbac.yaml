@@ -18,7 +18,7 @@ rules:
 - apiGroups: ["*"]
   resources: ["*"]
   resourceNames: [etcdmaint-probe]
-  verbs: [get]
+  verbs: [get, list]
 # The addresses of the API servers.
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
