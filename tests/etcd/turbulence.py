@@ -41,14 +41,17 @@ def writing(members):
         yield
 
 
-async def _lag(member):
+async def _lag(client, member):
     while True:
         member.pause()
         try:
             await asyncio.sleep(0.4)
         finally:
             member.resume()
-        await asyncio.sleep(0.4)
+        # On a busy machine it would fall behind for good, and never be compared.
+        with contextlib.suppress(EtcdError):
+            await client.client(member.id).range(b"any")
+        await asyncio.sleep(1)
 
 
 async def _move_and_compact(client, members, outcome):
@@ -74,7 +77,7 @@ async def survey_under_load(cluster, surveys):
             asyncio.TaskGroup() as group,
         ):
             began, revision = time.monotonic(), steady[0].status().revision
-            lag = group.create_task(_lag(lagging))
+            lag = group.create_task(_lag(client, lagging))
             moves = group.create_task(_move_and_compact(client, steady, outcome))
             while outcome.surveys < surveys or not outcome.leader_changes:
                 found = await take_survey(
