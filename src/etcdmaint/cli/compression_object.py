@@ -22,6 +22,7 @@ CONNECTION: Final = ObjectName("kube-system", "kube-etcd")
 """What `etcdmaint connect` creates."""
 
 _POLL_SECONDS: Final = 0.5
+_STARTS_WITHIN: Final = 30.0
 
 
 class CompressionObject:
@@ -114,12 +115,19 @@ class CompressionObject:
 
     async def newest(self, kind: Resource, obj: Json) -> AsyncIterator[Json | None]:
         """The object again and again, as it is then; None while the Kubernetes API does not answer."""
-        from etcdmaint.kube.client import Unavailable
+        from etcdmaint.kube.client import Forbidden, Unavailable
 
-        metadata = obj["metadata"]
+        metadata, denied = obj["metadata"], 0
         while True:
             try:
                 yield await self._api.get(kind, metadata["namespace"], metadata["name"])
+                denied = 0
+            except Forbidden:
+                # An API server that has just started has not read its roles yet.
+                denied += 1
+                if denied * _POLL_SECONDS > _STARTS_WITHIN:
+                    raise
+                yield None
             except Unavailable:
                 yield None
             await asyncio.sleep(_POLL_SECONDS)
