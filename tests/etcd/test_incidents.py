@@ -242,6 +242,7 @@ def test_a_few_large_writes_give_a_time_and_a_command(start, monkeypatch):
         while scene.gateway.put(b"/app/state", bytes(MIB)) and not stop.wait(0.5):
             pass
 
+    scene.gateway.put(b"/app/state", b"")
     writer = threading.Thread(target=write)
     writer.start()
     try:

@@ -61,6 +61,7 @@ def with_writers(facts: Facts, now: Activity) -> Facts:
     return replace(
         facts,
         writers=of_writes(now),
+        rewriting=2 * now.scale * now.grown < now.bytes_per_second,
         growing=tuple(replace(each, bytes=None) for each in of_writes(now, bytes_of_all=0)),
         writes_per_second=now.writes_per_second,
         bytes_per_second=now.bytes_per_second,

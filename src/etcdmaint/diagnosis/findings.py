@@ -125,6 +125,8 @@ class Facts:
     leases: int = 0
     growing: tuple[Evidence, ...] = ()
     """The `writers`, by their bytes."""
+    rewriting: bool = False
+    """Whether most of what is written now replaces values, and so becomes history."""
     subtrees: frozenset[str] = frozenset()
     """Those of `largest` that are no Kubernetes resources."""
     kubernetes: bool = False

@@ -161,6 +161,7 @@ def _unsafe_release(facts: Facts) -> list[str]:
 def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Iterator[Step]:
     """The commands that make room while etcd still takes writes."""
     history = 10 * (parts[OLD] + parts[UNEXPLAINED]) > (member.db_size or 0)
+    history |= facts.rewriting and facts.full_in is not None and facts.full_in < HISTORY_SECONDS
     deleted = parts[LIVE] + sum(facts.other.values()) > NEARLY_FULL * _quota(member) > 0
     if history or deleted:
         yield compact_now(facts)

@@ -200,6 +200,12 @@ def test_a_writer_is_not_stopped_where_compaction_helps_in_time():
     assert "Stop" not in advice
 
 
+@pytest.mark.parametrize("rewriting", [True, False])
+def test_compaction_is_offered_for_writes_that_have_just_begun_to_make_history(rewriting):
+    found = diagnosed(live=15 * MIB, full_in=90.0, growing=(EVENTS,), rewriting=rewriting)
+    assert commands(found)[0].startswith("etcdmaint compact") is rewriting
+
+
 def test_no_change_is_advised_for_a_damaged_cluster():
     found = diagnosed(member(size=64, in_use=9, quota=64), alarms=frozenset(AlarmKind), live=MIB)
     assert commands(found) == []
