@@ -1,4 +1,4 @@
-# For whatever else makes runs by the clock: members that are not worth it are skipped, and the record is
+# A single run with thresholds: members that are not worth it are skipped, and the record is
 # deleted an hour after the run has finished. Do not give a ttl to a run that a GitOps tool keeps
 # applying: it would run again each time.
 apiVersion: etcd-operator.cozystack.io/v1alpha2
