@@ -26,9 +26,9 @@ _HEAD = """\
   says what to do.
 - A file and standard input are read up to a bound, and refused by their name beyond it: a value of
   16 MiB, a configuration file of an API server of 1 MiB, anything else of 4 MiB.
-- Only `operator`, `connect` (without `-o yaml`), `storage purge`, `storage verify-downgrade` and the flags
-  `--connection` and `--from-apiserver` need Kubernetes' libraries (the extra `operator`); for all others the
-  extra `cli` is enough.
+- These need the extra `operator`: `operator`, `connect` (without `-o yaml`), the `compression` and
+  `gateway` commands, `storage purge`, `storage verify-downgrade`, and the flags `--connection` and
+  `--from-apiserver`. For the others, the extra `cli` is enough.
 
 ## Exit codes
 

@@ -22,7 +22,7 @@ HEAD = """\
 Kubernetes 1.30 or newer is needed: the schemas compare sizes with CEL's `quantity()`, which API
 servers take since 1.29 (`library.Quantity` in k8s.io/apiserver, pkg/cel/environment/base.go), and that
 release still estimates the cost of finding an endpoint twice above its limit. A test asks 1.30's own
-validation of CRDs; no API server older than 1.37 was run. The
+validation of CRDs; the oldest API server that the tests start is 1.34, for the gateway. The
 operator judges by the same rules once more: an EtcdDefrag that was admitted by the older public CRD
 of that name and has such a fault ends with phase `Failed` and reason `InvalidSpec`.
 

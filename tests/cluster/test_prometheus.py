@@ -175,4 +175,5 @@ def test_the_forecast_is_a_column_and_a_line_of_the_status(
         check=False,
     )
     assert done.returncode == 0, done.stderr
-    assert f"In use: {column()}. File: full in " in done.stdout
+    assert f"Forecast for the data in use: {column()}." in done.stdout
+    assert "Forecast for the file: full in " in done.stdout

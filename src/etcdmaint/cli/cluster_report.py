@@ -66,7 +66,8 @@ class ClusterReport(ClusterSummary, CommandResult):
             print_line(f"No linearizable read is answered: {self.read_error}")
         print_line(self.compaction)
         if self.forecast is not None:
-            print_line(f"In use: {self.forecast.in_use}. File: {self.forecast.file}.")
+            print_line(f"Forecast for the data in use: {self.forecast.in_use}.")
+            print_line(f"Forecast for the file: {self.forecast.file}.")
         print_line(self._lock_line())
         if wide and self.checks:
             print_line()

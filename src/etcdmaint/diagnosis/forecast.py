@@ -95,7 +95,7 @@ def _forecast(
     if size >= quota:
         return Forecast("full", now)
     if len(sizes) < LEAST:
-        return Forecast(f"not known: {len(sizes)} of {LEAST} hours measured")
+        return Forecast(f"not known until {LEAST} hours are measured ({len(sizes)} so far)")
     pace = pace_of(sizes)
     left = (quota - size) / pace if pace > 0 else math.inf
     if left >= _FURTHEST.total_seconds():

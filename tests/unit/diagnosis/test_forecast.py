@@ -51,7 +51,10 @@ def test_a_leak_shows_within_six_hours_after_two_quiet_days() -> None:
 
 def test_nothing_is_forecast_before_six_hours_were_measured() -> None:
     samples, now = grown(lambda hour: 500 + 100 * hour, 1 / 3)
-    assert forecast_in_use(samples, QUOTA, now).text == "not known: 1 of 6 hours measured"
+    assert (
+        forecast_in_use(samples, QUOTA, now).text
+        == "not known until 6 hours are measured (1 so far)"
+    )
     samples, now = grown(lambda hour: 500 + 100 * hour, 5)
     assert forecast_in_use(samples, QUOTA, now).full_at is None
     samples, now = grown(lambda hour: 500 + 100 * hour, 6)
@@ -65,7 +68,10 @@ def test_a_restored_etcd_is_measured_anew() -> None:
         return 10_000 + int(600 * hour) if hour < 20 else int(600 * (hour - 20))
 
     samples, now = grown(lambda hour: 500 + 50 * (hour % 20), 22, revision=restored)
-    assert forecast_in_use(samples, QUOTA, now).text == "not known: 2 of 6 hours measured"
+    assert (
+        forecast_in_use(samples, QUOTA, now).text
+        == "not known until 6 hours are measured (2 so far)"
+    )
 
 
 def test_a_file_is_judged_since_its_last_defragmentation() -> None:
@@ -75,7 +81,9 @@ def test_a_file_is_judged_since_its_last_defragmentation() -> None:
         return 400 + 50 * hour if hour < 30 else 600 + 50 * (hour - 30)
 
     samples, now = grown(lambda _: 500, 32, churn=50, file=file)
-    assert forecast_file(samples, QUOTA, now).text == "not known: 2 of 6 hours measured"
+    assert (
+        forecast_file(samples, QUOTA, now).text == "not known until 6 hours are measured (2 so far)"
+    )
     samples, now = grown(lambda _: 500, 40, churn=50, file=file)
     assert hours_left(forecast_file(samples, QUOTA, now).full_at, now) == pytest.approx(19, abs=1)
     assert forecast_in_use(samples, QUOTA, now).full_at is None

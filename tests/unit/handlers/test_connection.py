@@ -211,7 +211,7 @@ def test_a_quota_is_the_members_own_and_else_the_connections(
 def test_a_status_keeps_hourly_sizes_and_forecasts_from_them() -> None:
     """They are written with the rest, and are no reason for a write."""
     found = obj(look(db_size_in_use=600 * MIB, db_size=700 * MIB))
-    assert found["status"]["forecast"]["inUse"] == "not known: 1 of 6 hours measured"
+    assert found["status"]["forecast"]["inUse"] == "not known until 6 hours are measured (1 so far)"
     for hour in range(1, 8):
         size = (600 + 100 * hour) * MIB
         grown = look(db_size_in_use=size, db_size=size + 100 * MIB)

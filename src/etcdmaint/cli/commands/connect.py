@@ -55,7 +55,7 @@ Json = dict[str, Any]
 @click.option(
     "--policy",
     is_flag=True,
-    help="Have etcd compacted every 5m as well, and defragmented each night and before it is full.",
+    help="Also have etcd compacted every 5m, and defragmented each night and above 80% of its quota.",
 )
 @output_option(
     console.YAML, console.JSON, default=None, help="Print the objects instead of creating them."

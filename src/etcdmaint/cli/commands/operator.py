@@ -48,13 +48,13 @@ _OPTIONS = (
     option("--lease-name", "Name of the Lease.", default="etcdmaint", type=NAME),
     option(
         "--lease-duration",
-        "After how long without a renewal another replica takes over.",
+        "How long other replicas wait after the last renewal of the Lease before taking over.",
         default="137s",
         type=DURATION,
     ),
     option(
         "--renew-deadline",
-        "After how long without a renewal this replica stops to act.",
+        "How long the leader tries to renew its Lease before it stops leading.",
         default="107s",
         type=DURATION,
     ),
@@ -68,20 +68,20 @@ _OPTIONS = (
     ),
     option(
         "--active-deadline",
-        "The least time that a run has, from its creation to its end; large members get more.",
+        "Time limit of a run, counted from its creation. It is extended for large members.",
         default="60m",
         type=DURATION,
     ),
     option(
         "--drain",
-        "How long SIGTERM waits for members in flight; less than the Pod's grace period.",
+        "How long to wait for running defragmentations on SIGTERM. Keep it below the Pod's grace period.",
         default="45s",
         type=WAIT,
     ),
     ADDRESS_MAP,
     option(
         "--take-over",
-        "Work on EtcdClusters although another controller for EtcdDefrag is there too.",
+        "Work on EtcdClusters even if another controller for EtcdDefrag is running.",
         is_flag=True,
     ),
     option(

@@ -314,7 +314,7 @@ spec:
                   description: >-
                     Whether leadership is moved to another voter before the leader is defragmented.
                     Always is the safe choice: clients keep their leases. A transfer may drop or
-                    delay a few writes in flight, so Auto does it only where the leader's turn is
+                    delay a few writes in flight, so Auto does it only where defragmenting the leader is
                     expected to last over 2 seconds, and Never does without.
                   type: string
                   enum: [Always, Auto, Never]

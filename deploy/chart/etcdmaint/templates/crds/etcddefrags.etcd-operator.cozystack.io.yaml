@@ -199,7 +199,7 @@ spec:
                   description: >-
                     Whether leadership is moved to another voter before the leader is defragmented.
                     Always is the safe choice: clients keep their leases. A transfer may drop or
-                    delay a few writes in flight, so Auto does it only where the leader's turn is
+                    delay a few writes in flight, so Auto does it only where defragmenting the leader is
                     expected to last over 2 seconds, and Never does without.
                   type: string
                   enum: [Always, Auto, Never]
@@ -274,12 +274,12 @@ spec:
                         type: string
                         pattern: ^[0-9a-f]{16}$
                       role:
-                        description: Its role when its turn came.
+                        description: Its role when the run reached it.
                         type: string
                         enum: [leader, follower, learner]
                       outcome:
                         description: >-
-                          Pending (its turn is to come, or with reason InFlight has begun), Skipped,
+                          Pending (not started, or in progress if the reason is InFlight), Skipped,
                           Defragmented or Failed.
                         type: string
                         enum: [Pending, Skipped, Defragmented, Failed]
@@ -312,7 +312,7 @@ spec:
                         type: integer
                         format: int64
                       startedAt:
-                        description: When its turn began.
+                        description: When its defragmentation began.
                         type: string
                         format: date-time
                       finishedAt:
