@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.health.survey import Survey
 from etcdmaint.health.versions import Action, find_hazards, parse_version
@@ -18,6 +20,9 @@ _STALLED_SECONDS = 4000.0
 def same_quota(survey: Survey) -> Check:
     """All members have the same quota: the smallest one stops the writes of all."""
     check = CheckName.SAME_QUOTA
+    if len(survey.observation.members) > 1:
+        # One quota that the user gave for all does not show that they are the same.
+        survey = replace(survey, quota_bytes=None)
     quotas = {name: survey.quota(member_id) for member_id, name, _ in survey.answers()}
     known = {name: max(quota, 0) for name, quota in quotas.items() if quota}
     told = ", ".join(
@@ -66,12 +71,24 @@ def compaction(survey: Survey) -> Check:
     revision = max((status.header.revision for _, _, status in survey.answers()), default=None)
     if compacted is None or revision is None:
         return CheckName.COMPACTION.not_checked("no member told how far history is compacted")
-    # A restart forgets the last compaction: then there was none since the oldest start.
-    last = max((each.last_compaction or 0 for each in metrics), default=0) or min(
-        (each.process_start for each in metrics if each.process_start), default=0
-    )
+    last = max((each.last_compaction or 0 for each in metrics), default=0)
+    last = last or _compacted_after(survey, compacted)
     idle = survey.latest.at - last if last else None
     return judge_compaction(revision - max(compacted, 0), idle, never=compacted <= 0)
+
+
+def _compacted_after(survey: Survey, compacted: int) -> float:
+    """Stand in for the time of the last compaction where no member tells it; 0 if nothing can."""
+    earlier = [each.compacted_revision for each in survey.earlier.members.values() if each]
+    if max(filter(None, earlier), default=compacted) < compacted:
+        return survey.earlier.at
+    # A restart forgets the time: then there was none since the oldest start. etcd 3.4 never tells it.
+    telling = (
+        survey.latest.members.get(member_id)
+        for member_id, _, status in survey.answers()
+        if compacted <= 0 or (parse_version(status.version) or ()) >= (3, 5)
+    )
+    return min((each.process_start for each in telling if each and each.process_start), default=0)
 
 
 def judge_compaction(kept: int, idle: float | None, *, never: bool) -> Check:

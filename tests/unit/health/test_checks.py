@@ -53,6 +53,16 @@ LONG_HISTORY = {"header": Header(1, 2, revision=50_000)}
 WAS_SLOW = {"before": {"wal_fsync": took(*SLOW)}, "wal_fsync": took(*SLOW, *FAST)}
 PENDING = {"before": {"proposals_pending": 40}, "proposals_pending": 40}
 LEARNER = observation(members=(member(1), member(2), member(3, is_learner=True)))
+
+
+def on_34(**changes):
+    """etcd 3.4 has no metric for the time of the last compaction."""
+    statuses = {
+        n: replace(status(n, db_size=MIB), version="3.4.40", **LONG_HISTORY) for n in (1, 2, 3)
+    }
+    return replace(survey(**changes), observation=observation(statuses=statuses))
+
+
 TABLE = [
     ("SameData", "urgent", replace(survey(), data=DIFFER)),
     ("SameData", "not checked", replace(survey(), data=Comparison(unchecked="no rights"))),
@@ -97,6 +107,10 @@ TABLE = [
     ("Compaction", "urgent", survey(LONG_HISTORY)),
     ("Compaction", "urgent", replace(survey(LONG_HISTORY), compacted_revision=0)),
     ("Compaction", "passed", survey(LONG_HISTORY, last_compaction=NOW - 3650)),
+    ("Compaction", "not checked", on_34()),
+    ("Compaction", "passed", on_34(before={"compacted_revision": 20}, seconds=900)),
+    ("Compaction", "urgent", replace(on_34(), compacted_revision=0)),
+    ("SameQuota", "not checked", replace(survey({"db_size_quota": 0}), quota_bytes=2048 * MIB)),
     ("Voters", "failed", replace(survey(), observation=LEARNER)),
 ]
 
