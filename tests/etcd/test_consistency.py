@@ -4,17 +4,21 @@ import asyncio
 import re
 import subprocess
 import sys
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.cli.connection import ConnectionOptions
 from etcdmaint.cli.hashing import compare_hashes_at
+from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Participant
 from etcdmaint.defrag.run import Target
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.compaction import condition_of
+from etcdmaint.handlers.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.health.consistency import Comparison, compare_members
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import LOCK, endpoints, patient
@@ -58,6 +62,14 @@ async def test_a_key_that_is_missing_at_the_same_revision_is_found(etcd_cluster_
     (found,) = (await compared(odd)).differences
     assert found.member_ids == (odd.id,)
     assert "number of keys" in found.message
+    async with await connect(cluster) as client:
+        deps = Mock(clock=SystemClock(), dial=AsyncMock(return_value=client))
+        deps.clusters.find = AsyncMock(return_value=Target(seeds=()))
+        ref = Mock(resource=ETCD_CONNECTIONS)
+        ref.name = "etcd"
+        monitor = EtcdMonitor(deps, ref, ConnectionIntervals(rpc_timeout=20))
+        for _ in range(2):
+            assert (await monitor.measure(1)).healthy.reason == "MembersDiffer"
 
 
 async def test_two_clusters_with_one_id_are_found_whichever_is_given_first(etcd_cluster_factory):

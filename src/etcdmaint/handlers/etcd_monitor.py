@@ -66,6 +66,7 @@ class EtcdMonitor:
         self._intervals = intervals
         self._generation = -1
         self._read_at = self._refreshed_at = self._probed_at = self._scraped_at = -math.inf
+        self._counted_at = -math.inf
         self._probe_error: EtcdError | None = None
         self._survey: Survey | None = None
         self._scrapes: deque[Scrape] = deque()
@@ -140,12 +141,19 @@ class EtcdMonitor:
         assert self.target is not None
         now = self._deps.clock.monotonic()
         whole = self._survey is None or now - self._scraped_at >= self._intervals.refresh_members
+        # A difference in the keys stops the compactor, so it must show here, and until it is gone.
+        count = (whole and now - self._counted_at >= self._intervals.refresh_members) or bool(
+            self._survey and self._survey.data.differences
+        )
+        if count:
+            self._counted_at = now
         survey = await take_survey(
             client,
             self._probe(client, self.target.kubernetes_prefix),
             now=self._deps.clock.now().timestamp(),
             timeout=self._intervals.rpc_timeout,
             quota_bytes=self.target.quota_bytes,
+            count_keys=count,
             previous=None if whole else self._survey,
         )
         if whole:
