@@ -373,3 +373,17 @@ async def test_a_store_without_any_key_can_be_compacted(etcd_cluster_factory):
         await ManualCompaction(20, 20).compact(voters, 1)
         with pytest.raises(RevisionCompacted):
             await voters[0].compact(1)
+
+
+def test_the_command_of_diagnose_works_beside_a_member_that_never_started(etcd_cluster_factory):
+    """Such a member has no name, only an ID."""
+    cluster = etcd_cluster_factory(
+        quota_backend_bytes=QUOTA, size=2, extra_arguments=["--strict-reconfig-check=false"]
+    )
+    fill(cluster, history)
+    cluster.etcdctl("member", "add", "late", "--peer-urls=http://127.0.0.1:0")
+    diagnose = [*command(cluster)[:-1], "diagnose"]
+    said = subprocess.run(diagnose, capture_output=True, text=True, check=False, env=patient())
+    done = rescue(cluster, "--yes", re.search(r"rescue (--accept-down=\w+)", said.stdout)[1])
+    assert done.returncode == 0, done.stderr
+    cluster.leader().gateway.put(b"again", b"writable")

@@ -10,7 +10,10 @@ _ADDRESSES = (
     "(one port-forward for each), or use --etcd-address-map"
 )
 _SILENT = f"{_ADDRESSES}; {ACCEPT_DOWN}"
-_ELECTION = "run this again after the election; if it does not end, ask `etcdmaint diagnose`"
+_ELECTION = (
+    "run this again after the election. If one member stays cut off from the others, stop it and name it "
+    "in --accept-down; `etcdmaint diagnose` shows which"
+)
 _BUSY = "run this again when that has finished"
 
 NEXT_STEPS = {
@@ -25,7 +28,8 @@ NEXT_STEPS = {
     "TLSFailed": "check --cacert, --cert and --key, and the member's own certificate; --accept-down MEMBER "
     "goes on without that member",
     "NoQuorum": f"start the members that are down; {_ADDRESSES}",
-    "MemberNotStarted": "start that member, or remove it with `etcdctl member remove ID`",
+    "MemberNotStarted": "start that member, remove it with `etcdctl member remove ID`, or go on without "
+    "it with --accept-down ID",
     "MemberBusy": "run this again when the member answers, or give a longer --command-timeout",
     "RaftLag": "run this again when the member has caught up, or stop it and name it in --accept-down",
     "CorruptAlarm": "save a snapshot, replace the member whose data differs, and then run "

@@ -170,9 +170,10 @@ def show_plan(findings: Findings, keep: float) -> None:
         print_line()
     kept = findings.head - findings.compacted
     when = f", after {format_duration(keep)}" if keep else ""
+    counted = f"{findings.live_keys} " if findings.live_keys else ""
     history = (
         f"drop history{when}: {kept} revisions are kept now, and the newest one of each of the "
-        f"{findings.live_keys} live keys stays; a client that watches from an older revision lists again"
+        f"{counted}live keys stays; a client that watches from an older revision lists again"
         if kept
         else "drop no history, there is none"
     )

@@ -67,16 +67,20 @@ class RunOptions:
             return ""
         timeout = connection.command_timeout
         async with await connection.open() as cluster:
-            known = {member.name: member.id for member in cluster.members}
-            named = (("--accept-down", self.accept_down), ("--member", self.rule.members))
+            members = cluster.members
+            known = set(map(str, members))
+            strange = {n for n in self.accept_down if not any(m.is_among([n]) for m in members)}
+            named = (("--accept-down", strange), ("--member", self.rule.members))
             for which, names in named:
-                if unknown := sorted(names - known.keys()):
+                if unknown := sorted(names - known):
                     there = ", ".join(sorted(known))
                     fault = f"{unknown[0]!r} is no member of this cluster; its members are {there}"
                     raise InvalidInput(which, fault)
             statuses = await cluster.statuses(timeout)
             up = {n: status for n, status in statuses.items() if isinstance(status, MemberStatus)}
-            down = sorted(name for name in self.accept_down if known[name] not in up)
+            down = sorted(
+                str(m) for m in members if m.is_among(self.accept_down) and m.id not in up
+            )
             if not down:
                 return ""
             _, turns = await ask_any(cluster, lambda client: read_turns(client, timeout=timeout))

@@ -69,7 +69,7 @@ async def _settle(lock: RunLock) -> bool:
     seen = await view.observe()
     for member in seen.down:
         record.note(
-            f"Member {member.name} is down and was left out: its file is as large as before, and may raise "
+            f"Member {member} is down and was left out: its file is as large as before, and may raise "
             "NOSPACE again when it is back. Defragment it then"
         )
     client = view.client(prefer=seen.leader)

@@ -7,6 +7,7 @@ them as etcd's own tools do).
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import takewhile
@@ -42,6 +43,11 @@ class Member:
     def started(self) -> bool:
         """False while etcd only knows of it: such a row has neither name nor client URLs."""
         return bool(self.name or self.client_urls)
+
+    def is_among(self, names: Collection[str]) -> bool:
+        """Whether it is named: by its name, its ID, or both as where two members share a name."""
+        shown = format_id(self.id)
+        return any(n in names for n in (str(self), shown, f"{self.id:x}", f"{self.name}-{shown}"))
 
     def __str__(self) -> str:
         return self.name or format_id(self.id)

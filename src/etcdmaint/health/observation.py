@@ -114,7 +114,7 @@ async def observe(
     names = dict(names or {})
     first = await cluster.statuses(timeout)
     silent = {member_id for member_id, found in first.items() if isinstance(found, EtcdError)}
-    down = tuple(m for m in cluster.members if m.id in silent and m.name in accept_down)
+    down = tuple(m for m in cluster.members if m.id in silent and m.is_among(accept_down))
     members = tuple(member for member in cluster.members if member not in down)
     if any(member.id in silent for member in members):
         return Observation(members=members, statuses=first, names=names, down=down)

@@ -8,6 +8,7 @@ known to fit are tried before, since that may save the history. After an interru
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, Protocol
 
@@ -18,10 +19,11 @@ from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.defrag.steps import only_skipped
 from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.errors import LockHeld, StopRequested, UnsafeEtcdVersion
+from etcdmaint.errors import EtcdError, LockHeld, RPCTimeout, StopRequested, UnsafeEtcdVersion
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
+from etcdmaint.health.availability import ArmedAlarm
 from etcdmaint.health.consistency import MembersDiffer, require_same_data
 from etcdmaint.health.versions import refused_releases
 from etcdmaint.quantities import format_duration
@@ -59,7 +61,7 @@ class Findings:
 
     `full`: the members whose NOSPACE alarm is armed. `holder`: who has the cluster's lock, which is to be
     broken. `untold`: the last step of an earlier rescue is missing. `head` is the newest revision, and
-    history is compacted to `compacted`; `live_keys` keep their newest revision in any case.
+    history is compacted to `compacted`; `live_keys` (0 if not counted) keep their newest revision.
     `unsafe_versions`: the members' releases that may not be defragmented.
     """
 
@@ -117,9 +119,11 @@ class Rescue:
             if full and await self._may_defragment_first(connection):
                 rows = await self._dry_run(defragment=True)
             compacted = await self.history.compacted(client)
-            keys = await client.range(
-                b"\0", b"\0", count_only=True, timeout=self.deps.timing.rpc_timeout
-            )
+            timeout = self.deps.timing.rpc_timeout
+            keys = await client.range(b"\0", timeout=timeout)
+            # Millions of keys take long to count, and only the plan shows their number.
+            with suppress(RPCTimeout):
+                keys = await client.range(b"\0", b"\0", count_only=True, timeout=timeout)
             return Findings(
                 rows=rows,
                 full=full,
@@ -198,19 +202,19 @@ class Rescue:
             if not await self._armed(connection):
                 self.reporter.say("another client has disarmed NOSPACE: no history is dropped")
                 return False
-        await require_same_data(connection.cluster, timeout=self.deps.timing.rpc_timeout)
+        await require_same_data(
+            connection.cluster, timeout=self.deps.timing.rpc_timeout, skip=connection.down
+        )
         if self.deps.stop.is_set():
             message = "stopped before any history was dropped"
             raise RunOver(Ending.STOPPED, StopRequested.reason, message)
         self.reporter.say(f"compacting to revision {head}, on every member")
         cluster = connection.cluster
-        reachable = voters_of(cluster)
         # A member that is down compacts when it is back; any other that cannot be asked ends the rescue.
         voters = [
             cluster.client(member.id)
             for member in cluster.members
-            if not member.is_learner
-            and (member.id in reachable or member.name not in self.deps.request.accept_down)
+            if not member.is_learner and member.id not in connection.down
         ]
         await self.history.compact(voters, head)
         self._compacted = head
@@ -241,12 +245,18 @@ class Rescue:
         return await Sweep(deps, break_lock=break_lock, connect=self.connect).run()
 
     async def _armed(self, connection: ClusterConnection) -> tuple[str, ...]:
-        """Name the members whose NOSPACE alarm is armed."""
-        await connection.cluster.refresh()
-        alarms = await connection.client().alarms(timeout=self.deps.timing.rpc_timeout)
-        names = {member.id: str(member) for member in connection.cluster.members}
+        """Name the members whose NOSPACE alarm is armed, and note which ones are accepted as down."""
+        cluster, timeout = connection.cluster, self.deps.timing.rpc_timeout
+        await cluster.refresh()
+        if accepted := self.deps.request.accept_down:
+            # A member whose disk hangs keeps its connection.
+            statuses = await cluster.statuses(timeout)
+            named = (member.id for member in cluster.members if member.is_among(accepted))
+            connection.down = frozenset(i for i in named if isinstance(statuses[i], EtcdError))
+        alarms = await connection.client().alarms(timeout=timeout)
+        names = {member.id: str(member) for member in cluster.members}
         armed = (alarm.member_id for alarm in alarms if alarm.kind is AlarmKind.NOSPACE)
-        return tuple(sorted(names.get(member_id, "the cluster") for member_id in armed))
+        return tuple(sorted(ArmedAlarm(AlarmKind.NOSPACE, i, names.get(i)).owner for i in armed))
 
     async def _holder(self, client: MemberClient) -> str:
         """Say which other client holds the cluster's lock, and since when (D61, D64)."""

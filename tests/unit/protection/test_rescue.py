@@ -12,8 +12,9 @@ import pytest
 
 from etcdmaint.cli.rescue_report import result_of
 from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.errors import RPCTimeout
 from etcdmaint.protection.rescue import Findings, Rescue, Rescued
-from tests.unit.defrag.pretended import MIB, Rival, World, timeless
+from tests.unit.defrag.pretended import MIB, PretendedClient, Rival, World, timeless
 
 HEAD = 10
 
@@ -267,3 +268,37 @@ def test_members_that_begin_to_differ_during_the_wait_keep_their_history():
     seen = Diverging(world)
     done = timeless(heal(world, seen))
     assert (done.reason, seen.cut, world.nospace) == ("MembersDiffer", 0, True)
+
+
+def test_keys_that_take_too_long_to_count_do_not_stop_a_rescue(monkeypatch):
+    read = PretendedClient.range
+
+    async def slow(client, *keys, **options):
+        if options.get("count_only"):
+            raise RPCTimeout("no answer")
+        return await read(client, *keys, **options)
+
+    monkeypatch.setattr(PretendedClient, "range", slow)
+    world = full(live=True)
+    assert timeless(look(world, FakeHistory(world))).head == world.revision
+    assert timeless(heal(world, FakeHistory(world))).ending is Ending.DONE
+
+
+def test_a_member_that_hangs_with_an_open_connection_can_be_accepted_as_down(monkeypatch):
+    free, compact = PretendedClient._free, FakeHistory.compact
+
+    async def hanging(client, timeout):
+        if client._member.id == 3:
+            raise RPCTimeout("no answer")
+        await free(client, timeout)
+
+    async def on_each(history, members, revision):
+        for member in members:
+            await member.status(timeout=1)
+        await compact(history, members, revision)
+
+    monkeypatch.setattr(PretendedClient, "_free", hanging)
+    monkeypatch.setattr(FakeHistory, "compact", on_each)
+    world = full(live=True)
+    rescue = rescuing(world, FakeHistory(world), accept_down=frozenset({"m3"}))
+    assert timeless(rescue.carry_out(0)).ending is Ending.DONE
