@@ -33,14 +33,13 @@ def test_that_a_counter_tells_whether_an_object_compresses_is_said_plainly() -> 
 
 
 def test_the_way_back_is_told_step_by_step() -> None:
-    """R148, R155, R181, R195: in this order, by an Eager migration; and never delete, go forward."""
+    """R148, R155, R195: in this order; and never delete, go forward."""
     text = " ".join((DOCS / "how-to" / "verify-a-downgrade.md").read_text().split())
     steps = (
-        "deselect the resources in the policy of *every* API server and restart",
-        "migrate each resource",
-        "wait until the migration has succeeded",
-        "`rewrite: OnWrite`",
-        "`storage verify-downgrade` is what comes then",
+        "Remove the resources from the policy of *every* API server, and restart",
+        "Create a StorageVersionMigration for each resource",
+        "Wait until every migration has succeeded",
+        "Run `storage verify-downgrade`",
         "Never delete an object because its frame cannot be read: go forward",
     )
     places = [text.find(step) for step in steps]
