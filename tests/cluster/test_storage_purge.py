@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 import time
 from pathlib import Path
 
@@ -10,8 +11,10 @@ import pytest
 import yaml
 
 from etcdmaint.cli import console
+from etcdmaint.cli.commands import diagnose
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
+from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import PatientCommandLine, endpoints
 from tests.unit.cli.commandline import Said, one_sentence
@@ -193,6 +196,46 @@ def test_events_in_an_etcd_of_their_own_are_purged(
         flags = (endpoints(events), f"--kubeconfig={plane.kubeconfig()}")
         said = etcdmaint("storage", "purge", "events", "--writer=acme", "--yes", *flags)
         assert "1 of 1 events were deleted" in said.out, said.everything
+
+
+def test_the_advice_of_diagnose_leads_from_a_full_etcd_to_one_that_works(
+    tmp_path: Path,
+    etcdmaint: PatientCommandLine,
+    etcd_cluster_factory: EtcdClusterFactory,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
+    etcd = etcd_cluster_factory(size=1, quota_backend_bytes=16 << 20)
+    with ControlPlane(tmp_path, etcd=etcd) as plane:
+        monkeypatch.setenv("KUBECONFIG", str(plane.kubeconfig()))
+        path = "/api/v1/namespaces/default/events"
+
+        def report(source: str) -> dict:
+            event = {
+                "metadata": {"generateName": "e-"},
+                "involvedObject": {"namespace": "default"},
+                "source": {"component": source},
+                "message": "m" * 100_000,
+            }
+            return plane.api.request("POST", f"{path}?fieldManager={source}", event)
+
+        def diagnosis() -> dict:
+            return dict(json.loads(etcdmaint("diagnose", "-ojson", endpoints(etcd)).out))
+
+        report("before")
+        with pytest.raises(ApiError, match="space exceeded"):
+            all(report("acme") for _ in range(1000))
+        steps = diagnosis()["findings"][0]["steps"]
+        commands = [shlex.split(step["command"])[1:] for step in steps if step["command"]]
+        assert [words[0] for words in commands] == ["storage", "rescue"]
+        for words in commands:
+            said = etcdmaint(*words, "--yes")
+            assert said.code == 0, said.everything
+        report("after")
+        left = {each["source"].get("component") for each in plane.api.request("GET", path)["items"]}
+        assert left & {"before", "acme", "after"} == {"before", "after"}
+        checks = {each["name"]: each["result"] for each in diagnosis()["checks"]}
+        assert (checks["Alarms"], checks["Space"]) == ("passed", "passed")
 
 
 def test_who_may_not_delete_is_told_at_once(

@@ -171,15 +171,48 @@ def test_history_is_blamed_on_its_bytes_and_not_on_the_latest_writer(
 
 def test_deleted_keys_are_history_too(start):
     scene = start(size=1, quota_backend_bytes=4 * MIB)
-    scene.fill(lambda n: b"queue/jobs/%d" % n)
+    scene.fill(lambda n: b"queue/jobs/%d" % n, b"x" * 15_000)
     scene.gateway.delete(b"queue/", b"queue0")
     worst = scene.diagnose()
     assert (worst["cause"][:13], worst["evidence"][0]["resource"]) == (
         "old revisions",
         "queue/jobs/",
     )
+    assert worst["evidence"][0]["sampled"]
     scene.follow("rescue")
     scene.assert_works()
+
+
+def test_a_compaction_without_a_defragmentation_of_every_member(start):
+    scene = start(size=2, quota_backend_bytes=4 * MIB, extra_arguments=())
+    scene.fill(lambda n: b"/app/%d" % (n % 3))
+    revision = scene.gateway.post("/v3/kv/range", {"key": "AA=="})["header"]["revision"]
+    scene.cluster.etcdctl("compact", "--physical", revision)
+    # Whether etcd reports the pages as free yet depends on when it commits.
+    assert re.match(
+        "(free|surplus) pages|not known .* may be free pages", scene.diagnose()["cause"]
+    )
+    scene.gateway.post("/v3/maintenance/defragment", {})
+    assert re.match("free pages|surplus pages .* etcd-1 lacks a defrag", scene.diagnose()["cause"])
+    scene.follow("rescue")
+    scene.assert_works()
+
+
+@pytest.mark.parametrize("at", [277, 0], ids=["missed", "met"])
+def test_a_few_large_values_do_not_mislead_a_sample(start, monkeypatch, at):
+    monkeypatch.setattr(inventory, "READ_WHOLE_BYTES", 0)
+    scene = start(size=1)
+    small, large = objects.event("e", "quiet"), objects.event("e", "acme", MIB)
+    keys = [b"/registry/events/a/%04d" % n for n in range(3000)]
+    plant(scene.cluster, [(key, large if n % 500 == at else small) for n, key in enumerate(keys)])
+    scene.gateway.post("/v3/maintenance/defragment", {})
+    scene.restart(scene.cluster.members[0], f"--quota-backend-bytes={7 * MIB}")
+    worst = scene.diagnose()
+    assert worst["cause"].startswith("live data")
+    assert [(each["writer"], each["objects"]) for each in worst["evidence"]] == [("acme", 6)]
+    if at:
+        monkeypatch.setattr(inventory, "_READ_SECONDS", 0)
+        assert scene.diagnose()["cause"].startswith("not known")
 
 
 def test_the_live_data_of_another_application_is_never_purged(start):
@@ -277,20 +310,28 @@ def test_an_expired_certificate_is_not_called_down(start, tmp_path):
 def test_a_second_member_that_never_starts_costs_the_majority(start):
     scene = start(size=1)
     with closing(Ports()) as ports:
-        scene.gateway.post(
-            "/v3/cluster/member/add", {"peerURLs": [f"http://127.0.0.1:{ports.take()}"]}
-        )
+        peer = f"http://127.0.0.1:{ports.take()}"
+        scene.gateway.post("/v3/cluster/member/add", {"peerURLs": [peer], "isLearner": True})
+        assert re.search("never started.*no other learner can join", scene.diagnose()["summary"])
+        assert "member promote" not in scene.said.out
+        scene.cluster.etcdctl(*re.search(r"`etcdctl (member remove \w+)`", scene.advice)[1].split())
+        scene.assert_works()
+
+        peer = f"http://127.0.0.1:{ports.take()}"
+        scene.gateway.post("/v3/cluster/member/add", {"peerURLs": [peer]})
         wait_until(lambda: not scene.gateway.status().leader, "no leader", 30)
         worst = scene.diagnose("--command-timeout=5s")
         assert worst["state"] == "NO MAJORITY"
         assert "has never started. 1 of 2 members answer" in worst["summary"]
+        assert (peer in scene.advice, "member remove" in scene.advice) == (True, False)
         scene.restart(scene.cluster.members[0], re.search(r"--force[\w-]+", scene.advice)[0])
     scene.assert_works()
 
 
 def test_endpoints_of_two_clusters_and_of_none(start):
-    scene, other = start(size=1), start(size=1).cluster
+    scene, other = start(size=1), start(size=2).cluster
     assert scene.diagnose(endpoints(other))["state"] == "DAMAGED"
+    assert all(url in scene.findings[0]["summary"] for url in other.client_urls)
     scene.cluster.members[0].stop()
     assert scene.diagnose()["state"] == "UNKNOWN"
     assert scene.said.code != 0

@@ -106,10 +106,10 @@ def _finding(check: Check, lead: str, *steps: Step) -> Finding:
 
 def _failed_checks(facts: Facts) -> Iterator[Finding]:
     explained: set[CheckName] = set()
-    if facts.silent:
+    if any(member.error and not member.defragmenting for member in facts.members):
         explained.add(CheckName.VOTERS)
-        if facts.majority is False:
-            explained |= {CheckName.LEADER, CheckName.PROPOSALS}
+    if facts.silent and facts.majority is False:
+        explained |= {CheckName.LEADER, CheckName.PROPOSALS}
     for check in facts.checks:
         if check.has_failed and check.name in _ADVICE.keys() - explained:
             lead, advice = _ADVICE[check.name]

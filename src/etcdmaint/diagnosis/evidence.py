@@ -29,6 +29,7 @@ def of_summary(report: ClusterSummary) -> Facts:
         alarms=frozenset(report.alarms).union(*(member.alarms for member in report.members)),
         armed_alarms=report.armed_alarms,
         checks=report.checks,
+        just_compacted=bool(history and history.compacted_revision and history.kept <= 2),
         never_compacted=history.kept if history and not history.compacted_revision else 0,
     )
 
@@ -38,7 +39,7 @@ def with_live(facts: Facts, live: Usage, samples: Sequence[ResourceSample]) -> F
     resources = {group.resource for group in live.groups.counts}
     counted = {each.group.resource: each for each in samples if each.group.resource in resources}
     largest = _significant(
-        _stored(counted[group.resource], sum(each.bytes for each in samples))
+        _stored(counted[group.resource], max(live.bytes, sum(each.bytes for each in samples)))
         if group.resource in counted
         else Evidence(
             resource=group.resource,

@@ -110,16 +110,21 @@ class Examination:
             facts = evidence.with_live(facts, found.live, found.samples)
         if facts.live is None or (history := self.report.history) is None:
             return facts
-        rest = max(in_use - facts.live, 0)
         async with self._trying("Whose the old revisions are", self.counting_seconds / 2):
             await found.count_old(history.compacted_revision, history.revision)
+        if found.estimated and 3 * (in_use - facts.live - found.old_bytes) > in_use:
+            async with self._trying("Whether a few values are large", self.counting_seconds / 2):
+                await found.recount_live()
+                facts = evidence.with_live(facts, found.live, found.samples)
+        rest = max(in_use - found.live.bytes, 0)
         old = attributed = min(found.old_bytes, rest)
         metrics = self.survey.latest.members.get(member_id)
-        if metrics and metrics.put_bytes and not history.compacted_revision and not found.samples:
+        if metrics and metrics.put_bytes and not history.compacted_revision and not found.estimated:
             # Everything that was ever written is still there.
-            old = max(old, min(metrics.put_bytes - facts.live, rest))
+            old = max(old, min(metrics.put_bytes - found.live.bytes, rest))
         if 2 * attributed > old:
             rewritten = evidence.of_old(found.old, attributed, self.keyspace, self.decrypt_for)
+            rewritten = tuple(replace(each, sampled=found.old_sampled) for each in rewritten)
             facts = replace(facts, rewritten=rewritten)
         if 10 * rest > in_use:
             async with self._trying("How many leases there are", self.counting_seconds / 2):

@@ -43,6 +43,8 @@ class Evidence:
     objects: int = 0
     bytes: int | None = None
     percent: int = 0
+    sampled: bool = False
+    """Whether `objects` counts only those of a sample."""
 
     @property
     def place(self) -> str:
@@ -59,7 +61,7 @@ class Evidence:
         parts = [
             f"{self.percent}%",
             f"about {format_bytes(self.bytes)}" if self.bytes else "",
-            f"{self.objects} object{'s' if self.objects > 1 else ''}",
+            f"{'at least ' if self.sampled else ''}{self.objects} object{'s' if self.objects > 1 else ''}",
             f"by {self.writer}" if self.writer else "",
         ]
         return f"{self.place}: {', '.join(filter(None, parts))}"
@@ -122,6 +124,8 @@ class Facts:
     """Bytes of what etcd stores beside keys, by name."""
     slack: int = 0
     """Bytes of partly filled pages. Only a file shows them."""
+    just_compacted: bool = False
+    """Whether next to nothing was written after the revision of the last compaction."""
     leases: int = 0
     growing: tuple[Evidence, ...] = ()
     """The `writers`, by their bytes."""

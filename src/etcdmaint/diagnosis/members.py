@@ -113,12 +113,14 @@ def silent(facts: Facts) -> Iterator[Finding]:
                 steps=(Step("Wait for it, and do not restart it:", facts.command("status")),),
             )
         elif member.error and member.role == "learner":
+            unstarted = member.unreachable is Unreachable.NOT_STARTED
+            fault = "was added and has never started" if unstarted else "cannot be reached"
             summary = (
-                f"learner {member.name} cannot be reached. It does not count for the majority."
+                f"learner {member.name} {fault}. It does not count for the majority, but by default "
+                "no other learner can join while it is listed."
             )
-            yield Finding(
-                State.AT_RISK, summary, f"{member.error}.", steps=(*_advice([member]), again)
-            )
+            steps = _advice([member], removable=facts.majority is not False)
+            yield Finding(State.AT_RISK, summary, f"{member.error}.", steps=(*steps, again))
 
 
 def _majority(facts: Facts) -> tuple[State, str]:
@@ -144,9 +146,19 @@ def _majority(facts: Facts) -> tuple[State, str]:
 
 def _advice(members: list[MemberReport], *, removable: bool = True) -> list[Step]:
     names: dict[Unreachable, list[str]] = {}
+    steps = []
     for member in members:
-        names.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(member.name)
-    steps = [Step(f"{', '.join(them)}: {why.advice}") for why, them in names.items()]
+        if member.unreachable is Unreachable.NOT_STARTED:
+            # It has no name yet: only its peer URL tells which host it is.
+            steps.append(
+                Step(
+                    f"{member.name}: Start it with --initial-cluster-state=existing, and check that the "
+                    f"others reach it at {', '.join(member.peer_urls) or 'its peer URL'}."
+                )
+            )
+        else:
+            names.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(member.name)
+    steps += [Step(f"{', '.join(them)}: {why.advice}") for why, them in names.items()]
     if Unreachable.OTHER_CLUSTER in names:
         steps.append(_REJOIN)
     if Unreachable.REFUSED in names:

@@ -11,12 +11,13 @@ from etcdmaint.diagnosis.fragmentation import defrag_command, is_due
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.diagnosis.time_left import HISTORY_SECONDS
 from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.observation import SETTLED_LAG
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.health.versions import refused_releases
 from etcdmaint.quantities import format_bytes, rough_duration
 
 LIVE, OLD, FREE, UNEXPLAINED = "live data", "old revisions", "free pages", "not explained"
-SLACK = "unused space in pages"
+SLACK, SURPLUS = "unused space in pages", "surplus pages"
 LEASES, USERS, METADATA = "leases", "users and roles", "etcd's own records"
 
 # etcd arms NOSPACE when the file and one request together exceed the quota.
@@ -56,7 +57,27 @@ def account(facts: Facts, member: MemberReport) -> dict[str, int]:
     }.items():
         parts[name] = min(measured, left)
         left -= parts[name]
+    if leaner := _leaner(facts, member):
+        parts[SURPLUS] = min((member.db_size_in_use or 0) - (leaner.db_size_in_use or 0), left)
+        left -= parts[SURPLUS]
     return {**parts, FREE: member.reclaimable or 0, UNEXPLAINED: left}
+
+
+def _leaner(facts: Facts, member: MemberReport) -> MemberReport | None:
+    """The member that holds the same data in the fewest pages, if it needs a quarter less.
+
+    etcd counts freed pages as in use until a later commit, and for as long as a snapshot is read.
+    """
+    if facts.differences or AlarmKind.CORRUPT in facts.alarms:
+        return None
+    found = (
+        each
+        for each in facts.measured
+        if each.lag is not None
+        and each.lag <= SETTLED_LAG
+        and 0 < 4 * (each.db_size_in_use or 0) < 3 * (member.db_size_in_use or 0)
+    )
+    return min(found, key=lambda each: each.db_size_in_use or 0, default=None)
 
 
 def full(facts: Facts) -> Iterator[Finding]:
@@ -127,6 +148,14 @@ def _explain(
     cause = f"{'not known' if most == UNEXPLAINED else most} ({told})."
     if most == LEASES:
         cause += f" etcd holds {facts.leases} leases."
+    elif most == SURPLUS and (leaner := _leaner(facts, member)):
+        size = format_bytes(leaner.db_size_in_use or 0)
+        cause += f" {leaner.name} needs only {size}: {member.name} lacks a defragmentation."
+    elif most == UNEXPLAINED and facts.just_compacted:
+        cause += (
+            " These may be free pages that a defragmentation gives back: history is compacted, and etcd "
+            "counts its pages as in use until it writes again."
+        )
     steps = [_stop(evidence, armed=armed)] if evidence else []
     if most in _ADVICE:
         steps.append(Step(_ADVICE[most]))
@@ -135,7 +164,7 @@ def _explain(
         cause += " Dropping history will not suffice."
     if 0 < NEARLY_FULL * quota < parts[LIVE] and evidence:
         steps.append(_deletion(facts, evidence[0]))
-    if most not in (OLD, FREE, SLACK, UNEXPLAINED):
+    if most not in (OLD, FREE, SLACK, SURPLUS, UNEXPLAINED):
         steps.append(Step(f"If all of it is needed, {_RAISE}"))
     return cause, evidence, steps
 

@@ -57,6 +57,7 @@ class MemberReport:
     raft_applied_index: int | None = None
     reclaimable_percent: float | None = None
     quota_source: str | None = None
+    peer_urls: tuple[str, ...] = ()
 
     @property
     def may_be_down(self) -> bool:
@@ -245,6 +246,7 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
         member_id=member.id,
         endpoint=endpoint,
         role=role,
+        peer_urls=tuple(member.peer_urls),
         quota=survey.quota(member.id),
         quota_source=next((source for source, quota in quotas.items() if quota), None),
         unreachable=why_unreachable(answer) if isinstance(answer, EtcdError) else None,

@@ -133,17 +133,20 @@ async def newest(answers: MemberLists, timeout: float) -> MemberList:
 
 def check_one_cluster(answers: MemberLists, cluster_id: int) -> None:
     """Raise where the answers are of different clusters, or not of this one (0: any)."""
-    found = {
-        a.header.cluster_id: c.endpoint for c, a in answers.items() if isinstance(a, MemberList)
-    }
+    found: dict[int, list[str]] = {}
+    for client, answer in answers.items():
+        if isinstance(answer, MemberList):
+            found.setdefault(answer.header.cluster_id, []).append(str(client.endpoint))
     if len(found) > 1:
-        where = ", ".join(f"{format_id(cluster)} at {at}" for cluster, at in found.items())
+        where = ", ".join(
+            f"{format_id(cluster)} at {' and '.join(at)}" for cluster, at in found.items()
+        )
         raise ClusterNotHealthy("MixedClusters", f"endpoints lead to different clusters: {where}")
-    for other, at in found.items():
+    for other, (at, *_) in found.items():
         if cluster_id not in (0, other):
             raise errors.WrongMember(
                 f"{at} is now of cluster {format_id(other)}, not {format_id(cluster_id)}",
-                endpoint=str(at),
+                endpoint=at,
                 observed=Unreachable.OTHER_CLUSTER,
             )
 

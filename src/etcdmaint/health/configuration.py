@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.health.survey import Survey
-from etcdmaint.health.versions import Action, find_hazards, parse_version
+from etcdmaint.health.versions import Action, find_data_defects, find_hazards, parse_version
 from etcdmaint.quantities import format_bytes, rough_duration
 
 MANY_REVISIONS = 10_000
@@ -53,9 +53,11 @@ def known_defects(survey: Survey) -> Check:
     check = CheckName.KNOWN_DEFECTS
     releases = sorted({status.version for _, _, status in survey.answers()})
     found = [hazard for each in releases if parse_version(each) for hazard in find_hazards(each)]
-    if found:
-        urgent = any(action is Action.REFUSE for action, _ in found)
-        return check.failed(". ".join(text for _, text in found), urgent=urgent)
+    number = len(survey.observation.voters)
+    losses = [text for each in releases for text in find_data_defects(each, voters=number)]
+    if found or losses:
+        urgent = bool(losses) or any(action is Action.REFUSE for action, _ in found)
+        return check.failed(". ".join(losses + [text for _, text in found]), urgent=urgent)
     if not all(map(parse_version, releases)):
         return check.not_checked("a member's release has no version number")
     return check.unless_missing(survey.silent, f"none is listed for {', '.join(releases)}")

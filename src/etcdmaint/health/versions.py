@@ -1,4 +1,4 @@
-"""etcd releases whose defragmentation is known to go wrong, as data (D17).
+"""etcd releases with known defects, as data (D17).
 
 Each row names the defect, the releases that have it and the first good one of that line. `REFUSE` means
 that data can be lost; `WARN` that it can be lost only together with something else that the gate or the
@@ -70,6 +70,30 @@ HAZARDS = (
     ),
 )
 
+_AUTH = "with authentication on, a new member can end up with different data (etcd#14571)"
+# These lose data without a defragmentation, so they are reported and block nothing.
+_DATA_DEFECTS = (
+    Hazard(
+        Action.WARN,
+        "a crash under load leaves members with different data (etcd#13766)",
+        fixed=((3, 5, 3),),
+        introduced=(3, 5, 0),
+    ),
+    Hazard(
+        Action.WARN,
+        "with authentication on, a restart can leave members with different data (etcd#11651)",
+        fixed=((3, 4, 8),),
+        introduced=(3, 4, 0),
+    ),
+    Hazard(Action.WARN, _AUTH, fixed=((3, 4, 22),), introduced=(3, 4, 20)),
+    Hazard(Action.WARN, _AUTH, fixed=((3, 5, 6),), introduced=(3, 5, 5)),
+)
+_SINGLE_VOTER = Hazard(
+    Action.WARN,
+    "a crash of the only voter can lose an acknowledged write (etcd#14370)",
+    fixed=((3, 4, 21), (3, 5, 5)),
+)
+
 
 def parse_version(text: str) -> Version | None:
     """`3.5.4` or `3.7.0-rc.1` as three numbers; None for anything else."""
@@ -79,6 +103,16 @@ def parse_version(text: str) -> Version | None:
 
 def find_hazards(text: str) -> tuple[tuple[Action, str], ...]:
     """What is known against defragmenting this release: the action and a sentence for each defect."""
+    return _matching(text, HAZARDS)
+
+
+def find_data_defects(text: str, *, voters: int) -> list[str]:
+    """A sentence for each defect by which this release loses data in ordinary operation."""
+    defects = (*_DATA_DEFECTS, _SINGLE_VOTER) if voters == 1 else _DATA_DEFECTS
+    return [sentence for _, sentence in _matching(text, defects)] if parse_version(text) else []
+
+
+def _matching(text: str, hazards: Iterable[Hazard]) -> tuple[tuple[Action, str], ...]:
     version = parse_version(text)
     if version is None:
         return ((Action.WARN, f"the release {text[:40]!r} is not known to this program"),)
@@ -87,7 +121,7 @@ def find_hazards(text: str) -> tuple[tuple[Action, str], ...]:
             hazard.action,
             f"etcd {text}: {hazard.defect}; the first good release is {'.'.join(map(str, good))}",
         )
-        for hazard in HAZARDS
+        for hazard in hazards
         if (good := hazard.first_good(version)) is not None
     )
 

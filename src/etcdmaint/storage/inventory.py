@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import heapq
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import aclosing, suppress
 
 from etcdmaint.compression.resources import Keyspace
@@ -37,8 +37,8 @@ Weighted = list[tuple[KeyValue, int]]
 class Inventory:
     """Measures one member that has `in_use` bytes. Its methods raise EtcdError and KmsUnavailable.
 
-    `live` is exact where `samples` is empty. `old` has the larger estimate of old revisions so far, and
-    `old_bytes` their size.
+    `live` is exact unless it is `estimated`; `samples` has the resources that were only sampled. `old` has the
+    larger estimate of old revisions so far, `old_bytes` their size, and `old_sampled` whether keys are missing.
     """
 
     def __init__(
@@ -52,6 +52,7 @@ class Inventory:
         self.samples: list[ResourceSample] = []
         self.old: Weighted = []
         self.old_bytes = 0
+        self.estimated = self.old_sampled = False
         self._client = client
         self._in_use = in_use
         self._reading = keyspace, decrypt_for
@@ -69,11 +70,38 @@ class Inventory:
                 return
             self.live, self._rewritten, self._rewritten_bytes = Usage(*self._reading), [], 0
         self.samples = await sample(self._client, *self._reading)
+        self.estimated = True
         for each in self.samples:
-            weights, read = Counter[KeyValue](), len(each.entries)
-            for place, entry in enumerate(each.entries):
-                weights[entry] += each.values * (place + 1) // read - each.values * place // read
-            self._add((+weights).items())
+            self._add(_weighted(each.entries, each.values))
+        if 3 * self.live.bytes > 4 * self._in_use:
+            # The sample has met a rare large value, and taken it for many.
+            await self.recount_live()
+
+    async def recount_live(self) -> None:
+        """Replace samples, which can miss a few large values, by what can be read in a few seconds.
+
+        The resources that look smallest come first: they are quickly read unless they hide such values.
+        """
+        live, left = Usage(*self._reading), list(self.samples)
+        reader, clock = RangeReader(self._client, low_memory=True), asyncio.get_running_loop().time
+        deadline, cut = clock() + _READ_SECONDS, False
+        unread: Weighted = []
+        while left and not cut:
+            each, read = left.pop(), 0
+            chunks = reader.read(*each.span, 0)
+            try:
+                async with asyncio.timeout_at(deadline), aclosing(chunks):
+                    async for chunk in chunks:
+                        read += len(chunk.entries)
+                        for entry in chunk.entries:
+                            live.add(entry)
+            except TimeoutError:
+                cut, unread = True, _weighted(each.entries, each.values - read)
+        for each in left:
+            unread += _weighted(each.entries, each.values)
+        for entry, number in unread:
+            live.add(entry, number)
+        self.live, self.samples, self.estimated = live, left, cut
 
     def _add(self, entries: Iterable[tuple[KeyValue, int]]) -> None:
         for entry, number in entries:
@@ -113,7 +141,7 @@ class Inventory:
                     middle = (max(entry.create_revision, compacted) + entry.mod_revision) // 2
                     typical = await self._at(entry.key, middle)
                 found.append((typical or entry, number * (entry.version - first)))
-        self._offer(found, self._rewritten_bytes / max(covered, 1))
+        self._offer(found, self._rewritten_bytes / max(covered, 1), sampled=self.estimated)
 
     async def _from_latest(self, oldest: int, revision: int, rest: int) -> None:
         """Each update or deletion makes one revision old: read some of those."""
@@ -134,16 +162,25 @@ class Inventory:
                 found.append((replaced, step))
             if change.version == 0:
                 found.append((change, step))
-        self._offer(found, kept / number)
+        self._offer(found, kept / number, sampled=step > 1)
 
-    def _offer(self, found: Weighted, scale: float) -> None:
+    def _offer(self, found: Weighted, scale: float, *, sampled: bool) -> None:
         size = round(scale * sum(size_of(entry) * number for entry, number in found))
         if size > self.old_bytes:
             self.old, self.old_bytes = found, size
+            self.old_sampled = sampled or scale > 1
 
     async def _at(self, key: bytes, revision: int) -> KeyValue | None:
         answer = await self._client.range(key, revision=revision, serializable=True)
         return answer.kvs[0] if answer.kvs else None
+
+
+def _weighted(entries: Sequence[KeyValue], values: int) -> Weighted:
+    """Divide so many values evenly among the entries of a sample."""
+    weights, read = Counter[KeyValue](), len(entries)
+    for place, entry in enumerate(entries):
+        weights[entry] += values * (place + 1) // read - values * place // read
+    return list((+weights).items())
 
 
 def _earlier_bytes(weighted: tuple[KeyValue, int]) -> int:

@@ -51,6 +51,7 @@ class ResourceSample:
     bytes: int
     entries: tuple[KeyValue, ...] = field(default=(), repr=False, compare=False)
     """What was read; each stands for the same number of values."""
+    span: Span = field(default=(b"", b""), repr=False, compare=False)
 
 
 async def sample(
@@ -91,7 +92,7 @@ async def _sampled(
         in_group = await _in_namespace(client, span, count, namespace, most)
     size = pages.bytes * count // _PACKED
     group = Group(groups[0].resource, namespace, by)
-    return ResourceSample(group, number / len(read), count, in_group, size, tuple(read))
+    return ResourceSample(group, number / len(read), count, in_group, size, tuple(read), span)
 
 
 async def _in_namespace(

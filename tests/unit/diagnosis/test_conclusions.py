@@ -238,3 +238,10 @@ def test_a_component_of_kubernetes_is_not_to_be_stopped() -> None:
     full = member(size=64, in_use=64, quota=64)
     found = diagnosed(full, alarms=FULL, live=MIB, rewritten=(replace(EVENTS, writer="kubelet"),))
     assert found.findings[0].steps[0].text.startswith("Find out why kubelet writes so much")
+
+
+@pytest.mark.parametrize(("lag", "cause"), [(0, "surplus pages"), (5000, "not known")])
+def test_only_a_member_that_has_caught_up_shows_what_the_data_needs(lag: int, cause: str) -> None:
+    lean = replace(member("m1", 2, 2, quota=64), lag=lag)
+    found = diagnosed(member(size=64, in_use=60, quota=64), lean, alarms=FULL, live=MIB)
+    assert found.findings[0].cause.startswith(cause)

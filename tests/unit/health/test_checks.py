@@ -1,5 +1,6 @@
 """Each check, on a healthy survey in which one thing is changed."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -16,6 +17,7 @@ from etcdmaint.health.checks import run_checks
 from etcdmaint.health.consistency import Comparison, Difference
 from etcdmaint.health.result import CheckName
 from etcdmaint.health.survey import Scrape, Survey
+from etcdmaint.health.versions import find_data_defects
 
 from .observations import MIB, member, observation, status
 
@@ -103,6 +105,8 @@ TABLE = [
     ("SameQuota", "urgent", survey({"db_size_quota": -1})),
     ("SameRelease", "failed", survey({"version": "3.7.2"})),
     ("SameRelease", "urgent", survey({"version": "3.6.9"})),
+    ("KnownDefects", "urgent", survey({"version": "3.4.21"})),
+    ("KnownDefects", "failed", survey({"version": "3.4.22"})),
     ("KnownDefects", "urgent", survey({"version": "3.5.1"})),
     ("Compaction", "urgent", survey(LONG_HISTORY)),
     ("Compaction", "urgent", replace(survey(LONG_HISTORY), compacted_revision=0)),
@@ -135,3 +139,20 @@ def test_every_check_is_run_and_can_fail():
 def test_members_that_differ_are_not_healthy():
     healthy = measurement_of(replace(survey(), data=DIFFER)).healthy
     assert (healthy.status, healthy.reason) == (False, "MembersDiffer")
+
+
+@pytest.mark.parametrize(
+    ("release", "voters", "issues"),
+    [
+        ("3.4.7", 3, ["11651"]),
+        ("3.4.19", 3, []),
+        ("3.4.20", 1, ["14571", "14370"]),
+        ("3.5.2", 3, ["13766"]),
+        ("3.5.3", 3, []),
+        ("3.5.4", 1, ["14370"]),
+        ("3.5.5", 1, ["14571"]),
+        ("3.5.6", 1, []),
+    ],
+)
+def test_releases_that_lose_data_are_those_that_etcd_announced(release, voters, issues):
+    assert re.findall(r"#(\d+)", " ".join(find_data_defects(release, voters=voters))) == issues
