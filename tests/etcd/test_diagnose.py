@@ -109,7 +109,7 @@ def test_full_of_events_that_the_printed_commands_would_delete(
     number = int(cluster.etcdctl("get", f"{prefix}/events/", "--prefix", "--count-only", "-w=fields")
                  .stdout.partition('"Count" : ')[2])  # fmt: skip
     assert evidence["objects"] == number
-    assert evidence["bytes"] > 15 * MIB
+    assert evidence["bytes"] == pytest.approx((number - 40) * len(value), rel=0.15)
     there = "" if prefix == "/registry" else "--storage-prefix=/tenant/ "
     purge = f"storage purge events --namespace=shop --writer=acme-scaler {there}--endpoints="
     assert purge in screen
@@ -121,7 +121,7 @@ def test_free_pages(etcd_cluster_factory: EtcdClusterFactory, etcdmaint: Command
     screen, found = diagnose(etcdmaint, cluster)
     assert found["state"] == "WORKS"
     assert "are free pages" in screen
-    assert "etcdDatabaseHighFragmentationRatio" in screen
+    assert "etcdDatabaseHighFragmentationRatio" not in screen, "it needs 100 MiB in use"
     command = re.search(r"etcdmaint (defrag .*)", screen)
     assert command
     said = etcdmaint(*command[1].split())

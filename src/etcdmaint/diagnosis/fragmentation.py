@@ -18,10 +18,15 @@ from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.health.versions import refused_releases
 from etcdmaint.quantities import format_bytes, rough_duration
 
 # As in the alert etcdDatabaseHighFragmentationRatio.
 _FRAGMENTED, _FRAGMENTED_BYTES = Fraction(1, 2), 100 << 20
+_UNSAFE = Step(
+    "This release can lose data if a member crashes while it is defragmented. Upgrade first, or save a "
+    "snapshot and accept that with --allow-unsafe-version."
+)
 
 
 def fragmented(facts: Facts) -> Iterator[Finding]:
@@ -42,6 +47,7 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
         State.WORKS,
         text,
         steps=(
+            *unsafe_warning(facts),
             Step(
                 f"Give them back to the disk. This starts at once, and blocks one member at a time for about "
                 f"{defrag_duration(facts)}:",
@@ -60,7 +66,7 @@ def _sizes(member: MemberReport) -> MemberSizes:
 def _alerts(member: MemberReport) -> bool:
 
     sizes = _sizes(member)
-    return is_fragmented(_FRAGMENTED, sizes) and sizes.db_size > _FRAGMENTED_BYTES
+    return is_fragmented(_FRAGMENTED, sizes) and (member.db_size_in_use or 0) > _FRAGMENTED_BYTES
 
 
 def is_due(member: MemberReport) -> bool:
@@ -76,7 +82,18 @@ def defrag_command(facts: Facts, *flags: str) -> str:
     due = (member.reclaimable or 0 for member in facts.measured if is_due(member))
     if any(free <= DEFAULT_FREE_SPACE_ABOVE for free in due):
         flags = (*flags, "--quota-usage-above=80%", "--fragmentation-above=50%")
-    return facts.command("defrag", *flags)
+    return facts.command("defrag", *flags, *unsafe_flags(facts))
+
+
+def unsafe_flags(facts: Facts) -> list[str]:
+    """The flag without which these releases are not defragmented."""
+    releases = refused_releases(each.version for each in facts.members if each.version)
+    return [f"--allow-unsafe-version={','.join(releases)}"] if releases else []
+
+
+def unsafe_warning(facts: Facts) -> list[Step]:
+    """What that flag accepts. It goes before each command that has the flag."""
+    return [_UNSAFE] if unsafe_flags(facts) else []
 
 
 def defrag_duration(facts: Facts) -> str:

@@ -5,7 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
-from etcdmaint.diagnosis.fragmentation import defrag_command, defrag_duration, is_due
+from etcdmaint.diagnosis.fragmentation import (
+    defrag_command,
+    defrag_duration,
+    is_due,
+    unsafe_warning,
+)
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
@@ -72,6 +77,7 @@ def not_connected(error: EtcdmaintError) -> Finding:
 def silent(facts: Facts) -> Iterator[Finding]:
     """Some members do not answer. The advice follows what each connection showed."""
     again = Step("See whether every member answers:", facts.command("status"))
+    blocked = sum(bool(member.defragmenting) for member in facts.voters)
     if missing := facts.silent:
         state, consequence = _majority(facts)
         steps = _advice(missing, removable=state is State.AT_RISK and bool(facts.accept_down))
@@ -83,13 +89,14 @@ def silent(facts: Facts) -> Iterator[Finding]:
             steps.append(
                 Step(
                     "No member can be removed without a majority. Only if the majority is lost for good, "
-                    "copy the data directories, then restore a snapshot or restart one member with "
-                    "--force-new-cluster: "
+                    "stop all members and copy their data directories. Then restore a snapshot, or start one "
+                    "member with --force-new-cluster and add the others again empty: "
                     "https://etcd.io/docs/v3.6/op-guide/recovery/"
                 )
             )
         elif facts.accept_down and not facts.alarms and any(map(is_due, facts.measured)):
             text = "If it stays down, and the others must give space back now (each one stalls for {}):"
+            steps += unsafe_warning(facts)
             steps.append(
                 Step(text.format(defrag_duration(facts)), defrag_command(facts, *facts.accept_down))
             )
@@ -101,9 +108,10 @@ def silent(facts: Facts) -> Iterator[Finding]:
             summary = f"member {names} was added and has never started. {consequence}"
         cause = " ".join(f"{member.error}." for member in missing)
         yield Finding(state, summary, cause, steps=(*steps, again))
-    # A single member has its majority back when its defragmentation ends.
-    elif facts.majority is False and not any(member.defragmenting for member in facts.voters):
-        summary = "each member answers, but etcd as a whole does not: it takes no writes."
+    # If the majority needs a blocked member, it is back when that defragmentation ends.
+    elif facts.majority is False and 2 * blocked < len(facts.voters):
+        who = "most members answer" if blocked else "each member answers"
+        summary = f"{who}, but etcd as a whole does not: it takes no writes."
         yield Finding(State.NO_MAJORITY, summary, steps=(Step(CHECK_PEERS), again))
     for member in facts.members:
         if member.defragmenting:

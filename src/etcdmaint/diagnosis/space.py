@@ -7,13 +7,12 @@ from collections.abc import Iterator
 
 from etcdmaint.compression.resources import BUILT_IN
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State, Step
-from etcdmaint.diagnosis.fragmentation import defrag_command, is_due
+from etcdmaint.diagnosis.fragmentation import defrag_command, is_due, unsafe_flags, unsafe_warning
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.diagnosis.time_left import HISTORY_SECONDS
+from etcdmaint.diagnosis.time_left import BY_OPERATOR, HISTORY_SECONDS
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import SETTLED_LAG
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
-from etcdmaint.health.versions import refused_releases
 from etcdmaint.quantities import format_bytes, rough_duration
 
 LIVE, OLD, FREE, UNEXPLAINED = "live data", "old revisions", "free pages", "not explained"
@@ -31,10 +30,8 @@ _NEVER_PURGED = (
 )
 _RAISE = "raise --quota-backend-bytes and restart the members one at a time."
 _IS_IT_A_BURST = Step("Run `diagnose` again in some minutes: this may be a short burst.")
-_UNSAFE = Step(
-    "This release can lose data if a member crashes while it is defragmented. Upgrade first, or save a "
-    "snapshot and accept that with --allow-unsafe-version."
-)
+# A few seconds of writes prove no risk that is further away.
+_FAR_SECONDS = 6 * 3600
 _ADVICE = {
     LEASES: "Find the client that grants leases and does not revoke them (`etcdctl lease list`, `etcdctl lease "
     "timetolive --keys`). Revoke those without keys: revoking a lease deletes its keys.",
@@ -88,12 +85,16 @@ def full(facts: Facts) -> Iterator[Finding]:
     parts, soon, told = account(facts, member), "", f"{member.name} has {member.size_of_quota}."
     if facts.full_in is not None:
         soon = f"full in about {rough_duration(_rounded(facts.full_in))}, {facts.full_by}"
+    state = State.READ_ONLY if armed else State.AT_RISK
     if armed:
         summary = f"{facts.armed(AlarmKind.NOSPACE)}: etcd takes no writes. {told}"
     elif member.usage > NEARLY_FULL:
         summary = f"etcd is nearly full. {told}" + (f" It is {soon}." if soon else "")
     elif soon:
         summary = f"etcd is {soon}. {told}"
+        far = (facts.full_in or 0) > _FAR_SECONDS
+        if far and facts.full_by != BY_OPERATOR and not facts.never_compacted:
+            state = State.BUSY
     elif facts.never_compacted and 0 < (member.quota or 0) < 4 * parts[OLD]:
         summary = f"this etcd has never been compacted, and its history fills it. {told}"
     else:
@@ -105,9 +106,7 @@ def full(facts: Facts) -> Iterator[Finding]:
         steps += _reclaim(facts, member, parts)
     if 4 * parts[OLD] > (member.db_size or 0) or (soon and facts.never_compacted):
         steps.append(lasting_compaction(facts))
-    yield Finding(
-        State.READ_ONLY if armed else State.AT_RISK, summary, cause, evidence, tuple(steps)
-    )
+    yield Finding(state, summary, cause, evidence, tuple(steps))
 
 
 def _explain(
@@ -176,15 +175,9 @@ def _rescue(facts: Facts) -> Iterator[Step]:
         yield Step("Leave out --accept-down for each member that you can bring back first.")
     elif facts.silent:
         yield Step("Make every member reachable from here, as their own finding says.")
-    if unsafe := _unsafe_release(facts):
-        yield _UNSAFE
+    yield from unsafe_warning(facts)
     again = "Make etcd accept writes again. Only old revisions are lost:"
-    yield Step(again, facts.command("rescue", *flags, *unsafe))
-
-
-def _unsafe_release(facts: Facts) -> list[str]:
-    releases = refused_releases(each.version for each in facts.members if each.version)
-    return [f"--allow-unsafe-version={','.join(releases)}"] if releases else []
+    yield Step(again, facts.command("rescue", *flags, *unsafe_flags(facts)))
 
 
 def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Iterator[Step]:
@@ -197,11 +190,11 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     if not facts.silent:
         text = "Give free space back to the disk. This starts at once, and blocks one member at a time:"
         if is_due(member) and not (history or deleted):
+            yield from unsafe_warning(facts)
             yield Step(text, defrag_command(facts))
         elif member.usage > NEARLY_FULL:
-            if unsafe := _unsafe_release(facts):
-                yield _UNSAFE
-            yield Step(text, facts.command("defrag", "--all", *unsafe))
+            yield from unsafe_warning(facts)
+            yield Step(text, facts.command("defrag", "--all", *unsafe_flags(facts)))
     if facts.full_in is not None:
         yield Step(
             f"If the writes must go on, {_RAISE} See who writes what, live:", facts.command("top")
@@ -222,8 +215,9 @@ def lasting_compaction(facts: Facts) -> Step:
         return Step(
             "Check that kube-apiserver compacts: its --etcd-compaction-interval must not be 0 (default: 5m)."
         )
+    lead = "Keep" if facts.live is not None else "Unless kube-apiserver compacts this etcd, keep"
     return Step(
-        "Keep history short: start each member with --auto-compaction-mode=periodic and "
+        f"{lead} history short: start each member with --auto-compaction-mode=periodic and "
         "--auto-compaction-retention=5m, or as much history as its clients need and its quota holds."
     )
 
@@ -265,9 +259,9 @@ def _deletion(facts: Facts, most: Evidence) -> Step:
     if (
         built_in
         or resource in _NEVER_PURGED
-        or resource.startswith("(")
+        or resource.startswith(("(", "-"))
         or not scope
-        or most.percent < 30
+        or most.percent <= 50
     ):
         return Step(text)
     scope += [f"--storage-prefix={prefix}"] if prefix else []

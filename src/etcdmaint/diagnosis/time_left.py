@@ -8,6 +8,7 @@ from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.storage.activity import Activity
 from etcdmaint.storage.usage import file_bytes
 
+BY_OPERATOR = "as the operator has measured for hours"
 SOON_SECONDS = 72 * 3600.0
 HISTORY_SECONDS = 600.0
 """kube-apiservers keep between five and ten minutes of history."""
@@ -27,7 +28,7 @@ def time_left(
         moments = (report.forecast.in_use_full_at, report.forecast.file_full_at)
         left = [(each - datetime.now(UTC)).total_seconds() for each in moments if each]
         if left and min(left) < SOON_SECONDS:
-            return max(min(left), 0.0), "as the operator has measured for hours"
+            return max(min(left), 0.0), BY_OPERATOR
     return seconds, source
 
 

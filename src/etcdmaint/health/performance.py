@@ -17,6 +17,8 @@ from etcdmaint.quantities import rough_duration
 RECENT_SECONDS = 900.0
 """The window of etcd's own alerts on raft."""
 _LEADER_CHANGES = 4
+# Since the start, and a day: more than rolling restarts explain.
+_MANY_CHANGES, _DAILY_CHANGES = 20, 4
 _FAILED_A_SECOND = 5
 # Fewer slow operations may be those of a member's start, or of one defragmentation.
 _ENOUGH = 5
@@ -149,6 +151,8 @@ def leader_changes(survey: Survey) -> Check:
             text += f" ({recent} {member.recently})"
         if member.uptime and member.seconds < RECENT_SECONDS:
             recent = max(recent, int(total * min(RECENT_SECONDS / member.uptime, 1)))
+            if total >= _MANY_CHANGES and total * 86400 > _DAILY_CHANGES * member.uptime:
+                return check.failed(text, urgent=recent >= _LEADER_CHANGES)
         return check.failed(text) if recent >= _LEADER_CHANGES else check.passed(text)
 
     return _of_each(check, survey, judge)

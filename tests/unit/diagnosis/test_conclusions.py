@@ -125,6 +125,17 @@ CASES = {
         diagnosed(member(), replace(down("m1"), defragmenting=True), member("m2"), live=MIB), State.BUSY,
         "m1 is being defragmented", [f"etcdmaint status {FLAGS}"],
     ),
+    "no majority beside a defragmentation": (
+        diagnosed(member(), replace(down("m1"), defragmenting=True), member("m2"), majority=False),
+        State.NO_MAJORITY, "most members answer", [],
+    ),
+    "free pages in a release that defrag refuses": (
+        diagnosed(replace(member(size=567, in_use=117), version="3.5.5"), live=MIB), State.WORKS, "free pages",
+        [f"etcdmaint defrag --allow-unsafe-version=3.5.5 {FLAGS}"],
+    ),
+    "a burst": (
+        diagnosed(full_in=250_000.0, full_by="if as much is written", live=MIB), State.BUSY, "full in", [],
+    ),
     "busy": (
         diagnosed(writes_per_second=300.0, bytes_per_second=9e5, writers=(EVENTS,), live=MIB), State.BUSY,
         "300 writes and 878.9Ki a second, nearly all of them by one writer", [f"etcdmaint top {FLAGS}"],
@@ -184,8 +195,17 @@ def test_live_data_that_cannot_be_purged_is_not_suggested_to_be(resource: str) -
         (60, 0, EVENTS),
         (60, 640, EVENTS),
         (60, 64, replace(EVENTS, namespace="", writer="")),
+        (60, 64, replace(EVENTS, percent=40)),
+        (60, 64, replace(EVENTS, resource="--yes")),
     ],
-    ids=["a rescue is enough", "unknown quota", "raised quota", "a whole resource"],
+    ids=[
+        "a rescue is enough",
+        "unknown quota",
+        "raised quota",
+        "a whole resource",
+        "a minor part",
+        "a flag",
+    ],
 )
 def test_no_purge_is_advised_without_proof(live, quota, evidence):
     full = member(size=64, in_use=64, quota=quota)
@@ -245,3 +265,8 @@ def test_only_a_member_that_has_caught_up_shows_what_the_data_needs(lag: int, ca
     lean = replace(member("m1", 2, 2, quota=64), lag=lag)
     found = diagnosed(member(size=64, in_use=60, quota=64), lean, alarms=FULL, live=MIB)
     assert found.findings[0].cause.startswith(cause)
+
+
+def test_keys_that_were_not_counted_may_be_those_of_kubernetes() -> None:
+    step = diagnosed(never_compacted=250_000, live=None).findings[0].steps[-1]
+    assert step.text.startswith("Unless kube-apiserver compacts")
