@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import base64
 import json
+import time
+from functools import partial
 
 import yaml
 
@@ -37,6 +39,9 @@ def prepare(node):
     # The commands wait for the API servers' own compaction.
     node.connect_api_servers([*ENCRYPTING, "--etcd-compaction-interval=10s"], "1.38")
     node.apply(*(realistic(kind, number, 20_000) for kind in PREFIXES for number in range(100)))
+    busy = {"metadata": {"name": "busy", "namespace": "kube-public"}}
+    node.apply(*(realistic(kind, 0, 0) | busy for kind in PREFIXES))
+    node.etcdctl("defrag", "--command-timeout=60s")
 
 
 def follow(node, section):
@@ -48,7 +53,14 @@ def follow(node, section):
             wait_until(lambda: install in log.read_text() or running.poll(), "the steps", 120.0)
             for index in range(len(kubeadm.ADDRESSES)):
                 said += node.run(*_typed(index, install), timeout=700.0).stdout
-            assert running.wait(400.0) == 0
+                wanted = [each <= index for each in range(len(kubeadm.ADDRESSES))]
+                wait_until(
+                    partial(_reports, node, wanted), f"the status says {wanted}", 120.0, pause=1.0
+                )
+            wait_until(
+                lambda: _write(node) or running.poll() is not None, "the end", 400.0, pause=2.0
+            )
+            assert running.returncode == 0
         except BaseException as error:
             running.kill()
             error.add_note(log.read_text())
@@ -56,6 +68,18 @@ def follow(node, section):
     said = log.read_text() + said + "".join(node.run(*_typed(0, each)).stdout for each in others)
     print(said)
     return said
+
+
+def _reports(node, wanted):
+    """Whether the operator's Pod tells the API servers apart."""
+    status = node.get("scconf", "--namespace=kube-system", "kube-etcd")["status"]
+    return [each.get("current") for each in status["apiServers"]] == wanted
+
+
+def _write(node):
+    """Without a write to its resource, a StorageVersionMigration waits a minute for a bookmark."""
+    change = ("annotate", "--overwrite", "configmap/busy", "widget/busy", f"at={time.time()}")
+    node.run("kubectl", "--namespace=kube-public", *change, check=False)
 
 
 def _typed(index, command):

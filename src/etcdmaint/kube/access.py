@@ -6,7 +6,6 @@ API server as the same user. Tokens and keys stay inside; nothing here is ever l
 
 from __future__ import annotations
 
-import copy
 import logging
 import os
 from dataclasses import dataclass, replace
@@ -48,17 +47,17 @@ class ApiAccess:
 
     configuration: Configuration
     namespace: str
+    url: str = ""
 
     @property
     def server(self) -> str:
         """Its URL."""
-        return str(self.configuration.host)
+        return self.url or str(self.configuration.host)
 
     def at(self, url: str) -> ApiAccess:
         """The same user at another API server; at this one where the URL is empty."""
-        configuration = copy.copy(self.configuration)
-        configuration.host = url.rstrip("/") or self.server
-        return replace(self, configuration=configuration)
+        # Not in a copy of the configuration: in a Pod, reading the token sets its host back to the Service.
+        return replace(self, url=url.rstrip("/") or self.url)
 
     @property
     def insecure(self) -> bool:

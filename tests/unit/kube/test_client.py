@@ -287,6 +287,8 @@ async def test_a_pod_uses_its_service_account_and_reads_a_rotated_token(
     assert found.configuration.ssl_ca_cert == str(ca)
     assert found.namespace == "system"
     assert await found.authorization() == "bearer first"
+    one = found.at("https://10.0.0.11:6443")
+    assert (await one.authorization(), one.server) == ("bearer first", "https://10.0.0.11:6443")
     token.write_text("second")
     monkeypatch.setattr(incluster_config.datetime, "datetime", _Tomorrow)
     assert await found.authorization() == "bearer second"
