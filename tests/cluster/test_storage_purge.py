@@ -223,11 +223,16 @@ def test_the_advice_of_diagnose_leads_from_a_full_etcd_to_one_that_works(
             return dict(json.loads(etcdmaint("diagnose", "-ojson", endpoints(etcd)).out))
 
         report("before")
-        with pytest.raises(ApiError, match="space exceeded"):
-            all(report("acme") for _ in range(1000))
-        steps = diagnosis()["findings"][0]["steps"]
+        # The first time, so many pages can be free that nothing needs to be deleted.
+        for _ in range(3):
+            etcd.etcdctl("defrag", "--command-timeout=60s")
+            etcd.etcdctl("alarm", "disarm")
+            with pytest.raises(ApiError, match="space exceeded"):
+                all(report("acme") for _ in range(1000))
+        worst = diagnosis()["findings"][0]
+        steps = worst["steps"]
         commands = [shlex.split(step["command"])[1:] for step in steps if step["command"]]
-        assert [words[0] for words in commands] == ["storage", "rescue"]
+        assert [words[0] for words in commands] == ["storage", "rescue"], worst
         for words in commands:
             said = etcdmaint(*words, "--yes")
             assert said.code == 0, said.everything
