@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from etcdmaint.cli.exits import one_line, printable
+from etcdmaint.cli.signals import interruptible
 from etcdmaint.quantities import format_bytes
 
 if TYPE_CHECKING:
@@ -175,7 +176,8 @@ def program() -> str:
 def confirm(question: str, otherwise: str = "nothing was changed") -> bool:
     """Ask on the terminal. Without a yes it says what is so `otherwise`."""
     try:
-        answer = click.confirm(question, err=True)
+        with interruptible():
+            answer = click.confirm(question, err=True)
     except click.Abort as abort:
         # click raises the same for a Ctrl-C and for the end of the input.
         if not isinstance(abort.__context__, EOFError):

@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 import os
 import signal
+import threading
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from typing import Any, TypeVar
 
@@ -97,3 +98,22 @@ def _answered(answers: Mapping[signal.Signals, Callable[[], object]]) -> Iterato
         for number in heard:
             loop.remove_signal_handler(number)
             signal.signal(number, before[number])
+
+
+@contextlib.contextmanager
+def interruptible() -> Iterator[None]:
+    """Have these signals raise KeyboardInterrupt in a call that blocks the event loop, such as a question."""
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    heard = [each for each in numbers if signal.getsignal(each) is not signal.SIG_IGN]
+    # The loop must not answer the same signal later: it would cancel the command's clean-up.
+    wakeup = signal.set_wakeup_fd(-1)
+    before = {each: signal.signal(each, signal.default_int_handler) for each in heard}
+    try:
+        yield
+    finally:
+        signal.set_wakeup_fd(wakeup)
+        for each, handler in before.items():
+            signal.signal(each, handler)
