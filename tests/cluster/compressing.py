@@ -137,7 +137,7 @@ class Compressing:
         where = ["--connection=kube-system/kube-etcd", f"--kubeconfig={self.plane.kubeconfig()}"]
         with subprocess.Popen(
             [*NAMELESS, "etcdmaint", *words, *where],
-            stdin=subprocess.DEVNULL,
+            stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

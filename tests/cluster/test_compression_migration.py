@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import signal
 import uuid
 
 import pytest
@@ -13,6 +14,7 @@ from etcdmaint.compression.frame import is_framed
 from tests.cluster.compressing import MIGRATIONS, OBJECT, compressing
 from tests.cluster.objects import condition, create, runs
 from tests.cluster.operators import until
+from tests.cluster.storing import WIDGETS
 from tests.controlplane.kubeapi import ApiError
 from tests.etcd.gateways import GatewayProcess
 from tests.kms_plugin import KmsPlugin
@@ -192,6 +194,12 @@ def test_the_way_from_a_gateway_rewrites_no_value(etcd_cluster_factory, tmp_path
         said = it.etcdmaint("gateway", "enable", "configmaps", "--yes", code=1)
         assert "compress by themselves" in said
 
+        assert "does not serve it" in it.etcdmaint(
+            "compression", "disable", "a.example.com", code=1
+        )
+        it.request("DELETE", OBJECT)
+        assert "stop compressing all else" in it.etcdmaint("compression", "enable", "cm", code=1)
+
 
 def test_install_waits_for_the_lease_refuses_a_missing_server_and_undoes_a_failure(
     etcd_cluster_factory, tmp_path
@@ -213,6 +221,15 @@ def test_install_waits_for_the_lease_refuses_a_missing_server_and_undoes_a_failu
         )
         it.request("DELETE", f"{leases}/down")
 
+        for number in (signal.SIGINT, signal.SIGTERM):
+            with it.running("compression", "install") as asking:
+                said = ""
+                while "[y/N]" not in said and asking.poll() is None:
+                    said += asking.stdout.read(1)
+                asking.send_signal(number)
+                assert asking.wait(60) == 130, said
+            assert not it.request("GET", f"{leases}/{lease}")["spec"]["holderIdentity"]
+
         held = {"holderIdentity": "host-2", "leaseDurationSeconds": 600}
         it.request("PATCH", f"{leases}/{lease}", {"spec": held})
         with it.running("compression", "install", "--yes", "--timeout=5s") as installing:
@@ -227,15 +244,21 @@ def test_install_waits_for_the_lease_refuses_a_missing_server_and_undoes_a_failu
         assert not it.request("GET", f"{leases}/{lease}")["spec"]["holderIdentity"]
 
 
-def test_frames_in_a_second_etcd_are_not_verified(etcd_cluster_factory, tmp_path):
+def test_frames_of_a_resource_that_is_not_served_or_in_a_second_etcd_are_not_verified(
+    etcd_cluster_factory, tmp_path
+):
     etcd, second = etcd_cluster_factory(size=1), etcd_cluster_factory(size=1)
     flags = [f"--etcd-servers-overrides=/configmaps#{second.client_urls[0]}"]
     with compressing(tmp_path, etcd, extra_arguments=flags) as it:
-        it.change("enable", "configmaps")
+        it.change("enable", "configmaps", "widgets.example.com")
         it.fill("configmaps", range(1))
-        assert "configmaps had frames, and are not stored in this etcd" in it.change(
-            "disable", code=15
-        )
+        it.fill("widgets", range(1))
+        it.plane.apply(WIDGETS.replace("served: true", "served: false"))
+        assert "does not serve widgets.example.com" in it.change("disable", code=1)
+        it.plane.apply(WIDGETS)
+        it.wait("Migrated", "NotAllowed")
+        said = it.etcdmaint("compression", "disable", "--yes", "--history=1s", code=15)
+        assert "configmaps had frames, and are not stored in this etcd" in said
 
 
 def test_below_1_38_enable_points_to_the_gateway(plane, etcdmaint):

@@ -70,6 +70,7 @@ class Installer:
         change = Installation.prepare(manifest, pod, file.data, SystemClock().now())
         if has_policy(server, file.policy) and not change.changes:
             console.print_line(f"API server {server.address} has loaded this policy already.")
+            print_kubeadm_steps(manifest.flags, manifest.flags, change.file)
             return None
         if running := await unfinished(self._plane.api):
             raise LockHeld(

@@ -96,7 +96,7 @@ class Follower:
             elif generation_of(found) != generation_of(self._obj):
                 raise click.ClickException("another client has changed the policy: run this again")
             elif status.observed_generation != generation_of(found) or status.migration is None:
-                message = "the operator has not seen the change yet"
+                message = "waiting for the operator; if this lasts, check that its Pods are ready"
             elif status.migration.hash != self._policy.hash:
                 raise click.ClickException(
                     "the operator renders another file for this policy: use the same release of etcdmaint"
@@ -164,11 +164,21 @@ class _Writer:
         await self._etcd.scanner.spend(sum(value.size for value in values))
         left = iter(values)
 
+        told = False
+
+        def retrying(error: Exception) -> None:
+            nonlocal told
+            if not told:
+                told = True
+                console.print_note(f"trying again for two minutes: {error}")
+
         async def work() -> None:
             for value in left:
                 if at := self._plane.scope.keyspace.locate(value.key):
                     try:
-                        await migrate_object(self._plane.api, self._resource, at, value.revision)
+                        await migrate_object(
+                            self._plane.api, self._resource, at, value.revision, retrying
+                        )
                     except (Forbidden, Rejected) as error:
                         self.refused.append(f"{shown(value.key)}: {error}")
                 self.sent += 1

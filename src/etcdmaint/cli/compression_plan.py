@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import AsyncIterator, Collection, Sequence
-from contextlib import ExitStack, asynccontextmanager, closing, suppress
+from contextlib import ExitStack, asynccontextmanager, closing
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -131,6 +132,8 @@ class ControlPlane:
         else:
             verdict, share = fits(rows, usage), usage.share(sum(row.growth for row in rows))
             if verdict.status:
+                if any(row.growth_unknown for row in rows):
+                    console.print_line("Unknown sizes are counted as the largest that they can be.")
                 console.print_line(
                     f"Uncompressed, the current objects fit: {share:.0%} of etcd's quota would be in use. "
                     "Old revisions of objects that change often grow too, and that is not counted."
@@ -162,10 +165,14 @@ async def control_plane(
 
 
 def _keys_of_host(manifest: Path) -> EncryptionChain | None:
-    path = None
-    # Any other host has no such manifest.
-    with suppress(InvalidInput):
+    # Any other host has no such manifest, and only root may read it.
+    if not os.access(manifest, os.R_OK):
+        return None
+    try:
         path = ApiServerManifest.read(manifest).host_path("--encryption-provider-config")
+    except InvalidInput as error:
+        console.print_note(f"the encryption keys of this host are not used: {error}")
+        return None
     if path is None:
         return None
     console.print_note(f"using the encryption keys in {path}")
@@ -199,5 +206,8 @@ def _print_sizes(rows: Sequence[ResourcePlan]) -> None:
     console.print_table(columns, cells, numbers=frozenset(columns[1:]))
     if any(row.unread for row in rows):
         console.print_line("Sizes of encrypted values need the keys: give --encryption-config.")
+    if stopped := [row.name for row in rows if row.rule and not row.rule.compresses]:
+        why = " No wildcard selects secrets." if "secrets" in stopped else ""
+        console.print_line(f"This policy does not compress {', '.join(stopped)}.{why}")
     if any(row.name == EVENTS for row in rows):
         console.print_line("Events are not rewritten: they expire, by default after an hour.")

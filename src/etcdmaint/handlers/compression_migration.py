@@ -56,6 +56,7 @@ NEEDS_A_PERSON: Final = frozenset(
         "SizeUnknown",
         "NotAllowed",
         "NotServed",
+        "ResourceNotServed",
         "MigrationStuck",
         "MigrationFailed",
         "DefragFailed",
@@ -151,12 +152,10 @@ class Migration:
         if not await self.confirm():
             return status
         revision = await self._revision()
-        pending = [
-            row.name
-            for row in await self._scan(since=revision)
-            if row.name != EVENTS
-            and await served_resource(self.deps.api, *group_and_plural(row.name))
-        ]
+        rows = [row for row in await self._scan(since=revision) if row.name != EVENTS]
+        pending = [row.name for row in rows if await self._is_served(row.name)]
+        # What is not served may stay uncompressed. Its frames must not be forgotten.
+        pending += [row.name for row in rows if row.may_grow and row.name not in pending]
         fields = {"revision": revision, "pending": tuple(pending)}
         if not pending:
             message = "no resource needs a migration"
@@ -169,6 +168,11 @@ class Migration:
         annotations = self.obj["metadata"].get("annotations") or {}
         if annotations.get(MIGRATED_ANNOTATION) == status.receipt:
             return await self._migrated(status, resource)
+        if not await self._is_served(resource):
+            if not await self._scan(resource, status.revision):
+                return await self._migrated(status, resource)
+            message = f"the API server does not serve {resource}: serve a version of it again"
+            return changed(status, MigrationPhase.FAILED, "ResourceNotServed", message)
         if not self.allowed:
             message = (
                 f"the chart's compression.migrationObject is not this object: set it, or {_BY_HAND}"
@@ -292,6 +296,9 @@ class Migration:
     def _name(self, status: MigrationStatus, resource: str) -> str:
         unique = f"{self.obj['metadata']['uid']}/{status.revision}/{resource}"
         return f"compression-{hashlib.sha256(unique.encode()).hexdigest()[:10]}"
+
+    async def _is_served(self, resource: str) -> bool:
+        return await served_resource(self.deps.api, *group_and_plural(resource)) is not None
 
     async def _room(self) -> int:
         return room(await measured_usage(self.cluster, self.target.quota_bytes))

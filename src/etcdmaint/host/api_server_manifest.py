@@ -23,6 +23,10 @@ VOLUME: Final = "storage-compression"
 Pod = dict[str, Any]
 
 
+# libyaml is what Go's parser was ported from. Python's own refuses a tab at the end of a line.
+_Loader: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+
+
 class _Dumper(yaml.SafeDumper):
     """Also quotes the texts that only Go's YAML reads as a boolean or a number, such as y, 1e3 and 089."""
 
@@ -45,9 +49,12 @@ class ApiServerManifest:
         """Read the file. Raises InvalidInput unless it holds one Pod that runs kube-apiserver."""
         data = read_whole(path, field=str(path))
         try:
-            (pod,) = filter(None, yaml.safe_load_all(data))
+            (pod,) = filter(None, yaml.load_all(data, _Loader))
             _api_server(pod)
             pod["metadata"]["name"]
+        except yaml.MarkedYAMLError as error:
+            line = error.problem_mark.line + 1 if error.problem_mark else 1
+            raise InvalidInput(str(path), f"is not valid YAML at line {line}") from None
         except (yaml.YAMLError, RecursionError, LookupError, TypeError, AttributeError, ValueError):
             fault = "is not the manifest of one Pod whose command is kube-apiserver"
             raise InvalidInput(str(path), fault) from None

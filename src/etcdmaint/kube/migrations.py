@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
@@ -75,7 +76,13 @@ async def delete_migration(api: KubeApi, name: str) -> None:
         await api.delete(ObjectRef(MIGRATIONS, "", name))
 
 
-async def migrate_object(api: KubeApi, resource: Resource, at: Location, revision: int) -> None:
+async def migrate_object(
+    api: KubeApi,
+    resource: Resource,
+    at: Location,
+    revision: int,
+    retrying: Callable[[Unavailable], object],
+) -> None:
     """Have one object written again, unless it has changed since `revision`. Raises KubeError."""
     ref = ObjectRef(resource, at.namespace, at.name)
     deadline = time.monotonic() + _RETRY_FOR
@@ -84,9 +91,10 @@ async def migrate_object(api: KubeApi, resource: Resource, at: Location, revisio
             await api.merge(ref, {"metadata": {"resourceVersion": str(revision)}})
         except (Conflict, NotFound):
             pass
-        except Unavailable:
+        except Unavailable as error:
             if time.monotonic() >= deadline:
                 raise
+            retrying(error)
             await asyncio.sleep(_RETRY_EVERY)
             continue
         return

@@ -34,6 +34,7 @@ def manifest(path, *flags, save=dump):
     [
         dump,
         json.dumps,
+        lambda pod: dump(pod).replace("=6443\n", "=6443\t# port\n"),
         lambda pod: "\ufeff" + dump(pod).replace("\n", "\r\n"),
         lambda pod: f"# ours\n---\n{dump(pod)}---\n",
     ],
@@ -97,7 +98,9 @@ def test_a_copy_that_the_kubelet_would_start_is_found(path):
 @pytest.mark.parametrize("data", [b"", b"\xff", b"[", b"- a", b"spec: {containers: [{}]}"])
 def test_another_file_is_refused_by_name(path, data):
     path.write_bytes(data)
-    with pytest.raises(InvalidInput, match=r"kube-apiserver\.yaml: is not the manifest"):
+    with pytest.raises(
+        InvalidInput, match=r"kube-apiserver\.yaml: is not (the manifest|valid YAML at line 2)"
+    ):
         ApiServerManifest.read(path)
 
 

@@ -41,6 +41,8 @@ def disable(
     from etcdmaint.cli.compression_migration import Follower
     from etcdmaint.cli.compression_plan import control_plane, file_of
     from etcdmaint.cli.downgrade import verify_cluster
+    from etcdmaint.kube.api_servers import served_resource
+    from etcdmaint.storage.migration_plan import EVENTS
 
     names = ", ".join(named(*each) for each in resources) or "all resources"
 
@@ -56,6 +58,11 @@ def disable(
                 )
             spec["resources"] = spec.get("resources", []) if resources else []
             for resource in resources:
+                selected = file_of(spec).policy.rule_for(*resource).compresses
+                if not selected and await served_resource(plane.api, *resource) is None:
+                    raise click.ClickException(
+                        f"the policy does not compress {named(*resource)}, and the API server does not serve it"
+                    )
                 spec["resources"] = without(spec["resources"], named(*resource))
                 if file_of(spec).policy.rule_for(*resource).compresses:  # by a wildcard
                     spec["resources"] = with_entry(spec["resources"], named(*resource), "None")
@@ -72,6 +79,8 @@ def disable(
             result = await verify_cluster(connection, scope, urls, [file.policy])
         unverified = [each for each in result.resources if not each.verified]
         replace(result, resources=unverified).tell(wide=False)
+        if any(each.resource == EVENTS for each in unverified):
+            console.print_line("Events are not rewritten: run this again when they have expired.")
         if not result.verified:
             return ExitCode.NOT_VERIFIED
         console.print_line("Older snapshots may hold compressed values, which 1.37 cannot read.")

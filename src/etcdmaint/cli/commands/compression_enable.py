@@ -38,7 +38,7 @@ def enable(
 
     Estimates the saving, asks, and adds the resources to the StorageCompressionConfiguration. Then it says what
     each control-plane host needs, and waits until the stored objects are migrated and etcd is compacted and
-    defragmented. You can interrupt it, and run it again.
+    defragmented. You can interrupt it, and run it again. For wildcards, edit the object with kubectl.
     """
     from etcdmaint.cli.compression_hosts import NO_ROLLBACK, needs_version_flag, print_host_steps
     from etcdmaint.cli.compression_migration import Follower
@@ -51,6 +51,12 @@ def enable(
         async with control_plane(connection, options) as plane:
             fleet = await plane.proven_fleet()
             found = await plane.objects.find()
+            if found is None and any(each.loaded and each.loaded.hash for each in fleet.servers):
+                raise click.ClickException(
+                    "the API servers have a compression file that no StorageCompressionConfiguration "
+                    "describes, and a new policy would stop compressing all else: first apply an object "
+                    "with the entries of that file (examples/storagecompressionconfiguration.yaml)"
+                )
             spec = {**(found or {}).get("spec", {}), "migration": {"enabled": True}}
             for resource in resources:
                 name = named(*resource)
