@@ -160,10 +160,13 @@ class Compressing:
     def change(self, *words, code=0):
         """`compression enable` or `disable`, with `install` in a second terminal."""
         with self.running("compression", *words, "--yes", "--history=1s") as process:
-            self.wait("Migrated", "NotLoaded")
+            head = "".join(
+                itertools.takewhile(lambda line: "command waits" not in line, process.stdout)
+            )
+            assert "On the host of each" in head, head
             self.etcdmaint("compression", "install", "--yes")
-        assert process.returncode == code, process.said
-        return process.said
+        assert process.returncode == code, head + process.said
+        return head + process.said
 
 
 @contextmanager

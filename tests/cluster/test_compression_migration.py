@@ -6,6 +6,7 @@ import itertools
 import json
 import signal
 import uuid
+from contextlib import ExitStack
 
 import pytest
 import yaml
@@ -131,13 +132,16 @@ def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
         compressing(
             tmp_path, etcd, keys=document(entry([kms(plugin.endpoint)], "*.*")), controllers=True
         ) as it,
-        it.writing(),
+        ExitStack() as stack,
     ):
         for number in itertools.count(step=10):
             it.fill("configmaps", range(number, number + 10), size=40_000)
             if member.status().db_size_in_use >= 0.7 * quota:
                 break
         before, size = it.contents("configmaps"), it.size("configmaps")
+        # Not earlier: this whole etcd is one commit of a compaction, which copies every page that has an old
+        # revision. That would fill it without any migration.
+        stack.enter_context(it.writing())
 
         said = it.change("enable", "configmaps")
         assert "the operator cannot migrate configmaps (SizeUnknown)" in said

@@ -87,6 +87,8 @@ async def _hold_rounds(connection: ConnectionOptions, interval: float) -> None:
         result = await hold_round(connection, interval)
         if result.exit_code != ExitCode.DONE:
             result.tell(wide=False)
+        # The caller sees the result before another round is announced.
+        await asyncio.sleep(min(interval, 4.0))
 
 
 def result_of(held: Round, state: State) -> CompactResult:

@@ -48,7 +48,7 @@ from etcdmaint.storage.migration_plan import (
     group_and_plural,
     unchanged,
 )
-from etcdmaint.storage.migration_room import FITS, fits, measured_usage, room
+from etcdmaint.storage.migration_room import FITS, fits, has_room, measured_usage
 
 NEEDS_A_PERSON: Final = frozenset(
     {
@@ -194,12 +194,12 @@ class Migration:
     async def _begin(self, status: MigrationStatus, resource: str, name: str) -> MigrationStatus:
         """Create the StorageVersionMigration if etcd has room for all of it: nothing can stop it."""
         row = self.sizes.get(name)
-        if row is None or row.then.bytes <= await self._room():
+        if row is None or await self._has_room(row):
             rows = await self._scan(resource, status.revision)
             if not rows:
                 return await self._migrated(status, resource)
             row = self.sizes[name] = rows[0]
-        if row.then.bytes > await self._room():
+        if not await self._has_room(row):
             reason, why = "NoRoom", f"etcd has no room to write all {resource} at once"
             if row.unread:
                 reason = "SizeUnknown"
@@ -228,7 +228,7 @@ class Migration:
         elif (now - status.written_at).total_seconds() > self.stuck_after:
             if name not in self.sizes and (rows := await self._scan(resource, status.revision)):
                 self.sizes[name] = rows[0]
-            if name in self.sizes and self.sizes[name].then.bytes > await self._room():
+            if name in self.sizes and not await self._has_room(self.sizes[name]):
                 # It may go on at any time, and the room that it began with is gone.
                 self.deps.leadership.assert_held()
                 await delete_migration(self.deps.api, name)
@@ -300,8 +300,9 @@ class Migration:
     async def _is_served(self, resource: str) -> bool:
         return await served_resource(self.deps.api, *group_and_plural(resource)) is not None
 
-    async def _room(self) -> int:
-        return room(await measured_usage(self.cluster, self.target.quota_bytes))
+    async def _has_room(self, row: ResourcePlan) -> bool:
+        usage = await measured_usage(self.cluster, self.target.quota_bytes)
+        return has_room(usage, row.then.bytes, row.values)
 
     async def _revision(self) -> int:
         return (await ask_any(self.cluster, lambda member: member.range(b"\0")))[1].header.revision

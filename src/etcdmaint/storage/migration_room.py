@@ -22,6 +22,8 @@ FITS: Final = Condition(True, "Fits", "etcd has room for the current objects und
 
 # Of the quota. etcd arms NOSPACE by the size of the file, and free pages may be too scattered to be used.
 _FILE_RESERVE: Final = 0.05
+# etcd compacts 1,000 revisions in a commit. The pages that one frees can take up to three to be free.
+_COPIED_VALUES: Final = 3000
 # Between two measurements.
 _MOST_VALUES: Final = 500
 
@@ -35,9 +37,21 @@ async def measured_usage(cluster: ClusterClient, quota: int | None) -> QuotaUsag
     return await quota_usage(cluster, quota)
 
 
-def room(usage: QuotaUsage) -> int:
-    """Return the bytes that a migration may write before the next compaction."""
-    return min(_unused(usage), int(usage.spare - _FILE_RESERVE * usage.quota))
+def has_room(usage: QuotaUsage, size: int, values: int) -> bool:
+    """Whether so many values, of `size` bytes together, can be written and then compacted."""
+    return size <= _room(usage, _copied(size, values))
+
+
+def _copied(size: int, values: int) -> int:
+    """Return the bytes by which compacting may grow the file after these values were written.
+
+    Old revisions of other clients lie between them, and bbolt copies each page from which it deletes.
+    """
+    return min(size, size * _COPIED_VALUES // max(values, 1))
+
+
+def _room(usage: QuotaUsage, copied: int) -> int:
+    return min(_unused(usage), int(usage.spare - _FILE_RESERVE * usage.quota) - copied)
 
 
 def _unused(usage: QuotaUsage) -> int:
@@ -87,15 +101,23 @@ async def migrate_in_portions(values: Iterable[PendingValue], writer: PortionWri
     # etcd's file is sorted by revision: in this order a compaction frees whole pages, side by side.
     left = deque(sorted(values))
     remedies = (writer.compact, writer.defragment)
-    tried = 0
-    while left:
+    usage = await writer.usage()
+    if left and not has_room(usage, sum(value.size for value in left), len(left)):
+        # What a compaction would copy of earlier writes is not known.
+        await writer.compact()
         usage = await writer.usage()
-        if portion := _portion(left, room(usage)):
+    tried = written = grown = 0
+    while left:
+        if portion := _portion(left, _room(usage, _copied(grown, written))):
             await writer.write(portion)
-            tried = 0
+            before, usage = usage, await writer.usage()
+            # Measured: without the keys, sizes are only upper bounds.
+            grown += max(0, usage.in_use - before.in_use)
+            tried, written = 0, written + len(portion)
         elif tried < len(remedies):
             await remedies[tried]()
-            tried += 1
+            usage = await writer.usage()
+            tried, written, grown = tried + 1, 0, 0
         else:
             raise ClusterNotHealthy(
                 "NoRoom",
@@ -105,11 +127,11 @@ async def migrate_in_portions(values: Iterable[PendingValue], writer: PortionWri
 
 
 def _portion(left: deque[PendingValue], free: int) -> list[PendingValue]:
-    """Take values for half of the free bytes: sizes are estimates, and other clients write too."""
+    """Take values for a third of the free bytes: a compaction may copy them, and other clients write too."""
     pages, portion = Packer(), list[PendingValue]()
     while left and len(portion) < _MOST_VALUES:
         pages.add(len(left[0].key) + left[0].size)
-        if pages.bytes > (free / 2 if portion else free):
+        if pages.bytes > free / (3 if portion else 2):
             break
         portion.append(left.popleft())
     return portion

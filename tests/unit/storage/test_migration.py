@@ -53,11 +53,15 @@ def test_the_size_is_known_with_the_keys_and_never_too_small_without(old, new):
 
 
 class Store:
-    """A model of etcd's file in which free pages are never used again. Each value has 1 MiB at first."""
+    """A model of etcd's file at its worst: no free page is used again, and a compaction copies all new values.
+
+    Each value has 1 MiB at first.
+    """
 
     def __init__(self, values):
         self.live = self.in_use = self.file = values * MIB
         self.order = []
+        self.new = 0
 
     async def usage(self):
         return QuotaUsage(self.in_use, 100 * MIB, 100 * MIB - self.file)
@@ -68,17 +72,19 @@ class Store:
             self.live += value.size - MIB
             self.in_use += value.size
             self.file += value.size
+            self.new += value.size
         assert self.in_use <= 90 * MIB
         assert self.file <= 95 * MIB
 
     async def compact(self):
-        self.in_use = self.live
+        self.in_use, self.file, self.new = self.live, self.file + self.new, 0
+        assert self.file <= 95 * MIB
 
     async def defragment(self):
         self.file = self.in_use
 
 
-@pytest.mark.parametrize(("count", "size"), [(70, MIB // 2), (88, MIB), (25, 3 * MIB)])
+@pytest.mark.parametrize(("count", "size"), [(70, MIB // 2), (87, MIB), (25, 3 * MIB)])
 async def test_portions_stay_below_the_quota_and_go_by_revision(count, size):
     store = Store(count)
     await migrate_in_portions([PendingValue(n, KEY, size) for n in reversed(range(count))], store)
