@@ -260,8 +260,21 @@ def test_what_is_published_stays_as_it_is_and_goes_with_its_object(
     assert operator.complaints() == []
 
 
+@pytest.fixture
+def may_ask_api_servers(plane):
+    """What the chart grants for all namespaces, and the operator needs from 1.38 on."""
+    groups, kinds = ["coordination.k8s.io", "discovery.k8s.io"], ["leases", "endpointslices"]
+    rules = [
+        {"nonResourceURLs": ["/metrics"], "verbs": ["get"]},
+        {"apiGroups": groups, "resources": kinds, "verbs": ["list"]},
+    ]
+    bind(plane, "operator", rules, "operator-api-servers", "")
+    yield
+    plane.kubectl("delete", "clusterrolebinding", "operator-api-servers")
+
+
+@pytest.mark.usefixtures("may_ask_api_servers")
 def test_what_a_release_that_has_the_kep_gets(
-    request: pytest.FixtureRequest,
     plane: ControlPlane,
     namespace: str,
     policies: Policies,
@@ -269,15 +282,6 @@ def test_what_a_release_that_has_the_kep_gets(
     start_operator: OperatorFactory,
 ) -> None:
     """R116, R118, R121, R176: by an API server that says it is a 1.38; whoever is older gets nothing new."""
-    groups, kinds = ["coordination.k8s.io", "discovery.k8s.io"], ["leases", "endpointslices"]
-    rules = [
-        {"nonResourceURLs": ["/metrics"], "verbs": ["get"]},
-        {"apiGroups": groups, "resources": kinds, "verbs": ["list"]},
-    ]
-    bind(plane, "operator", rules, "operator-api-servers", "")
-    request.addfinalizer(
-        lambda: plane.kubectl("delete", "clusterrolebinding", "operator-api-servers")
-    )
     api.version = version("1.38", "1.37")
     connect(plane, namespace, plane.etcd)
     policies.put(DEFLATE, {"resources": ["secrets"], "algorithm": "Deflate"})
@@ -341,6 +345,7 @@ def _is_later(plane: ControlPlane, namespace: str, than: str) -> bool:
     return bool(made["metadata"]["creationTimestamp"] > than)
 
 
+@pytest.mark.usefixtures("may_ask_api_servers")
 def test_whose_etcd_it_is_has_to_be_proven_and_is_followed_without_a_restart(
     plane: ControlPlane,
     namespace: str,
