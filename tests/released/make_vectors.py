@@ -85,7 +85,7 @@ def _frame(library: Library, given: Case) -> Case:
 
 
 def _policy(library: Library, given: Case) -> Case:
-    case = _inputs(given, "config", "min_compatibility_version")
+    case = _inputs(given, "config", "min_compatibility_version") | {"stage": "alpha"}
     try:
         loaded = library.load(case["config"].encode(), RESOURCES, case["min_compatibility_version"])
     except Refused as error:
