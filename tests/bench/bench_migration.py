@@ -52,6 +52,7 @@ def main():
         tempfile.TemporaryDirectory() as folder,
         EtcdCluster(Path(folder) / "etcd", unsafe_no_fsync=False) as etcd,
         compressing(Path(folder), etcd, keys=keys, intervals={}, controllers=True) as it,
+        it.writing(),
     ):
         it.timeout = 1800
         parts = [

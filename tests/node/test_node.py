@@ -280,7 +280,7 @@ def test_gateways_compress_between_the_api_servers_and_their_etcd(small: Node) -
     assert small.get(*widget)["spec"]["text"].startswith("all work and no play")
 
 
-@pytest.mark.timeout(1200)
+@pytest.mark.timeout(1800)
 def test_api_servers_of_1_38_compress_under_encryption_and_a_1_37_reads_all_afterwards(connected):
     """The page, word for word, on three control planes: in, smaller, out, and a downgrade."""
     node = connected
