@@ -16,7 +16,7 @@ from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.storage.estimate import Packer
 from etcdmaint.storage.migration_plan import PendingValue, ResourcePlan
-from etcdmaint.storage.rewrite import QuotaUsage, quota_usage
+from etcdmaint.storage.rewrite import QuotaUsage, usage_of
 
 FITS: Final = Condition(True, "Fits", "etcd has room for the current objects under this policy")
 
@@ -34,7 +34,7 @@ async def measured_usage(cluster: ClusterClient, quota: int | None) -> QuotaUsag
     for member in cluster.members:
         if not isinstance(statuses[member.id], MemberStatus):
             raise ClusterNotHealthy("MemberUnreachable", f"etcd member {member} does not answer")
-    return await quota_usage(cluster, quota)
+    return await usage_of(cluster, statuses, quota)
 
 
 def has_room(usage: QuotaUsage, size: int, values: int) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import Awaitable, Callable, Collection, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
 from contextlib import aclosing
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final
@@ -23,6 +23,7 @@ from etcdmaint.errors import (
     ClusterNotHealthy,
     DecryptionFailed,
     EncryptionKeyMissing,
+    EtcdError,
     FrameError,
     LeaseNotFound,
 )
@@ -225,8 +226,15 @@ async def quota_usage(cluster: ClusterClient, quota: int | None) -> QuotaUsage:
 
     `quota`, in bytes, is for members that do not tell theirs.
     """
+    return await usage_of(cluster, await cluster.statuses(), quota)
+
+
+async def usage_of(
+    cluster: ClusterClient, statuses: Mapping[int, MemberStatus | EtcdError], quota: int | None
+) -> QuotaUsage:
+    """As `quota_usage`, from statuses that the members have given already."""
     found = []
-    for member_id, status in (await cluster.statuses()).items():
+    for member_id, status in statuses.items():
         if not isinstance(status, MemberStatus):
             continue
         limit = status.db_size_quota
