@@ -80,7 +80,7 @@ _ADVICE: tuple[tuple[type[EtcdmaintError], str], ...] = (
     (errors.LearnerRefused, "give a voting member in --endpoints too"),
 )
 
-_OF_THE_EXTRA_CLI = frozenset({"click", "cryptography", "google", "grpc", "nacl", "rich"})
+_OF_THE_EXTRA_CLI = frozenset({"click", "cryptography", "google", "grpc", "jinja2", "nacl", "rich"})
 
 
 def code_for(error: BaseException) -> ExitCode:
