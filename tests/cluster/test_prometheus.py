@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.cluster.chart import CHART
+from tests.cluster.chart import CHART, of_kind, rendered
 from tests.cluster.conftest import OperatorFactory
 from tests.cluster.objects import ask, connect, path_of, phase_of
 from tests.cluster.operators import OperatorProcess, until
@@ -38,7 +38,7 @@ class Prometheus:
 
     def __init__(self, program: Path, port: int, folder: Path, operator: OperatorProcess) -> None:
         self._url = f"127.0.0.1:{port}"
-        config = {
+        config: dict[str, Any] = {
             "global": {
                 "scrape_interval": "1s",
                 "scrape_timeout": "1s",
@@ -53,6 +53,22 @@ class Prometheus:
                 }
             ],
         }
+        # The same operator as a second cluster's, with the chart's relabelling.
+        options = "--set=serviceMonitor.enabled=true,serviceMonitor.renameClusterLabel=true"
+        (monitor,) = of_kind(rendered(folder, options), "ServiceMonitor")
+        relabelling = [
+            {key.replace("Label", "_label"): value for key, value in each.items()}
+            for each in monitor["spec"]["endpoints"][0]["metricRelabelings"]
+        ]
+        target = {"targets": [f"127.0.0.1:{operator.port}"], "labels": {"cluster": "west"}}
+        config["scrape_configs"].append(
+            {
+                "job_name": "renamed",
+                "honor_labels": True,
+                "static_configs": [target],
+                "metric_relabel_configs": relabelling,
+            }
+        )
         file = folder / "prometheus.yaml"
         file.write_text(yaml.safe_dump(config))
         arguments = [
@@ -142,11 +158,25 @@ def test_every_alert_is_evaluated_and_every_panel_finds_data(prometheus: Prometh
     ]
     assert expressions
     for expression in expressions:
-        query = expression.replace("$namespace", ".*").replace("$cluster", "etcd")
-        until(lambda query=query: prometheus.get("query", query=query)["result"], query)
+        query = (
+            expression.replace("$kubernetes", ".*")
+            .replace("$namespace", ".*")
+            .replace("$cluster", "etcd")
+        )
+        until(lambda query=query: len(prometheus.get("query", query=query)["result"]) == 2, query)
     for annotation in dashboard["annotations"]["list"]:
-        query = annotation["expr"].replace("$namespace", ".*").replace("$cluster", "etcd")
+        query = (
+            annotation["expr"]
+            .replace("$kubernetes", ".*")
+            .replace("$namespace", ".*")
+            .replace("$cluster", "etcd")
+        )
         assert prometheus.get("query", query=query)["resultType"] == "vector"
+    until(lambda: len(rules()["EtcdFullSoon"]["alerts"]) == 2, "an alert for each cluster")
+    found = prometheus.get("query", query="etcdmaint_cluster_info")["result"]
+    labels = {each["metric"]["job"]: each["metric"] for each in found}
+    assert labels["renamed"]["etcd_cluster"] == labels["etcdmaint"]["cluster"]
+    assert "cluster" not in labels["renamed"]
     calm = {name for name, rule in rules().items() if rule["state"] == "inactive"}
     assert calm == rules().keys() - {"EtcdFullSoon"}
 

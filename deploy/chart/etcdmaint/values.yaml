@@ -103,14 +103,20 @@ service:
 serviceMonitor:
   # -- Needs the CRDs of the Prometheus operator.
   enabled: false
+  # -- kube-prometheus-stack selects by {release: ITS_RELEASE_NAME}.
   labels: {}
   interval: 30s
   scrapeTimeout: 10s
+  # -- Store etcd's cluster ID in the label etcd_cluster, so that `cluster` is free for the Kubernetes cluster.
+  renameClusterLabel: false
 
 prometheusRule:
   # -- The alerts of files/alerts.yaml. Made only where the cluster has the CRD PrometheusRule.
   enabled: true
+  # -- kube-prometheus-stack selects by {release: ITS_RELEASE_NAME}.
   labels: {}
+  # -- The label that tells Kubernetes clusters apart in a central Prometheus. Alerts keep it.
+  clusterLabel: cluster
   # -- Where the folder docs/runbooks is published, as https://…; the alerts then have a runbook_url.
   runbooks: ""
 

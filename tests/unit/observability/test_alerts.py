@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import subprocess
 from pathlib import Path
@@ -56,3 +57,40 @@ def test_alerts_and_dashboard_ask_only_for_metrics_that_exist() -> None:
             family.name + ("_total" if family.type == "counter" else "") for family in families
         }
     assert asked - declared == set()
+
+
+def test_two_clusters_in_one_prometheus_raise_two_alerts(tmp_path):
+    def labelled(series, cluster):
+        name, _, labels = series.partition("{")
+        return f'{name}{{cluster="{cluster}", {labels or "}"}'
+
+    # Through JSON, so that what YAML's anchors share is separate.
+    cases = json.loads(json.dumps(yaml.safe_load(CASES.read_text())))
+    cases["rule_files"] = [str(ALERTS)]
+    for test in cases["tests"]:
+        test["input_series"] = [
+            {**each, "series": labelled(each["series"], cluster)}
+            for each in test["input_series"]
+            for cluster in ("east", "west")
+        ]
+        # A third cluster, whose operator leads, silences nothing in the others.
+        test["input_series"] += [
+            {"series": f'{name}{{cluster="well", job="j", instance="1"}}', "values": "1x200"}
+            for name in ("leader_election_master_status", "etcdmaint_build_info")
+        ]
+        for asked in test["alert_rule_test"]:
+            asked["exp_alerts"] = [
+                {**each, "exp_labels": {**each["exp_labels"], "cluster": cluster}}
+                for each in asked.get("exp_alerts", ())
+                for cluster in ("east", "west")
+            ]
+    (file := tmp_path / "cases.yaml").write_text(yaml.safe_dump(cases))
+    done = subprocess.run(
+        [promtool(), "test", "rules", file], capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_every_grouping_starts_with_the_label_that_the_chart_can_replace():
+    for rule in RULES:
+        assert set(re.findall(r"\b(?:by|on) ?\((\w*)", rule["expr"])) <= {"cluster"}, rule["alert"]

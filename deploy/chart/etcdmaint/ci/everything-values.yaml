@@ -17,7 +17,7 @@ operator:
   extraArgs: [--max-concurrent-runs=4]
 leaderElection: {leaseName: etcd-maintenance, leaseDuration: 15s, renewDeadline: 10s, retryPeriod: 2s}
 serviceAccount: {annotations: {example.com/role: etcd}}
-serviceMonitor: {enabled: true, labels: {release: prometheus}}
+serviceMonitor: {enabled: true, renameClusterLabel: true, labels: {release: prometheus}}
 prometheusRule: {labels: {release: prometheus}, runbooks: "https://docs.example/runbooks/"}
 grafanaDashboard: {enabled: true}
 networkPolicy:

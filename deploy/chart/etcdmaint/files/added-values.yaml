@@ -10,7 +10,10 @@ compression:
 crds:
   etcdDefragPolicy:
     install: true
+serviceMonitor:
+  renameClusterLabel: false
 prometheusRule:
+  clusterLabel: cluster
   enabled: true
   labels: {}
   runbooks: ""

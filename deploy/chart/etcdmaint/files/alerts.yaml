@@ -1,5 +1,6 @@
 # Alerts for etcd, from the metrics of etcdmaint. Each fires only where a person can do something about it.
 # Load this file into Prometheus (rule_files) as it is; the chart makes a PrometheusRule of it.
+# Every `by` and `on` starts with `cluster`, the label that tells Kubernetes clusters apart in a central Prometheus.
 groups:
 - name: etcdmaint
   rules:
@@ -7,11 +8,11 @@ groups:
     # Where the full etcd is the API server's own, no replica can lead soon afterwards: then counts what the last
     # leader said.
     expr: |-
-      max by (namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 1
+      max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 1
       or (
-        last_over_time((max by (namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}))[3d:1m]) == 1
-        unless on ()
-        max(leader_election_master_status and on (job, instance) etcdmaint_build_info) == 1
+        last_over_time((max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}))[3d:1m]) == 1
+        unless on (cluster)
+        max by (cluster) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 1
       )
     for: 5m
     labels:
@@ -24,7 +25,7 @@ groups:
       runbook: docs/runbooks/NoSpaceAlarm.md
   - alert: EtcdMembersDiffer
     expr: |-
-      max by (namespace, name, kind) (
+      max by (cluster, namespace, name, kind) (
         etcdmaint_cluster_check{check="SameData", result="failed"} or etcdmaint_cluster_alarm{alarm="CORRUPT"}
       ) == 1
     for: 2m
@@ -37,7 +38,7 @@ groups:
   - alert: EtcdCheckFailing
     # Alarms and members that differ have alerts of their own.
     expr: |-
-      max by (namespace, name, kind, check) (etcdmaint_cluster_check{urgent="true", check!~"SameData|Alarms"}) == 1
+      max by (cluster, namespace, name, kind, check) (etcdmaint_cluster_check{urgent="true", check!~"SameData|Alarms"}) == 1
     for: 30m
     labels:
       severity: warning
@@ -48,7 +49,7 @@ groups:
   - alert: EtcdFullSoon
     # What is in use, not the file: a defragmentation does not help here.
     expr: |-
-      clamp_min(min by (namespace, name, kind) (etcdmaint_cluster_full_timestamp_seconds{size="in_use"}) - time(), 0)
+      clamp_min(min by (cluster, namespace, name, kind) (etcdmaint_cluster_full_timestamp_seconds{size="in_use"}) - time(), 0)
       < 24 * 3600
     for: 30m
     labels:
@@ -63,13 +64,13 @@ groups:
   - alert: EtcdNotDefragmented
     # For nine tenths of a day, counted: a new leader of the operator leaves a gap, and `for` begins anew after one.
     expr: |-
-      count_over_time((max by (namespace, name, kind) (
+      count_over_time((max by (cluster, namespace, name, kind) (
         (etcdmaint_member_db_size_bytes - etcdmaint_member_db_size_in_use_bytes) > 100 * 1024 * 1024
         and
         (etcdmaint_member_db_size_bytes - etcdmaint_member_db_size_in_use_bytes) > 0.45 * etcdmaint_member_db_size_bytes
       ))[1d:10m]) > 130
       unless
-      time() - max by (namespace, name, kind) (
+      time() - max by (cluster, namespace, name, kind) (
         max_over_time(etcdmaint_last_success_timestamp_seconds[2d])
       ) < 25 * 3600
     labels:
@@ -82,7 +83,7 @@ groups:
       runbook: docs/runbooks/NotDefragmented.md
   - alert: EtcdCompactionStalled
     expr: |-
-      max by (namespace, name, kind) (etcdmaint_compaction_stalled) == 1
+      max by (cluster, namespace, name, kind) (etcdmaint_compaction_stalled) == 1
     for: 5m
     labels:
       severity: warning
@@ -95,11 +96,11 @@ groups:
   - alert: EtcdDefragFailed
     # A run that succeeded may be deleted before one that failed.
     expr: |-
-      max by (namespace, name, kind) (etcdmaint_last_failure_timestamp_seconds)
+      max by (cluster, namespace, name, kind) (etcdmaint_last_failure_timestamp_seconds)
       > (
-        max by (namespace, name, kind) (max_over_time(etcdmaint_last_success_timestamp_seconds[1w]))
+        max by (cluster, namespace, name, kind) (max_over_time(etcdmaint_last_success_timestamp_seconds[1w]))
         or
-        0 * max by (namespace, name, kind) (etcdmaint_last_failure_timestamp_seconds)
+        0 * max by (cluster, namespace, name, kind) (etcdmaint_last_failure_timestamp_seconds)
       )
     for: 5m
     labels:
@@ -113,7 +114,7 @@ groups:
   - alert: EtcdDefragStuck
     # A run may take 15 minutes, and half an hour for each member.
     expr: |-
-      time() - max by (namespace, name) (etcdmaint_run_start_timestamp_seconds) > 4 * 3600
+      time() - max by (cluster, namespace, name) (etcdmaint_run_start_timestamp_seconds) > 4 * 3600
     labels:
       severity: warning
     annotations:
@@ -126,7 +127,7 @@ groups:
   - alert: EtcdDefragPolicyWithoutSuccess
     # The operator counts them, so a monthly policy needs no months of data. The third run may still be under way.
     expr: |-
-      max by (namespace, name) (etcdmaint_policy_unsuccessful_ticks) >= 3
+      max by (cluster, namespace, name) (etcdmaint_policy_unsuccessful_ticks) >= 3
     for: 1h
     labels:
       severity: warning
@@ -139,7 +140,7 @@ groups:
   - alert: EtcdDefragPolicyMakesNoRuns
     # Such a policy has no next run, so the alert before cannot see it.
     expr: |-
-      sum by (reason) (etcdmaint_policies{reason=~"|ClusterNotFound|Invalid.*|OlderCRD|OtherController|StampFailed"}) > 0
+      sum by (cluster, reason) (etcdmaint_policies{reason=~"|ClusterNotFound|Invalid.*|OlderCRD|OtherController|StampFailed"}) > 0
     for: 15m
     labels:
       severity: warning
@@ -150,7 +151,7 @@ groups:
       runbook: docs/runbooks/PolicyWithoutSuccess.md
   - alert: EtcdClientCertificateEnds
     expr: |-
-      clamp_min(min by (namespace, name, kind) (etcdmaint_client_certificate_expiration_timestamp_seconds) - time(), 0)
+      clamp_min(min by (cluster, namespace, name, kind) (etcdmaint_client_certificate_expiration_timestamp_seconds) - time(), 0)
       < 14 * 86400
     for: 10m
     labels:
@@ -165,7 +166,7 @@ groups:
   - alert: EtcdmaintDoesNotLead
     # A full etcd behind the Kubernetes API looks like this: the operator cannot renew its Lease.
     expr: |-
-      max by (job, namespace) (leader_election_master_status and on (job, instance) etcdmaint_build_info) == 0
+      max by (cluster, job, namespace) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 0
     for: 10m
     labels:
       severity: critical
@@ -178,7 +179,7 @@ groups:
   - alert: EtcdGatewayValueDamaged
     # The value was stored uncompressed: nothing is lost.
     expr: |-
-      sum by (resource) (increase(etcdmaint_gateway_verified_values_total{result="damaged"}[1h])) > 0
+      sum by (cluster, resource) (increase(etcdmaint_gateway_verified_values_total{result="damaged"}[1h])) > 0
     labels:
       severity: critical
     annotations:
@@ -189,7 +190,7 @@ groups:
       runbook: docs/runbooks/Compression.md
   - alert: EtcdCompressionNotConverged
     expr: |-
-      sum(etcdmaint_storage_compression_configurations{condition="Converged", status!="True"}) > 0
+      sum by (cluster) (etcdmaint_storage_compression_configurations{condition="Converged", status!="True"}) > 0
     for: 15m
     labels:
       severity: warning
@@ -201,7 +202,7 @@ groups:
       runbook: docs/runbooks/Compression.md
   - alert: EtcdCompressionBehindGateway
     expr: |-
-      max by (namespace, name) (etcdmaint_storage_compression_condition{
+      max by (cluster, namespace, name) (etcdmaint_storage_compression_condition{
         condition="Converged", reason="BehindGateway"}) > 0
     for: 5m
     labels:
@@ -213,7 +214,7 @@ groups:
       runbook: docs/runbooks/CompressionRollout.md
   - alert: EtcdCompressionMigrationStalled
     expr: |-
-      max by (namespace, name) (etcdmaint_storage_compression_condition{
+      max by (cluster, namespace, name) (etcdmaint_storage_compression_condition{
         condition="Migrated", status="False",
         reason!~"Running|Paused|NotLoaded|FilesDiffer|BehindGateway|ApiServerUnknown"}) > 0
     for: 30m
@@ -226,7 +227,7 @@ groups:
       runbook: docs/runbooks/CompressionRollout.md
   - alert: EtcdCompressionMayNotFit
     expr: |-
-      max by (namespace, name) (etcdmaint_storage_compression_condition{
+      max by (cluster, namespace, name) (etcdmaint_storage_compression_condition{
         condition="Fits", status!="True"}) > 0
     for: 5m
     labels:
@@ -238,7 +239,7 @@ groups:
       runbook: docs/runbooks/CompressionRollout.md
   - alert: EtcdCompressionNotReversible
     expr: |-
-      sum(etcdmaint_storage_compression_configurations{condition="Reversible", status="False"}) > 0
+      sum by (cluster) (etcdmaint_storage_compression_configurations{condition="Reversible", status="False"}) > 0
     for: 1h
     labels:
       severity: warning

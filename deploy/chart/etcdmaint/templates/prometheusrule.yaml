@@ -15,5 +15,8 @@ spec:
   {{- with .Values.prometheusRule.runbooks }}
   {{- $alerts = replace "runbook: docs/runbooks" (printf "runbook_url: %s" (trimSuffix "/" .)) $alerts }}
   {{- end }}
+  {{- with .Values.prometheusRule.clusterLabel }}
+  {{- $alerts = regexReplaceAll "\\b(by|on) \\(cluster\\b" $alerts (printf "${1} (%s" .) }}
+  {{- end }}
   {{- $alerts | nindent 2 }}
 {{- end }}

@@ -20,4 +20,16 @@ spec:
     scrapeTimeout: {{ .Values.serviceMonitor.scrapeTimeout }}
     # namespace and name are those of the etcd cluster, not of the Pod that is scraped.
     honorLabels: true
+    {{- if .Values.serviceMonitor.renameClusterLabel }}
+    metricRelabelings:
+    - action: replace
+      sourceLabels: [__name__, cluster]
+      regex: etcdmaint_(?:cluster_info|compaction_.+);([0-9a-f]{16})
+      targetLabel: etcd_cluster
+    # The empty group removes the label. An empty `replacement` would not reach Prometheus from older operators.
+    - action: replace
+      sourceLabels: [etcd_cluster]
+      regex: ().+
+      targetLabel: cluster
+    {{- end }}
 {{- end }}

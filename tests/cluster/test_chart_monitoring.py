@@ -1,0 +1,35 @@
+"""What the chart gives to Prometheus and Grafana."""
+
+import re
+
+import pytest
+
+from tests.cluster.chart import ROOT, of_kind, rendered
+
+pytestmark = pytest.mark.cluster
+
+SERVED = "--api-versions=monitoring.coreos.com/v1/PrometheusRule"
+
+
+def test_the_documented_command_meets_the_selectors_of_kube_prometheus_stack(tmp_path):
+    """Its templates/prometheus/prometheus.yaml selects both kinds by `release`, in every namespace."""
+    command = (ROOT / "docs/how-to/alerts.md").read_text().split("```")[1]
+    settings = [f"--set={each}" for each in re.findall(r"--set (\S+)", command)]
+    manifests = rendered(tmp_path, SERVED, *settings)
+    (monitor,) = of_kind(manifests, "ServiceMonitor")
+    (rule,) = of_kind(manifests, "PrometheusRule")
+    (service,) = of_kind(manifests, "Service")
+    for each in (monitor, rule):
+        assert each["metadata"]["labels"]["release"] == "kube-prometheus-stack"
+    assert (
+        monitor["spec"]["selector"]["matchLabels"].items() <= service["metadata"]["labels"].items()
+    )
+    assert "metricRelabelings" not in monitor["spec"]["endpoints"][0]
+
+
+def test_alerts_can_keep_another_label_than_cluster(tmp_path):
+    manifests = rendered(tmp_path, SERVED, "--set=prometheusRule.clusterLabel=site")
+    (rule,) = of_kind(manifests, "PrometheusRule")
+    text = " ".join(each["expr"] for each in rule["spec"]["groups"][0]["rules"])
+    assert set(re.findall(r"\b(?:by|on) \((\w*)", text)) == {"site"}
+    assert "etcdmaint_cluster_alarm" in text
