@@ -32,6 +32,8 @@ LATENCY_SECONDS = 1.0
 # Below this, in seconds, an answer is not late, whatever it took before.
 QUICK_SECONDS = 0.005
 _SMALL_READS = 5
+# An idle connection does not explain a read that takes longer than this.
+_WAKING_SECONDS = 0.05
 # An etcd that stays slow is read for one second in eleven, and the scan still ends.
 _MOST_PAUSES = 10
 # Reading is tried so often in a row, a second apart, before a scan gives up.
@@ -191,8 +193,7 @@ class Scanner:
             progress.expected = progress.keys + sum(counts)
         if self._rate is not None and self._measured is not reader.client:
             # Not anew for the same member: it may be slow by now, which must not become what is usual.
-            small_reads = [await self._latency(reader, progress) for _ in range(_SMALL_READS)]
-            self._usual = statistics.median(small_reads)
+            self._usual = await self._median_latency(reader, progress)
             self._measured = reader.client
 
     async def spend(self, size: int) -> None:
@@ -212,13 +213,23 @@ class Scanner:
         """Pause while a small read takes twice as long as before the scan."""
         if self._rate is None or self._clock.monotonic() < self._latency_due:
             return
+        limit = max(2 * self._usual, QUICK_SECONDS)
         for _ in range(_MOST_PAUSES):
-            if await self._latency(reader, progress) <= max(2 * self._usual, QUICK_SECONDS):
+            latency = await self._latency(reader, progress)
+            # The first read after a pause is slower than reads in a row, which gave the usual time.
+            if latency <= limit or (
+                latency < _WAKING_SECONDS and await self._median_latency(reader, progress) <= limit
+            ):
                 break
             progress.waiting = "etcd, which answers slowly now"
             await self._clock.sleep(LATENCY_SECONDS)
         progress.waiting = ""
         self._latency_due = self._clock.monotonic() + LATENCY_SECONDS
+
+    async def _median_latency(self, reader: RangeReader, progress: ScanProgress) -> float:
+        return statistics.median(
+            [await self._latency(reader, progress) for _ in range(_SMALL_READS)]
+        )
 
     async def _latency(self, reader: RangeReader, progress: ScanProgress) -> float:
         """Seconds for a linearizable read of one key that is not there."""

@@ -235,6 +235,18 @@ async def test_a_quick_etcd_is_not_late_because_it_was_quicker(etcd: MemoryEtcd)
     assert LATENCY_SECONDS not in etcd.clock.slept
 
 
+async def test_one_late_answer_among_quick_ones_causes_no_pause(etcd: MemoryEtcd) -> None:
+    last = etcd.clock.time
+
+    async def late_after_a_rest(key, **flags):
+        nonlocal last
+        last = etcd.clock.time = etcd.clock.time + (0.02 if etcd.clock.time > last else 0.001)
+
+    etcd.range = late_after_a_rest
+    await scanned(etcd, rate=100.0)
+    assert LATENCY_SECONDS not in etcd.clock.slept
+
+
 async def test_only_what_was_asked_for_is_read(etcd: MemoryEtcd) -> None:
     etcd.put(b"/registry/secrets/default/s", b"x")
     etcd.put(b"zzz", b"x")
