@@ -16,7 +16,8 @@ from pathlib import Path
 from tests.controlplane.processes import wait_until
 from tests.node import machine
 from tests.node.machine import CGROUPS
-from tests.node.node import Node, operator_image
+from tests.node.node import Node
+from tests.node.operator_image import operator_image
 
 from .page import table
 

@@ -115,7 +115,13 @@ class Server(Startable):
             raise
         return self
 
-    def wait_until(self, condition: Callable[[], T | None], what: str, timeout: float = 30.0) -> T:
+    def wait_until(
+        self,
+        condition: Callable[[], T | None],
+        what: str,
+        timeout: float = 30.0,
+        pause: float = 0.01,
+    ) -> T:
         """Poll until the condition gives something true; fail at once if the server ends."""
 
         def alive_and_true() -> T | None:
@@ -124,7 +130,7 @@ class Server(Startable):
             return condition()
 
         try:
-            return wait_until(alive_and_true, f"{self.name}: {what}", timeout)
+            return wait_until(alive_and_true, f"{self.name}: {what}", timeout, pause)
         except TimeoutError as error:
             raise NotReady(self._story(f"was not {what} after {timeout:g} s")) from error
 
@@ -220,4 +226,4 @@ def wait_until(
         if time.monotonic() >= deadline:
             raise TimeoutError(f"{what}: not so after {timeout:g} s")
         time.sleep(pause)
-        pause = min(pause * 1.3, 0.2)
+        pause = max(pause, min(pause * 1.3, 0.2))

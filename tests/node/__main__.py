@@ -20,7 +20,8 @@ from pathlib import Path
 from tests.controlplane import build
 from tests.node import machine
 from tests.node.guide import commands
-from tests.node.node import PROGRAMS, ROOT, Node, operator_image
+from tests.node.node import PROGRAMS, ROOT, Node
+from tests.node.operator_image import operator_image
 
 
 def prepare() -> int:

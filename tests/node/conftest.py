@@ -1,4 +1,8 @@
-"""One node for all tests of a module; it ends before others run, since it keeps a machine busy."""
+"""One node for all stories, which run in the order of their files' numbers, on one worker.
+
+Each file also runs alone. A story leaves the node as the next needs it: etcd takes writes, and the
+operator is installed. The node ends before other tests run, since it keeps a machine busy.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +14,11 @@ import pytest
 
 from tests.node import machine
 from tests.node.node import Node
+from tests.node.operator_image import current_image
+from tests.node.steps import MIB, NAMESPACE
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="package")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     """A started node; without one, the test is skipped, or fails where a node is required."""
     if reason := machine.missing():
@@ -26,3 +32,37 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     for each in folder.iterdir():
         if each.name != "log":
             shutil.rmtree(each, ignore_errors=True) if each.is_dir() else each.unlink()
+
+
+@pytest.fixture(scope="package")
+def prepared(node: Node) -> Node:
+    """The node with the operator's image, and a namespace that takes only restricted Pods."""
+    node.load_image(current_image(node.folder))
+    labels = {"pod-security.kubernetes.io/enforce": "restricted"}
+    node.apply(
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE, "labels": labels}}
+    )
+    return node
+
+
+@pytest.fixture(scope="package")
+def installed(prepared: Node) -> Node:
+    """The node with the chart, as the guide installs it: with default values."""
+    prepared.follow("Install")
+    return prepared
+
+
+@pytest.fixture(scope="package")
+def connected(installed: Node) -> Node:
+    """The operator knows the etcd behind the API server, and that etcd has something to give back."""
+    said = installed.follow("Connect")
+    assert all(f"etcd-{index} " in said for index in range(3))
+    installed.fill(live=40 * MIB, deleted=100 * MIB)
+    return installed
+
+
+@pytest.fixture(scope="package")
+def small(connected: Node) -> Node:
+    """Every member of etcd has a quota of 192 MiB, a quarter of it in use."""
+    connected.set_quota(192 * MIB)
+    return connected

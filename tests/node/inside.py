@@ -181,6 +181,10 @@ def _kubelet(cgroup: str) -> dict[str, Any]:
         "failSwapOn": False,
         "containerRuntimeEndpoint": f"unix://{_CONTAINERD}",
         "staticPodPath": "/etc/kubernetes/manifests",
+        # The controller manager exits in several stories; the default back-off grows to five minutes.
+        "crashLoopBackOff": {"maxContainerRestartPeriod": "5s"},
+        # A mirror Pod that could not be written while the API server restarted waits for this.
+        "syncFrequency": "10s",
         "authentication": {
             "anonymous": {"enabled": False},
             "webhook": {"enabled": True},

@@ -47,6 +47,8 @@ class Probe:
 
 FRAGILE = Probe(failure_threshold=3, timeout_seconds=2, period_seconds=1, grace_seconds=1)
 """Gives a member up after seconds and not after two minutes."""
+_STARTUP = Probe(failure_threshold=250, period_seconds=1)
+"""Allows as long as kubeadm's, but sees a started server up to 20 s earlier."""
 
 
 def write_credentials(folder: Path) -> None:
@@ -159,7 +161,7 @@ def etcd(
         {"/var/lib/etcd": data / str(index), str(PKI / "etcd"): PKI / "etcd"},
         livenessProbe=_probe(local, 2381, "/livez", "HTTP", liveness, initialDelaySeconds=10),
         readinessProbe=_probe(local, 2381, "/readyz", "HTTP", Probe(3, period_seconds=1)),
-        startupProbe=_probe(local, 2381, "/readyz", "HTTP", Probe(24), initialDelaySeconds=10),
+        startupProbe=_probe(local, 2381, "/readyz", "HTTP", _STARTUP),
     )
     url = f"https://{address}:2379"
     pod["metadata"]["annotations"] = {"kubeadm.kubernetes.io/etcd.advertise-client-urls": url}
@@ -202,21 +204,24 @@ def api_server(index: int, programs: Path, etcd_flags: Sequence[str] = ()) -> Ma
         {str(PKI): PKI},
         livenessProbe=_probe(address, 6443, "/livez", "HTTPS", Probe(), initialDelaySeconds=10),
         readinessProbe=_probe(address, 6443, "/readyz", "HTTPS", Probe(3, period_seconds=1)),
-        startupProbe=_probe(address, 6443, "/livez", "HTTPS", Probe(24), initialDelaySeconds=10),
+        startupProbe=_probe(address, 6443, "/livez", "HTTPS", _STARTUP),
     )
     url = f"{address}:6443"
     pod["metadata"]["annotations"] = {
         "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": url
     }
+    # With open watches it does not end by itself, and would use all of kubeadm's 30 s.
+    pod["spec"]["terminationGracePeriodSeconds"] = 3
     return pod
 
 
 def controller_manager(programs: Path) -> Manifest:
-    """All controllers, once."""
+    """All controllers, once. It exits when the first API server does not renew its Lease for 10 s."""
     return _client_of_the_api(
         programs,
         "controller-manager",
         _probe("127.0.0.1", 10257, "/healthz", "HTTPS", Probe(), initialDelaySeconds=10),
+        "--leader-elect=true",
         f"--root-ca-file={PKI}/ca.crt",
         f"--service-account-private-key-file={PKI}/sa.key",
         "--use-service-account-credentials=true",
@@ -226,7 +231,7 @@ def controller_manager(programs: Path) -> Manifest:
 def scheduler(programs: Path) -> Manifest:
     """The scheduler, once."""
     probe = _probe("127.0.0.1", 10259, "/livez", "HTTPS", Probe(), initialDelaySeconds=10)
-    return _client_of_the_api(programs, "scheduler", probe)
+    return _client_of_the_api(programs, "scheduler", probe, "--leader-elect=false")
 
 
 def _client_of_the_api(
@@ -241,7 +246,6 @@ def _client_of_the_api(
         f"--authentication-kubeconfig={config}",
         f"--authorization-kubeconfig={config}",
         "--bind-address=127.0.0.1",
-        "--leader-elect=false",
         *arguments,
     ]
     mounts = {str(kubernetes): kubernetes}

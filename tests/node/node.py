@@ -14,6 +14,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import IO, Any, Self
@@ -95,7 +96,7 @@ class Node(Startable):
         try:
             self.server.start()
             (self.folder / "pid").write_text(str(self.server.pid))
-            self.server.wait_until(self._ready, "a ready node", timeout)
+            self.server.wait_until(self._ready, "a ready node", timeout, pause=1.0)
             # As kubeadm does; a kubelet may not say so of itself.
             self.run(
                 "kubectl", "label", "node", kubeadm.NODE, "node-role.kubernetes.io/control-plane="
@@ -117,7 +118,8 @@ class Node(Startable):
         stdin: str | None = None,
         timeout: float = 120.0,
     ) -> subprocess.CompletedProcess[str]:
-        """Run a command on the node, as root with kubeadm's admin.conf."""
+        """Run a command on the node, as root with kubeadm's admin.conf. log/commands.log has its times."""
+        began = time.monotonic()
         done = subprocess.run(
             [self.entrance, *command],
             check=False,
@@ -128,6 +130,9 @@ class Node(Startable):
             timeout=timeout,
             cwd=ROOT,
         )
+        with (self.folder / "log" / "commands.log").open("a") as log:
+            took = f"{time.strftime('%T')} after {time.monotonic() - began:.1f} s"
+            print(took, f"exit {done.returncode}: {shlex.join(command)!r}", file=log)
         if check and done.returncode != 0:
             raise CommandFailed(
                 f"{shlex.join(command)} ({done.returncode}):\n{done.stdout}{done.stderr}"
@@ -254,6 +259,18 @@ class Node(Startable):
         """How often the container of a member of etcd was restarted."""
         return int(self._etcd_status(index)["restartCount"])
 
+    def wait_for_controllers(self) -> None:
+        """Wait until the controller manager leads: it has exited if etcd was full or the API was away."""
+        renewals = set()
+
+        def renewed() -> bool:
+            with contextlib.suppress(CommandFailed, subprocess.TimeoutExpired):
+                lease = self.get("lease", "--namespace=kube-system", "kube-controller-manager")
+                renewals.add(lease["spec"]["renewTime"])
+            return len(renewals) > 1
+
+        wait_until(renewed, "the controller manager renews its Lease", 120.0, pause=1.0)
+
     def _etcd_status(self, index: int) -> dict[str, Any]:
         pod = self.get("pod", "--namespace=kube-system", f"etcd-{index}-{kubeadm.NODE}")
         (status,) = pod["status"]["containerStatuses"]
@@ -312,13 +329,6 @@ class Node(Startable):
                     group.rmdir()
             left |= top.exists()
         return not left
-
-
-def operator_image() -> Path:
-    """The archive of the operator's image, built if need be."""
-    command = [sys.executable, "scripts/image.py", "--archive"]
-    done = subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True)
-    return Path(done.stdout.strip())
 
 
 def is_ready(pod: dict[str, Any]) -> bool:

@@ -1,0 +1,86 @@
+"""What several stories ask of the node and of the operator on it."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from typing import Any
+
+from tests.controlplane.processes import wait_until
+from tests.node.node import CommandFailed, Node
+
+NAMESPACE = "etcdmaint"
+CONNECTION = {"kind": "EtcdConnection", "name": "kube-etcd"}
+WHERE = "--namespace=kube-system"
+MIB = 1 << 20
+
+
+def replicas(node: Node) -> list[dict[str, Any]]:
+    """The operator's Pods."""
+    selector = "--selector=app.kubernetes.io/name=etcdmaint"
+    return list(node.get("pods", f"--namespace={NAMESPACE}", selector)["items"])
+
+
+def restarts(node: Node) -> list[int]:
+    """How often each replica's container was restarted."""
+    return [
+        status["restartCount"]
+        for pod in replicas(node)
+        for status in pod["status"].get("containerStatuses", ())
+    ]
+
+
+def logs(node: Node) -> list[dict[str, Any]]:
+    """Every line that the replicas have logged."""
+    lines = []
+    for pod in replicas(node):
+        name = pod["metadata"]["name"]
+        text = node.run("kubectl", "logs", f"--namespace={NAMESPACE}", name).stdout
+        lines += [json.loads(line) for line in text.splitlines()]
+    return lines
+
+
+def run(node: Node, name: str, **spec: Any) -> dict[str, Any]:
+    """Apply an EtcdDefrag, wait until it has ended, and give back its status."""
+    node.apply(
+        {
+            "apiVersion": "etcd-operator.cozystack.io/v1alpha2",
+            "kind": "EtcdDefrag",
+            "metadata": {"name": name, "namespace": "kube-system"},
+            "spec": {"clusterRef": CONNECTION, **spec},
+        }
+    )
+
+    def ended() -> Any:
+        status = (asked(node, "edf", name) or {}).get("status", {})
+        return status if status.get("phase") in ("Complete", "Failed") else None
+
+    status: dict[str, Any] = wait_until(ended, f"the end of {name}", 300.0, pause=1.0)
+    return status
+
+
+def asked(node: Node, kind: str, name: str) -> dict[str, Any] | None:
+    """An object of namespace kube-system; None while it is not there, or its API server stands still."""
+    try:
+        return dict(node.get(kind, WHERE, name))
+    except (CommandFailed, subprocess.TimeoutExpired):
+        return None
+
+
+def rows(status: dict[str, Any]) -> dict[str, tuple[str, str]]:
+    """Outcome and reason of each member."""
+    return {
+        row["name"]: (row["outcome"], row.get("reason", "")) for row in status.get("members", ())
+    }
+
+
+def lead(node: Node, name: str) -> None:
+    """Move the leadership of etcd to a member."""
+    listed = node.etcdctl("member", "list").stdout.splitlines()
+    member = next(line.split(", ")[0] for line in listed if f", {name}, " in line)
+
+    def leads() -> bool:
+        # A member that has just started may refuse.
+        return node.etcdctl("move-leader", member, check=False).returncode == 0
+
+    wait_until(leads, f"{name} leads", 60.0)

@@ -1,0 +1,50 @@
+"""The etcd behind the API server reaches its quota."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from tests.controlplane.processes import wait_until
+from tests.node.node import Node
+from tests.node.steps import (
+    MIB,
+    WHERE,
+    asked,
+    run,
+)
+
+pytestmark = [pytest.mark.node, pytest.mark.timeout(600)]
+
+
+def test_the_policy_of_the_guide_acts_before_etcd_is_full(small: Node) -> None:
+    """P21, P22: nobody asks for this run; the file exceeds 80 % of the quota."""
+    before = {each["metadata"]["name"] for each in small.get("edf", WHERE)["items"]}
+    small.fill(live=0, deleted=120 * MIB)
+
+    def last_run() -> Any:
+        status = (asked(small, "edfp", "kube-etcd") or {}).get("status", {})
+        last = status.get("lastRun", {})
+        over = last.get("phase") in ("Complete", "Failed")
+        return last if over and last["name"] not in before else None
+
+    last = wait_until(last_run, "a run of the policy", 300.0, pause=1.0)
+    assert (last["phase"], last["cause"]) == ("Complete", "QuotaUsage")
+    made = small.get("edf", WHERE, last["name"])
+    assert made["status"]["reclaimedBytes"] > 100 * MIB
+
+
+def test_the_command_that_the_alert_names_rescues_a_full_etcd_behind_the_api_server(
+    small: Node,
+) -> None:
+    """C8, D64: no operator can help there, since it cannot renew its Lease."""
+    small.write_until_full()
+    write = ("kubectl", "create", "configmap", "--namespace=default")
+    refused = small.run(*write, "refused", check=False)
+    assert "database space exceeded" in refused.stderr
+    done = small.run("etcdmaint", "rescue", "--profile", "kubeadm", "--yes", timeout=300.0)
+    assert small.etcdctl("alarm", "list").stdout == "", done.stdout + done.stderr
+    small.run(*write, "taken")
+    status = run(small, "after-the-rescue", rule={"all": True})
+    assert status["phase"] == "Complete", status

@@ -1,0 +1,40 @@
+"""docs/how-to/compress.md on three control planes."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+
+import pytest
+
+from tests.node import compression
+
+pytestmark = [pytest.mark.node, pytest.mark.timeout(600)]
+
+
+@pytest.mark.timeout(1800)
+def test_api_servers_of_1_38_compress_under_encryption_and_a_1_37_reads_all_afterwards(connected):
+    """The page, word for word, on three control planes: in, smaller, out, and a downgrade."""
+    node = connected
+    compression.prepare(node)
+    before, size = compression.contents(node), compression.stored_bytes(node)
+    node.follow("1. Install the operator, and connect it", compression.PAGE)
+
+    file = compression.file_bytes(node)
+    said = compression.follow(node, "2. Compress")
+    assert len(re.findall(r":6443 .* current", said)) == 3, said
+    assert re.search(r"Complete +2/2", said), said
+    assert "in portions" not in said
+    assert compression.stored_bytes(node) < size / 2
+    assert compression.file_bytes(node) < file - size / 2
+    assert compression.contents(node) == before
+    settings = re.search(r"```yaml\n(.*?)```", compression.PAGE, re.DOTALL)[1]
+    assert textwrap.indent(settings, "   ") in said
+
+    assert "no frame is left" in compression.follow(node, "Stop compressing")
+    assert compression.stored_bytes(node) == size
+    node.connect_api_servers(compression.ENCRYPTING)
+    assert "v1.37" in node.run("kubectl", "get", "--raw=/version").stdout
+    assert compression.contents(node) == before
+    kinds = node.run("kubectl", "api-resources", "--verbs=list", "--output=name").stdout.split()
+    node.run("kubectl", "get", ",".join(kinds), "--all-namespaces", "--output=name")

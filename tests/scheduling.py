@@ -1,0 +1,26 @@
+"""Which worker runs which tests, and when, under `--dist loadfile --no-loadscope-reorder`."""
+
+from __future__ import annotations
+
+import pytest
+from xdist.scheduler import LoadFileScheduling
+
+_NODE = "tests/node/"
+# The longest first, so that the workers end together. The node keeps a core busy: beside it run the
+# tests that mostly wait. Those that only compute come last, where they delay no server.
+_ORDER = (_NODE, "tests/etcd/", "tests/cluster/", "tests/release/", "")
+
+
+class _OneNode(LoadFileScheduling):
+    """Each file goes to one worker, and all of tests/node to the same."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        return _NODE if nodeid.startswith(_NODE) else super()._split_scope(nodeid)
+
+
+def pytest_xdist_make_scheduler(config, log):
+    return _OneNode(config, log) if config.getvalue("dist") == "loadfile" else None
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    items.sort(key=lambda item: [item.nodeid.startswith(each) for each in _ORDER].index(True))
