@@ -209,7 +209,7 @@ def test_the_control_planes_probes_limit_a_turn_as_for_the_operator(
 ) -> None:
     """D25, D27: in the operator's Pod there are no static manifests, but the same API server to ask."""
     host.connect()
-    unknown = "Whether a liveness probe allows a turn is not known: set --max-turn"
+    unknown = "The time that liveness probes allow is not known: set --max-turn"
     assert unknown in host.by_object("defrag", "--all", "--dry-run").everything
     etcd = pod("etcd", "a", urls=",".join(host.advertised), failureThreshold=8)
     plane.api.request("POST", f"/api/v1/namespaces/{NAMESPACE}/pods", etcd)

@@ -79,7 +79,7 @@ class InflationLimiter:
             # What is left of a caller's time may be less than nothing.
             self._turns.get(timeout=max(timeout, 0))
         except queue.Empty:
-            raise TimeoutError(f"no turn to inflate within {timeout} s") from None
+            raise TimeoutError(f"no decompression slot was free within {timeout} s") from None
         try:
             yield
         finally:

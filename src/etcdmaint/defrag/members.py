@@ -70,7 +70,7 @@ def judge_member(
     elif desired is not None and desired.restarts >= RESTARTS_LIMIT:
         reason = "RestartCountTooHigh"
         message = (
-            f"its container has restarted {desired.restarts} times: should it turn not ready, the "
+            f"its container has restarted {desired.restarts} times: if it became unready, the "
             "operator of this cluster would delete it"
         )
     elif target.volume_size and (lacking := lacking_room(sizes, target.volume_size, urgent=urgent)):
@@ -124,5 +124,5 @@ def why_leadership_stays(wanted: LeaderTransfer, observation: Observation, expec
     if len(observation.voters) == 1:
         return "leadership stays: there is one voter"
     if wanted is LeaderTransfer.AUTO and expected <= AUTO_TRANSFER_SECONDS:
-        return "leadership stays for so short a turn"
+        return "leadership stays: the defragmentation is short"
     return ""

@@ -99,7 +99,7 @@ class Prediction:
     assumed: bool = False
 
     def __str__(self) -> str:
-        told = f"a turn of {rough_duration(self.seconds)} is expected"
+        told = f"a defragmentation of {rough_duration(self.seconds)} is expected"
         return f"{told} (at an assumed {ASSUMED_RATE // 10**6} MB/s)" if self.assumed else told
 
 

@@ -204,7 +204,7 @@ class Turns:
             self._note_once("Room on the disk is not checked", f"set {fields.volume_size}")
         if budget.seconds is None:
             self._note_once(
-                "Whether a liveness probe allows a turn is not known", f"set {fields.max_turn}"
+                "The time that liveness probes allow is not known", f"set {fields.max_turn}"
             )
 
     def _note_once(self, what: str, why: str) -> bool:

@@ -95,7 +95,7 @@ class DefragEnvironment:
     def turn(self, turn: MemberTurn) -> None:
         """A line in the log; the row itself is in the status."""
         log.info(
-            "a member's turn",
+            "defragmentation of a member",
             extra={
                 "object": str(self.ref),
                 "member": turn.row.name,

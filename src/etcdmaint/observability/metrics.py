@@ -149,12 +149,12 @@ DEFRAG_DURATION = Histogram(
 )
 SWEEP_OVERHEAD = Histogram(
     "etcdmaint_sweep_overhead_seconds",
-    "Time from Running to the end of a run, less its Defragment RPCs: gate, settling, transfer.",
+    "Time from Running to the end of a run, less its Defragment RPCs: health checks, settling, transfer.",
     buckets=(0.05, 0.1, 0.25, 0.5, 1.0, 1.5, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0),
 )
 GATE_DEFERRALS = Counter(
     "etcdmaint_gate_deferrals_total",
-    "Times that the gate began to defer a run, by reason; checking again does not count anew.",
+    "Times that a health check deferred a run, by reason. Repeated checks count once.",
     ["reason"],
 )
 _begin_at_zero(
@@ -164,7 +164,7 @@ _begin_at_zero(
 )
 LEADERSHIP_TRANSFERS = Counter(
     "etcdmaint_leadership_transfers_total",
-    "Attempts to move etcd's leadership off a member before its turn, by result.",
+    "Attempts to move etcd's leadership off a member before its defragmentation, by result.",
     ["result"],
 )
 _begin_at_zero(LEADERSHIP_TRANSFERS, "moved failed")
