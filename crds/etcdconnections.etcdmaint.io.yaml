@@ -244,6 +244,43 @@ spec:
                             self.matches('^\\+?(([0-9]+(\\.[0-9]*)?|\\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+$') &&
                             duration(self) >= duration('10s') && duration(self) <= duration('24h'))
                           message: interval must be a duration such as 5m, from 10s to 24h, or 0 for off
+                quotaProtection:
+                  description: >-
+                    Keeps etcd from filling up with history. Both actions shorten history, so they are
+                    off unless set. Neither deletes live data.
+                  type: object
+                  properties:
+                    earlyCompaction:
+                      description: >-
+                        Compact early when growth would reach the quota before the next regular
+                        compaction, and keep as much history as fits.
+                      type: boolean
+                    rescue:
+                      description: >-
+                        Under NOSPACE, drop all history, defragment the members one at a time and disarm
+                        the alarm. Any replica can do this, also without the Lease.
+                      type: boolean
+                    minHistory:
+                      description: >-
+                        The least history that an early compaction keeps, from 1s to 24h. Default: 75s.
+                      type: string
+                      maxLength: 32
+                      x-kubernetes-validations:
+                        - rule: >-
+                            self.matches('^\\+?(([0-9]+(\\.[0-9]*)?|\\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+$') &&
+                            duration(self) >= duration('1s') && duration(self) <= duration('24h')
+                          message: minHistory must be a duration such as 75s, from 1s to 24h
+                    minHistoryWhenCritical:
+                      description: >-
+                        The least history that an early compaction keeps above 90 % of the quota.
+                        Default: minHistory if that is set, else 10s.
+                      type: string
+                      maxLength: 32
+                      x-kubernetes-validations:
+                        - rule: >-
+                            self.matches('^\\+?(([0-9]+(\\.[0-9]*)?|\\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+$') &&
+                            duration(self) >= duration('1s') && duration(self) <= duration('24h')
+                          message: minHistoryWhenCritical must be a duration such as 75s, from 1s to 24h
                 kubernetesStorage:
                   description: >-
                     Given where this etcd holds the objects of a Kubernetes API server.
@@ -390,12 +427,64 @@ spec:
                         description: The newest revision.
                         type: integer
                         format: int64
+                incidents:
+                  description: The last five times that quota protection had to act, the oldest first.
+                  type: array
+                  maxItems: 5
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: object
+                    required: [type, firstSeenAt, lastSeenAt]
+                    properties:
+                      type:
+                        description: A series of early compactions, or a period in which etcd refused writes.
+                        type: string
+                        enum: [EarlyCompaction, NoSpace]
+                      firstSeenAt:
+                        description: >-
+                          The first early compaction, or when NOSPACE was first seen. The alarm can be
+                          15 s older, or more if no operator was running.
+                        type: string
+                        format: date-time
+                      lastSeenAt:
+                        description: The last early compaction, or until when NOSPACE was seen.
+                        type: string
+                        format: date-time
+                      duration:
+                        description: The time between the two.
+                        type: string
+                      action:
+                        description: What was done, or why nothing was. Absent if another client acted.
+                        type: string
+                      historyKeptSeconds:
+                        description: The least history that a compaction of this incident kept.
+                        type: integer
+                        format: int64
+                      cause:
+                        description: Who wrote most of the latest revisions. Absent if that is not known.
+                        type: object
+                        required: [resource, percent]
+                        properties:
+                          resource:
+                            description: The resource, or the prefix of keys that are not Kubernetes objects.
+                            type: string
+                          namespace:
+                            description: The namespace of the objects.
+                            type: string
+                          writer:
+                            description: The field manager that wrote last. Absent for encrypted objects.
+                            type: string
+                          percent:
+                            description: This share of the bytes of the revisions that were read.
+                            type: integer
+                            format: int64
                 conditions:
                   description: >-
                     Ready (Reachable and Healthy, and the compaction interval is accepted),
                     ChecksPassed (no check of data, space, disks, raft or configuration failed),
                     Reachable (every member answers), Healthy (a run
-                    could start now), Compacting, and ClientCertificateExpiring (True from 30 days before
+                    could start now), Compacting, Protected (quota protection can act), and
+                    ClientCertificateExpiring (True from 30 days before
                     the end; its message says how to renew the certificate).
                   type: array
                   x-kubernetes-list-type: map

@@ -25,6 +25,11 @@ spec:
       name: kube-etcd-client
   kubernetesStorage:
     prefix: /registry
+  # Shortens history when it would fill etcd: to as little as 75s, to 10s above 90 % of the quota, and to
+  # nothing if etcd is full. No live data is deleted.
+  quotaProtection:
+    earlyCompaction: true
+    rescue: true
 ---
 # Says of each member what would be done. The run itself is the same without dryRun, under another name.
 apiVersion: etcd-operator.cozystack.io/v1alpha2

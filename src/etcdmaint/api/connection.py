@@ -25,6 +25,7 @@ from etcdmaint.api.fields import (
 )
 from etcdmaint.api.metadata import CustomResource, ResourceStatus
 from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
+from etcdmaint.api.protection import Incident, QuotaProtectionSpec
 from etcdmaint.api.schema import Spec, Status, readable
 from etcdmaint.api.vocabulary import Role
 
@@ -79,6 +80,7 @@ class EtcdConnectionSpec(Spec):
     max_turn: MaxTurn | None = None
     compaction: CompactionSpec | None = None
     kubernetes_storage: KubernetesStorageSpec | None = None
+    quota_protection: QuotaProtectionSpec | None = None
 
 
 class ConnectionMember(Status):
@@ -130,6 +132,7 @@ class ConnectionCondition(StrEnum):
     HEALTHY = "Healthy"
     CHECKS_PASSED = "ChecksPassed"
     COMPACTING = "Compacting"
+    PROTECTED = "Protected"
     CLIENT_CERTIFICATE_EXPIRING = "ClientCertificateExpiring"
 
 
@@ -143,6 +146,7 @@ class EtcdConnectionStatus(ResourceStatus):
     compaction: CompactionStatus | None = None
     forecast: ForecastStatus | None = None
     sizes: Annotated[tuple[SizeSample, ...], readable(SizeSample, "hour")] = ()
+    incidents: Annotated[tuple[Incident, ...], readable(Incident, "type", "first_seen_at")] = ()
 
 
 class EtcdConnection(CustomResource):

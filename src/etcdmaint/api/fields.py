@@ -78,6 +78,11 @@ def parse_interval(
     return _duration(written, limits, f"{words}, nor 0 for off", field)
 
 
+def parse_history(value: object, field: str = "") -> float:
+    """Seconds of history to keep: a Go duration from 1s to 24h. Raises InvalidInput."""
+    return _duration(value, (1.0, MAX_COMPACTION_INTERVAL), "from 1s to 24h", field)
+
+
 def _duration(value: object, limits: tuple[float, float], words: str, field: str = "") -> float:
     if isinstance(value, str) and len(value) > MAX_INTERVAL_LENGTH:
         raise InvalidInput(field, f"has more than {MAX_INTERVAL_LENGTH} characters")

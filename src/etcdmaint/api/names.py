@@ -21,6 +21,7 @@ DRY_RUN_ANNOTATION: Final = "etcdmaint.io/dry-run"
 PAUSED_ANNOTATION: Final = "etcdmaint.io/paused"
 ALLOW_UNSAFE_VERSION_ANNOTATION: Final = "etcdmaint.io/allow-unsafe-version"
 COMPACTION_INTERVAL_ANNOTATION: Final = "etcdmaint.io/compaction-interval"
+QUOTA_PROTECTION_ANNOTATION: Final = "etcdmaint.io/quota-protection"
 
 POLICY_LABEL: Final = f"{COZYSTACK_GROUP}/defrag-policy"
 CLUSTER_LABEL: Final = f"{COZYSTACK_GROUP}/cluster"

@@ -108,8 +108,8 @@ OBJECTS = BeforeValidator(_objects)
 """In an annotation of a tuple of dicts: what is no object is left out."""
 
 
-def readable(model: type[BaseModel], key: str) -> BeforeValidator:
-    """In an annotation of a tuple: the items that can be read, the first of each `key`."""
+def readable(model: type[BaseModel], key: str, *more: str) -> BeforeValidator:
+    """In an annotation of a tuple: the items that can be read, the first of each `key` and `more`."""
 
     def read(value: object) -> tuple[BaseModel, ...]:
         found: dict[object, BaseModel] = {}
@@ -118,7 +118,7 @@ def readable(model: type[BaseModel], key: str) -> BeforeValidator:
                 row = model.model_validate(item)
             except ValidationError:
                 continue
-            found.setdefault(getattr(row, key), row)
+            found.setdefault(tuple(getattr(row, name) for name in (key, *more)), row)
         return tuple(found.values())
 
     return BeforeValidator(read)

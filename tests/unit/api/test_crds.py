@@ -113,7 +113,7 @@ def test_lists_in_a_status_are_keyed(crd: str) -> None:
     of_kind: dict[str, dict[str, list[str] | None]] = {
         DEFRAG: {"members": ["name"]},
         POLICY: {"active": None, "members": ["memberID"]},
-        CONNECTION: {"members": ["memberID"], "sizes": None},
+        CONNECTION: {"members": ["memberID"], "sizes": None, "incidents": None},
         # Written whole: keys in managedFields would take more room than the rows themselves.
         COMPRESSION: {
             "apiServers": None,

@@ -46,6 +46,12 @@ POLICY = {
 """examples/etcddefragpolicy.yaml says the same."""
 COMPACTION = {"interval": "5m"}
 """As kube-apiserver's own compactor has it; they take turns."""
+QUOTA_PROTECTION = {"earlyCompaction": True, "rescue": True}
+_PROTECTED = (
+    "Quota protection is on. If history would fill etcd, the operator shortens it to as little as 75s (10s "
+    "above 90% of the quota). If etcd is full, it drops all history. No live data is deleted; clients that "
+    "read old revisions must list again. To turn this off, remove spec.quotaProtection."
+)
 
 Json = dict[str, Any]
 
@@ -55,7 +61,8 @@ Json = dict[str, Any]
 @click.option(
     "--policy",
     is_flag=True,
-    help="Also have etcd compacted every 5m, and defragmented each night and above 80% of its quota.",
+    help="Also have etcd compacted every 5m, and defragmented each night and above 80% of its quota. A new "
+    "connection also gets quota protection, which shortens history when it would fill etcd.",
 )
 @output_option(
     console.YAML, console.JSON, default=None, help="Print the objects instead of creating them."
@@ -82,12 +89,15 @@ async def _connect(connection: ConnectionOptions, policy: bool, style: str | Non
         objects = objects_for(connection.target, await _advertised(connection, cluster))
         if policy:
             objects[-1]["spec"]["compaction"] = COMPACTION
+            objects[-1]["spec"]["quotaProtection"] = QUOTA_PROTECTION
             version = f"{COZYSTACK_GROUP}/{COZYSTACK_VERSION}"
             objects.append(_object(version, POLICY_KIND, NAME, spec=POLICY))
         if style is None:
             await _store(connection, cluster, objects)
             return
     console.print_document({"apiVersion": "v1", "kind": "List", "items": objects}, style)
+    if policy:
+        console.print_note(_PROTECTED)
     if connection.target.access.tls is not None:
         console.print_note(
             "warning: this has a private key with which everything in etcd can be read and changed"
@@ -200,9 +210,16 @@ async def _apply(api: KubeApi, objects: list[Json]) -> None:
         if before is not None and (compaction := (before.get("spec") or {}).get("compaction")):
             # To renew a certificate must neither end compaction nor change its interval.
             each["spec"]["compaction"] = compaction
+        if before is not None and resource is ETCD_CONNECTIONS:
+            # Only a new connection gets protection, and an existing one keeps what it has.
+            each["spec"].pop("quotaProtection", None)
+            if protection := before["spec"].get("quotaProtection"):
+                each["spec"]["quotaProtection"] = protection
         after = await api.apply(resource, NAMESPACE, each)
         what = "created" if before is None else _difference(before, after)
         console.print_line(f"{resource.kind} {NAMESPACE}/{name} {what}")
+        if before is None and "quotaProtection" in each.get("spec", {}):
+            console.print_note(_PROTECTED)
 
 
 def _difference(before: Json, after: Json) -> str:

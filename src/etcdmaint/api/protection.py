@@ -1,0 +1,87 @@
+"""Quota protection as objects ask for it, and the incidents that it records."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import Annotated, Final
+
+from pydantic import BeforeValidator
+
+from etcdmaint.api.fields import Count, Time, Word, parse_history
+from etcdmaint.api.names import QUOTA_PROTECTION_ANNOTATION
+from etcdmaint.api.schema import Spec, Status, parse
+from etcdmaint.errors import InvalidInput
+
+MIN_HISTORY: Final = 75.0
+"""Seconds. kube-apiserver's watch cache keeps as much, and paged lists usually end within it."""
+MIN_HISTORY_WHEN_CRITICAL: Final = 10.0
+
+_History = Annotated[float, BeforeValidator(parse_history)]
+
+
+class QuotaProtectionSpec(Spec):
+    """What may be done to keep etcd below its quota. Both actions shorten history."""
+
+    early_compaction: bool = False
+    rescue: bool = False
+    min_history: _History | None = None
+    min_history_when_critical: _History | None = None
+
+    @property
+    def enabled(self) -> bool:
+        """Whether any action is allowed."""
+        return self.early_compaction or self.rescue
+
+    @property
+    def keep(self) -> float:
+        """The seconds of history that an early compaction keeps at least."""
+        return self.min_history or max(MIN_HISTORY, self.keep_when_critical)
+
+    @property
+    def keep_when_critical(self) -> float:
+        """The same above 90 % of the quota. A `minHistory` that is set alone applies there too."""
+        given = filter(None, (self.min_history, self.min_history_when_critical))
+        return min(given, default=MIN_HISTORY_WHEN_CRITICAL)
+
+
+def annotated_protection(annotations: Mapping[str, str]) -> QuotaProtectionSpec:
+    """Read an annotation such as `earlyCompaction,rescue,minHistory=2m`. Raises InvalidInput."""
+    fields: dict[str, object] = {}
+    for item in annotations.get(QUOTA_PROTECTION_ANNOTATION, "").split(","):
+        name, equals, value = (part.strip() for part in item.partition("="))
+        if name or equals:
+            fields[name] = {"true": True, "false": False}.get(value, value) if equals else True
+    try:
+        return parse(QuotaProtectionSpec, fields)
+    except InvalidInput as error:
+        field = f"metadata.annotations[{QUOTA_PROTECTION_ANNOTATION}]"
+        raise InvalidInput(field, str(error)) from None
+
+
+class IncidentType(StrEnum):
+    """Why quota protection had to act."""
+
+    EARLY_COMPACTION = "EarlyCompaction"
+    NO_SPACE = "NoSpace"
+
+
+class IncidentCause(Status):
+    """Who wrote most of the latest revisions; `percent` is that share of their bytes."""
+
+    resource: str
+    namespace: str | None = None
+    writer: str | None = None
+    percent: Count
+
+
+class Incident(Status):
+    """A series of early compactions, or one period of NOSPACE."""
+
+    type: Word[IncidentType]
+    first_seen_at: Time
+    last_seen_at: Time
+    duration: str | None = None
+    action: str | None = None
+    history_kept_seconds: Count | None = None
+    cause: IncidentCause | None = None
