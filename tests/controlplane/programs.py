@@ -96,6 +96,7 @@ PROGRAMS: dict[str, Program] = {
         _kubernetes("kube-apiserver", 320),
         _kubernetes("kubectl", 30, ("version", "--client")),
         _kubernetes("kube-controller-manager", 135),
+        _kubernetes("kubeadm", 30, ("version",), module="kubeadm"),
         # The first release that compresses. Its storage library, k8s.io/apiserver, is the final v0.38.0.
         _kubernetes("kube-apiserver-1.38", 320, version="1.38.0-rc.0", module="kubernetes138"),
         # The oldest release that gateways are made for.
