@@ -41,6 +41,10 @@ class InvalidInput(EtcdmaintError, ValueError):
         self.fault = fault
 
 
+class DamagedArchive(InvalidInput):
+    """An archive is so damaged that no database can be taken from it."""
+
+
 class ClusterNotFound(EtcdmaintError, retryable=True):
     """A clusterRef that names no object."""
 

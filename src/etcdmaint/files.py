@@ -13,6 +13,8 @@ from etcdmaint.errors import InvalidInput
 
 MOST_OF_A_FILE = 4 << 20
 """Bytes: a configuration, certificates, a map of addresses. Kubernetes' own objects have 1.5 MiB."""
+MOST_UNPACKED = 16 << 30
+"""Bytes: twice the largest quota that etcd recommends."""
 MOST_OF_A_VALUE = 16 << 20
 """Bytes: etcd takes 1.5 MiB in a request, and advises against a limit of more than 10."""
 

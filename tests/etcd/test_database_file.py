@@ -149,7 +149,7 @@ def test_a_lost_first_page_and_a_page_in_the_place_of_another_are_told(
         assert f"1 pages are damaged, the first at byte {page}" in read(damaged)[2].fault()
     # A leaf in the place of another, with its number: the page alone looks right.
     with DatabaseFile.open(files.db) as file:
-        leaves = [file._at for _ in file._revisions() if file._at]
+        leaves = [offset for offset, *_ in file._revision_leaves(file._tree())]
     one, other = leaves[0], leaves[-1]
     damaged.write_bytes(data[: one + 8] + data[other + 8 : other + 4096] + data[one + 4096 :])
     with DatabaseFile.open(damaged) as file:

@@ -17,10 +17,10 @@ import click
 from click.core import ParameterSource
 
 from etcdmaint.cli.console import print_note
+from etcdmaint.cli.file_input import FILE_OPTIONS, checking_file
 from etcdmaint.cli.options import (
     ADDRESS_MAP,
     DURATION,
-    FILE,
     KEYSPACE,
     KUBERNETES_OPTIONS,
     OBJECT,
@@ -123,12 +123,7 @@ CONNECTION_OPTIONS: tuple[click.Option, ...] = (
         hidden=True,
     ),
 )
-FILE_OPTION = option(
-    "--file",
-    "Read a snapshot, or the `db` of a member that is stopped, instead of a running etcd.",
-    type=FILE,
-    metavar="FILE",
-)
+FILE_OPTION = FILE_OPTIONS[0]
 _SWITCHES = {option.opts[0] for option in CONNECTION_OPTIONS if option.type is SWITCH}
 _TLS = {"cacert", "cert", "key"}
 _ETCDCTL = {
@@ -231,8 +226,8 @@ def with_connection(
 
     options = [option for option in CONNECTION_OPTIONS if option.name != without]
     if files:
-        options.insert(0, FILE_OPTION)
-    return grouped("connection", build, *options)(collected)  # type: ignore[return-value]  # called by click only
+        options[:0] = FILE_OPTIONS
+    return grouped("connection", build, *options)(checking_file(collected))  # type: ignore[return-value]  # called by click only
 
 
 def _chosen(
@@ -240,7 +235,7 @@ def _chosen(
 ) -> ConnectionOptions:
     """Check the options against each other and find the etcd; `typed` are those from the command line."""
     ref, profile, root = (values.pop(name, None) for name in ("connection", "profile", "root"))
-    file = values.pop("file", None)
+    file, *_ = (values.pop(str(each.name), None) for each in FILE_OPTIONS)
     kube = Kubernetes(values.pop("kubeconfig"), values.pop("context"))
     timeouts = (values.pop("dial_timeout"), values.pop("command_timeout"))
     if (stray := typed & {"kubeconfig", "context"}) and not (ref or kubernetes):

@@ -39,6 +39,7 @@ MEANINGS = {
 }
 
 _CODES: tuple[tuple[type[EtcdmaintError], ExitCode], ...] = (
+    (errors.DamagedArchive, ExitCode.CORRUPT),
     (errors.InvalidInput, ExitCode.USAGE),
     (errors.ClusterNotHealthy, ExitCode.NOT_NOW),
     (errors.ClusterNotReady, ExitCode.NOT_NOW),

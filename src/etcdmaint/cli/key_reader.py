@@ -19,7 +19,7 @@ from etcdmaint.etcd.cluster import ANSWERS, ask_any
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.storage.history import oldest_revision
-from etcdmaint.storage.scan import covers
+from etcdmaint.storage.scan import covers, prefixes_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class FileKeyReader:
-    """Reads from a file, from its newest revision on, as far as it has to."""
+    """Reads from a file, in one pass for each question."""
 
     file: DatabaseFile
 
@@ -41,9 +41,7 @@ class FileKeyReader:
         return await asyncio.to_thread(self._read, key, end)
 
     def _read(self, key: bytes, end: bytes) -> KeyValue | None:
-        # The newest revision of one key is found early.
-        found = self._range(key, end or key + b"\0")
-        return min(found, default=None) if end else next(found, None)
+        return min(self._range(key, end or key + b"\0"), default=None)
 
     async def count(self, prefix: bytes) -> int:
         """Count the keys with this prefix."""
@@ -58,13 +56,13 @@ class FileKeyReader:
 
     async def revisions(self, key: bytes) -> AsyncIterator[KeyValue | int]:
         """Read every revision of a key that is left, the newest first; a number is one that deleted it."""
-        for current, old in self.file.revisions():
+        for current, old in self.file.revisions(key):
             found = [entry for entry in (*current, *old) if entry.key == key]
             for entry in sorted(found, key=lambda each: -each.mod_revision):
                 yield entry if entry.version else entry.mod_revision
 
     def _range(self, start: bytes, end: bytes) -> Iterator[KeyValue]:
-        for current, _ in self.file.revisions():
+        for current, _ in self.file.revisions(prefixes_of(((start, end),))):
             yield from (entry for entry in current if covers(((start, end),), entry.key))
 
 

@@ -17,6 +17,7 @@ import click
 from click.core import ParameterSource
 
 from etcdmaint.cli import console
+from etcdmaint.cli.file_input import opened
 from etcdmaint.cli.options import DURATION, FILE, KEY, KEYSPACE, RATE, Parsed, grouped, option
 from etcdmaint.cli.resource_names import resource_named
 from etcdmaint.clock import SystemClock
@@ -243,8 +244,8 @@ class FileReading:
     async def origin(self) -> Origin:
         """Say what was found of the file; a snapshot's checksum is computed."""
         file = self.file
-        fault = file.fault() or await asyncio.to_thread(file.checksum_fault)
-        return Origin(str(file.path), None, file.size, file.in_use, fault)
+        fault = await asyncio.to_thread(file.damage)
+        return Origin(file.name, None, file.size, file.in_use, fault)
 
 
 Reading = ClusterReading | FileReading
@@ -258,11 +259,9 @@ async def reading(connection: ConnectionOptions, scope: Scope) -> AsyncIterator[
         async with reading_cluster(connection, scope) as cluster:
             yield cluster
         return
-    from etcdmaint.etcd.database_file import DatabaseFile
-
     if scope.chain is not None:
         await scope.chain.connect()
-    with DatabaseFile.open(connection.file) as file:
+    with opened(connection.file) as file:
         yield FileReading(file)
 
 

@@ -7,11 +7,11 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from etcdmaint.cli.console import print_note
+from etcdmaint.cli.file_input import opened
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.resources import Keyspace, shown
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
-from etcdmaint.etcd.database_file import DatabaseFile
 from etcdmaint.storage.prefixes import detect, detect_in
 
 _SECONDS = 5.0
@@ -32,8 +32,8 @@ def detected(
         if file is None:
             found = run(of_cluster())
         else:
-            with DatabaseFile.open(file) as opened:
-                entries = (entry for some in opened.revisions() for entry in some.current)
+            with opened(file) as database:
+                entries = (entry for some in database.revisions() for entry in some.current)
                 found = detect_in(entries, expected)
     except (EtcdmaintError, TimeoutError):
         # The command reports the error if it meets it too. A user may have rights to one prefix only.

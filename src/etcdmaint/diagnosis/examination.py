@@ -184,7 +184,7 @@ def facts_of_file(
     in_use += other.total()
     kinds = tuple(sorted({alarm.kind for alarm in file.alarms}))
     member = MemberReport(
-        name=str(file.path),
+        name=file.name,
         member_id=0,
         endpoint=None,
         role=None,
@@ -202,7 +202,7 @@ def facts_of_file(
     facts = Facts(
         members=(member,),
         alarms=frozenset(kinds),
-        file_fault=file.fault() or file.checksum_fault(),
+        file_fault=file.damage(),
         old=old_bytes,
         other=other,
         slack=max(in_use - other.total() - live.bytes - old_bytes, 0),

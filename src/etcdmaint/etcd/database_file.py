@@ -2,8 +2,7 @@
 
 The file is a B+tree of bbolt. Its bucket `key` has every revision that is left, in their order, and is read
 from the newest to the oldest: the first revision of a key is what the key holds now, all others are its
-history. Nothing is written, and no lock is kept. Sources: bbolt's page and meta, etcd's mvcc revision and
-KeyValue.
+history. Nothing is written, and no lock is kept. Source: etcd's mvcc revision and KeyValue.
 """
 
 from __future__ import annotations
@@ -18,35 +17,26 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple, Self
+from zlib import crc32
 
 from google.protobuf.message import DecodeError
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.messages import alarms_of, key_value
+from etcdmaint.etcd.bolt import LEAF_ELEMENT, DamagedPage, elements, meta_pages
+from etcdmaint.etcd.bolt_tree import BoltTree, Leaf
+from etcdmaint.etcd.messages import alarms_of
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.types import Alarm, KeyValue
 from etcdmaint.quantities import format_bytes
 
 FIELD: Final = "--file"
 
-# Of a page: its number, what it is, how many elements it has, and how many pages follow that belong to it.
-_PAGE: Final = struct.Struct("<QHHI")
-_BRANCH, _LEAF = 1, 2
-# Magic number, version, page size, flags; root page and sequence of the top bucket; free list, end of the file
-# in pages, transaction, checksum.
-_META_PAGE: Final = struct.Struct("<4I6Q")
-_MAGIC, _VERSION = 0xED0CDAED, 2
-_BRANCH_ELEMENT: Final = struct.Struct("<IIQ")
-_LEAF_ELEMENT: Final = struct.Struct("<4I")
-_IS_BUCKET = 1
-_PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)
-_DEEPEST = 32
-
 # A snapshot ends with the SHA-256 of what comes before it.
 _DIGEST = hashlib.sha256().digest_size
 _SECTOR = 512
 _REVISION = 17
-_BATCH = 1 << 20
+_MAIN_REVISION: Final = struct.Struct(">Q")
+_BATCH = 1 << 18
 
 
 class Revisions(NamedTuple):
@@ -56,16 +46,13 @@ class Revisions(NamedTuple):
     old: list[KeyValue]
 
 
-class _Damaged(Exception):
-    """What lies here is no page, or not the one that it should be."""
-
-
 @dataclass(slots=True)
 class DatabaseFile:
     """One file, open for reading. `size` is that of the database, in bytes, without a snapshot's checksum.
 
     After `revisions` has ended, `newest` is the newest one, `in_use` is what pages with something in them take,
-    and `damaged` has the byte at which each page begins that could not be read.
+    and `damaged` has the byte at which each page begins that could not be read. `name` is what messages call
+    the file, and `archive_fault` is damage of the archive that it came from.
     """
 
     path: Path
@@ -82,6 +69,10 @@ class DatabaseFile:
     _transaction: int = 0
     _at: int = 0
     _lost_metas: set[int] = field(default_factory=set)
+    name: str = ""
+    archive_fault: str = ""
+    _read_whole: bool = False
+    _damage: str | None = None
 
     @classmethod
     def open(cls, path: Path) -> Self:
@@ -91,13 +82,18 @@ class DatabaseFile:
         except (OSError, ValueError) as error:
             why = error.strerror if isinstance(error, OSError) else "it is no name of a file"
             raise InvalidInput(FIELD, f"{path} cannot be read: {why}") from None
+        return cls.of_descriptor(descriptor, path, str(path))
+
+    @classmethod
+    def of_descriptor(cls, descriptor: int, path: Path, name: str) -> Self:
+        """Take over an open file. Raises InvalidInput as `open` does."""
         found = os.fstat(descriptor)
         if not stat.S_ISREG(found.st_mode):
             os.close(descriptor)
             raise InvalidInput(FIELD, f"{path} cannot be read: it is no regular file")
         size = found.st_size
         digest = _DIGEST if size % _SECTOR == _DIGEST else 0
-        file = cls(path, size - digest, bool(digest), _descriptor=descriptor)
+        file = cls(path, size - digest, bool(digest), _descriptor=descriptor, name=name)
         try:
             file._refuse_if_used()
             file._read_meta()
@@ -116,45 +112,92 @@ class DatabaseFile:
         """Close the file."""
         os.close(self._descriptor)
 
-    def revisions(self) -> Iterator[Revisions]:
-        """Read every revision that is left, the newest first. Raises InvalidInput if etcd has begun to write.
+    def revisions(self, prefix: bytes | tuple[bytes, ...] = b"") -> Iterator[Revisions]:
+        """Read the revisions of keys with this prefix, the newest first. Raises InvalidInput if etcd writes.
 
         Where a page is damaged, it goes on behind it: then a key may be missing, or seem to hold what it held
         before. Memory is needed for each key that was written more than once.
         """
-        self.damaged, self.in_use, self.salvaged, self.newest = set(), 0, False, 0
-        seen: set[int] = set()
-        found, size = Revisions([], []), 0
-        last = b"\xff"
-        for key, value in self._revisions():
-            # Without this, a page that is in another's place would pass for what it is not.
-            if key >= last and not self.salvaged:
-                self.damaged.add(self._at)
-            last = key
-            self.newest = max(self.newest, int.from_bytes(key[:8]))
-            if not value:
-                # `etcdutl snapshot restore --bump-revision` marks the revision to go on from, without a key.
-                continue
-            try:
-                entry = _entry(key, value)
-            except DecodeError:
-                self.damaged.add(self._at)
-                continue
-            name = int.from_bytes(hashlib.blake2b(entry.key, digest_size=15).digest())
-            if entry.version == 0 or name in seen:
-                found.old.append(entry)
-            else:
-                found.current.append(entry)
-            # A key that was created by its newest revision has at most a deletion before it.
-            if entry.version != 1:
-                seen.add(name)
-            # What a small one takes beside its value counts too.
-            size += len(value) + _BATCH // 1000
+        # One flat loop: a call for each of millions of revisions would double the time.
+        tree = self._tree()
+        leaves, salvaged = self._revision_leaves(tree), self.salvaged
+        element, revision_of, new = (
+            LEAF_ELEMENT.unpack_from,
+            _MAIN_REVISION.unpack_from,
+            tuple.__new__,
+        )
+        seen, met = set[int](), set[bytes]()
+        current, old = found = Revisions([], [])
+        kv, size, last, newest, everything = pb.KeyValue(), 0, b"\xff", self.newest, prefix == b""
+        parse = kv.ParseFromString
+        for offset, count, page in leaves:
+            length, position = len(page), 0
+            for at in range(16 * count, 0, -16):
+                try:
+                    _, position, keys, values = element(page, at)
+                    middle = at + position + keys
+                    place = page[middle - keys : middle]
+                    (revision,) = revision_of(place)
+                    parse(page[middle : middle + values])
+                except (struct.error, DecodeError):
+                    self.damaged.add(offset)
+                    continue
+                # A deletion is marked behind its revision, and has the key alone. `etcdutl snapshot restore
+                # --bump-revision` marks the revision to go on from, without a key.
+                written = keys == _REVISION
+                if middle + values > length or (written and values and kv.mod_revision != revision):
+                    self.damaged.add(offset)
+                    continue
+                if salvaged:
+                    if place in met:
+                        continue
+                    met.add(place)
+                elif place >= last or not (written or keys == _REVISION + 1):
+                    # Without this, a page that is in another's place would pass for what it is not.
+                    self.damaged.add(offset)
+                last = place
+                if revision > newest:
+                    self.newest = newest = revision
+                key = kv.key
+                if not (values and (everything or key.startswith(prefix))):
+                    continue
+                version = kv.version if written else 0
+                entry = new(
+                    KeyValue, (key, kv.value, version, kv.create_revision, revision, kv.lease)
+                )
+                # 96 bits take less than half the memory of a key.
+                name = hash(key) << 32 | crc32(key)
+                if name in seen:
+                    old.append(entry)
+                    continue
+                (current if version else old).append(entry)
+                # A key that was created by its newest revision has at most a deletion before it.
+                if version != 1:
+                    seen.add(name)
+            if position != 16 * count:
+                # The first key follows the last element, so the count is wrong.
+                self.damaged.add(offset)
+            size += length
             if size > _BATCH:
                 yield found
-                found, size = Revisions([], []), 0
+                current, old = found = Revisions([], [])
+                # A message keeps the memory of all that it has parsed.
+                kv, size = pb.KeyValue(), 0
+                parse = kv.ParseFromString
         self._refuse_if_changed()
+        self.in_use, self._read_whole = tree.in_use, True
         yield found
+
+    def damage(self) -> str:
+        """Check the length, every page and the checksum, once; "" if all is well. Raises InvalidInput."""
+        if self._damage is None:
+            if not self._read_whole:
+                for _ in self.revisions(()):
+                    pass
+            self.other_buckets()
+            faults = (self.archive_fault, self.fault(), self.checksum_fault())
+            self._damage = "; ".join(filter(None, faults))
+        return self._damage
 
     def fault(self) -> str:
         """What is missing, after `revisions` has ended; "" for nothing."""
@@ -172,29 +215,39 @@ class DatabaseFile:
     def alarms(self) -> tuple[Alarm, ...]:
         """The alarms that were armed."""
         rows = []
-        for key, _ in self._items(b"alarm"):
+        for key in self._small_bucket(b"alarm"):
             with contextlib.suppress(DecodeError):
                 rows.append(pb.AlarmMember.FromString(key))
         return alarms_of(rows)
 
+    def compacted(self) -> int:
+        """Return the revision of the latest compaction, finished or not; 0 if there was none."""
+        meta = self._small_bucket(b"meta")
+        names = (b"scheduledCompactRev", b"finishedCompactRev")
+        return max(int.from_bytes(meta.get(name, b"")[:8]) for name in names)
+
     def other_buckets(self) -> dict[bytes, tuple[int, int]]:
         """Count the entries and the bytes of every bucket but `key`, such as `lease` and `authUsers`."""
-        keys, found = self.in_use, {}
-        for _, name, _ in list(self._below(self._root)):
+        tree, found = self._tree(), {}
+        for name, bucket in tree.buckets().items():
             if name != b"key":
-                # Each reading begins with the top page.
-                self.in_use = -self._page_size
-                found[name] = sum(1 for _ in self._items(name)), max(self.in_use, 0)
-        self.in_use = keys
+                tree.in_use = 0
+                found[name] = sum(1 for _ in tree.items(tree.leaves(bucket))), tree.in_use
         return found
 
     def checksum_fault(self) -> str:
         """Read a snapshot whole and compare its checksum; "" if it is right, or there is none."""
         if not self.is_snapshot:
+            extra = self.size - self._end * self._page_size
+            if extra > 0 and self.size % _SECTOR:
+                return (
+                    f"the file has {extra} bytes after its last page, where a snapshot has a checksum of "
+                    f"{_DIGEST}: it was cut short, or something was appended"
+                )
             return ""
         digest, position = hashlib.sha256(), 0
         while position < self.size:
-            data = self._read(min(1 << 20, self.size - position), position)
+            data = self._read(min(1 << 16, self.size - position), position)
             if not data:
                 break
             digest.update(data)
@@ -210,122 +263,44 @@ class DatabaseFile:
         except OSError:
             return b""
 
-    def _revisions(self) -> Iterator[tuple[bytes, bytes]]:
-        """What the bucket `key` has, or what is left of it where the way there is lost."""
-        found = self._items(b"key")
-        first = next(found, None)
-        if first is None and self.damaged:
-            self.salvaged = True
-            yield from self._salvage()
-        elif first is not None:
-            yield first
-            yield from found
+    def _tree(self) -> BoltTree:
+        end = min(self._end, self.size // self._page_size)
+        return BoltTree(self._descriptor, self._page_size, self._root, end, self.damaged)
 
-    def _salvage(self) -> Iterator[tuple[bytes, bytes]]:
-        """Each revision on any page that has some, the newest first. Pages that are free now have old ones."""
-        pages = []
-        for number in range(2, self.size // self._page_size):
-            with contextlib.suppress(_Damaged):
-                page, flags = self._page(number)
-                first = next(_elements(page), None) if flags & _LEAF else None
-                if first and len(first[1]) in (_REVISION, _REVISION + 1) and first[1][8:9] == b"_":
-                    pages.append((first[1], number))
-        self.in_use = 0
-        met = set[bytes]()
-        for _, number in sorted(pages, reverse=True):
-            with contextlib.suppress(_Damaged):
-                for _, key, value in _elements(self._page(number)[0]):
-                    if key not in met:
-                        met.add(key)
-                        yield key, value
+    def _small_bucket(self, name: bytes) -> dict[bytes, bytes]:
+        tree = self._tree()
+        bucket = tree.buckets().get(name)
+        return {key: value for _, key, value in tree.items(tree.leaves(bucket))} if bucket else {}
 
-    def _items(self, bucket: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """The keys and values of a bucket, the last first."""
-        for flags, name, value in self._below(self._root):
-            if name == bucket and flags & _IS_BUCKET:
-                root = int.from_bytes(value[:8], "little")
-                # A small bucket lies in its own entry, as a page without a number.
-                below = self._below(root) if root else _elements(value[16:])
-                with contextlib.suppress(_Damaged):
-                    for _, key, content in below:
-                        yield key, content
-
-    def _below(self, root: int) -> Iterator[tuple[int, bytes, bytes]]:
-        """Each element of every leaf below a page, the last first; what is damaged is left out."""
-        met = set[int]()
-        left = [(root, 0)]
-        while left:
-            number, depth = left.pop()
-            try:
-                page, flags = self._page(number)
-                if number in met or depth > _DEEPEST:
-                    raise _Damaged
-                if flags & _LEAF:
-                    yield from _elements(page)
-                    continue
-                children = _children(page)
-            except _Damaged:
-                self.damaged.add(self._at)
-                continue
-            # Only branches: a page of them has a hundred others, and a circle leads through them.
-            met.add(number)
-            left += [(child, depth + 1) for child in children]
-            self._read_ahead(children)
-
-    def _page(self, number: int) -> tuple[bytes, int]:
-        """A page with all that belongs to it, and what it is."""
-        self._at = offset = number * self._page_size
-        if number >= self._end:
-            raise _Damaged
-        try:
-            # Two values of 2 KB already take two pages.
-            page = os.pread(self._descriptor, 2 * self._page_size, offset)
-            found, flags, _, more = _PAGE.unpack_from(page)
-            if found != number or flags not in (_BRANCH, _LEAF) or number + more >= self._end:
-                raise _Damaged
-            size = (more + 1) * self._page_size
-            if more > 1:
-                page = os.pread(self._descriptor, size, offset)
-        except (OSError, struct.error):
-            raise _Damaged from None
-        if len(page) < size or offset + size > self.size:
-            raise _Damaged
-        self.in_use += (more + 1) * self._page_size
-        return page, flags
-
-    def _read_ahead(self, pages: list[int]) -> None:
-        """Have the disk read them together: one by one, each would be waited for."""
-        if hasattr(os, "posix_fadvise"):
-            for number in pages:
-                if number < self._end:
-                    offset = number * self._page_size
-                    os.posix_fadvise(
-                        self._descriptor, offset, self._page_size, os.POSIX_FADV_WILLNEED
-                    )
+    def _revision_leaves(self, tree: BoltTree) -> Iterator[Leaf]:
+        """The leaves of the bucket `key`, or all leaves with revisions where the way there is lost."""
+        bucket = tree.buckets().get(b"key")
+        if bucket and any(self._tree().leaves(bucket)):
+            return tree.leaves(bucket)
+        if not self.damaged:
+            self.damaged.add(self._root * self._page_size)
+        # Pages that are free now have old revisions.
+        self.salvaged, pages = True, []
+        for offset, _, page in self._tree().leaves_among(range(2, tree.end)):
+            with contextlib.suppress(DamagedPage):
+                _, key, _ = next(elements(page), (0, b"", b""))
+                if len(key) in (_REVISION, _REVISION + 1) and key[8:9] == b"_":
+                    pages.append((key, offset // self._page_size))
+        return tree.leaves_among(number for _, number in sorted(pages))
 
     def _read_meta(self) -> None:
-        metas = self._metas()
+        metas = meta_pages(self._read)
         if not metas:
             raise InvalidInput(
                 FIELD,
-                f"{self.path} is no database or snapshot of etcd, or its first pages are damaged",
+                f"{self.name} is no database or snapshot of etcd, or its first pages are damaged",
             )
         self._transaction, self._page_size, self._root, self._end, _ = max(metas)
         # They take turns: without the newer one, the latest transaction is missing.
         self._lost_metas = {0, self._page_size} - {offset for *_, offset in metas}
-
-    def _metas(self) -> list[tuple[int, int, int, int, int]]:
-        """Of both pages that say where the tree is: transaction, page size, root, end in pages, offset."""
-        found = []
-        for offset in (0, *_PAGE_SIZES):
-            data = self._read(_META_PAGE.size, offset + _PAGE.size)
-            if len(data) < _META_PAGE.size:
-                continue
-            magic, version, size, _, root, _, _, end, number, checksum = _META_PAGE.unpack(data)
-            intact = (magic, version, checksum) == (_MAGIC, _VERSION, _fnv(data[:-8]))
-            if intact and offset in (0, size):
-                found.append((number, size, root, end, offset))
-        return found
+        names = self._tree().buckets().keys()
+        if not (names & {b"key", b"alarm"} or self.damaged or self.is_snapshot):
+            raise InvalidInput(FIELD, f"{self.name} is a bbolt database, but not one of etcd")
 
     def _refuse_if_used(self) -> None:
         """Look whether an etcd has locked the file. The lock is not kept: it would stop an etcd that starts."""
@@ -334,7 +309,7 @@ class DatabaseFile:
         except BlockingIOError:
             raise InvalidInput(
                 FIELD,
-                f"{self.path} is in use by a running etcd: save a snapshot with `etcdctl snapshot save "
+                f"{self.name} is in use by a running etcd: save a snapshot with `etcdctl snapshot save "
                 "snapshot.db`, and read that",
             ) from None
         except OSError:
@@ -344,53 +319,7 @@ class DatabaseFile:
 
     def _refuse_if_changed(self) -> None:
         self._refuse_if_used()
-        if max(self._metas(), default=(0,))[0] != self._transaction:
+        if max(meta_pages(self._read), default=(0,))[0] != self._transaction:
             raise InvalidInput(
-                FIELD, f"{self.path} was written to while it was read: read a snapshot instead"
+                FIELD, f"{self.name} was written to while it was read: read a snapshot instead"
             )
-
-
-def _entry(key: bytes, value: bytes) -> KeyValue:
-    """A revision, as the bucket `key` has it. Raises DecodeError, also if it has another one's value."""
-    entry, revision = key_value(pb.KeyValue.FromString(value)), int.from_bytes(key[:8])
-    if len(key) != _REVISION:
-        # A deletion is marked behind its revision, and has the key alone.
-        return KeyValue(entry.key, b"", 0, 0, revision)
-    if entry.mod_revision != revision:
-        raise DecodeError
-    return entry
-
-
-def _elements(page: bytes) -> Iterator[tuple[int, bytes, bytes]]:
-    """Flags, key and value of each element of a leaf, the last first. Raises _Damaged."""
-    try:
-        _, _, count, _ = _PAGE.unpack_from(page)
-        for at in range(_PAGE.size * count, 0, -_PAGE.size):
-            flags, position, keys, values = _LEAF_ELEMENT.unpack_from(page, at)
-            start = at + position
-            middle = start + keys
-            if middle + values > len(page):
-                raise _Damaged
-            yield flags, page[start:middle], page[middle : middle + values]
-    except struct.error:
-        raise _Damaged from None
-
-
-def _children(page: bytes) -> list[int]:
-    """The pages below a branch. Raises _Damaged."""
-    _, _, count, _ = _PAGE.unpack_from(page)
-    try:
-        return [
-            _BRANCH_ELEMENT.unpack_from(page, _PAGE.size + at * _BRANCH_ELEMENT.size)[2]
-            for at in range(count)
-        ]
-    except struct.error:
-        raise _Damaged from None
-
-
-def _fnv(data: bytes) -> int:
-    """FNV-1a with 64 bits."""
-    number = 0xCBF29CE484222325
-    for byte in data:
-        number = (number ^ byte) * 0x100000001B3 & (1 << 64) - 1
-    return number

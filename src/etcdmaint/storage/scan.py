@@ -18,7 +18,7 @@ from etcdmaint import errors
 from etcdmaint.clock import Clock
 from etcdmaint.etcd.database_file import DatabaseFile
 from etcdmaint.etcd.ranges import RangeReader
-from etcdmaint.etcd.types import Chunk, KeyValue
+from etcdmaint.etcd.types import Chunk, KeyValue, common_prefix, prefix_end
 from etcdmaint.storage.source import ClusterSource
 
 Span = tuple[bytes, bytes]
@@ -245,6 +245,15 @@ def covers(spans: tuple[Span, ...], key: bytes) -> bool:
     )
 
 
+def prefixes_of(spans: tuple[Span, ...]) -> bytes | tuple[bytes, ...]:
+    """Return prefixes of which each key in these spans has one."""
+    if any(end == b"\0" for _, end in spans):
+        return b""
+    return tuple(
+        start if end == prefix_end(start) else common_prefix(start, end) for start, end in spans
+    )
+
+
 def read_file(
     file: DatabaseFile, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object]
 ) -> None:
@@ -253,12 +262,13 @@ def read_file(
     Raises InvalidInput, and what `take` raises.
     """
     progress.expected = None
-    for current, _ in file.revisions():
+    for entries, _ in file.revisions(prefixes_of(progress.spans)):
         progress.revisions = [file.newest]
-        entries = [entry for entry in current if covers(progress.spans, entry.key)]
+        if progress.spans != (EVERYTHING,):
+            entries = [entry for entry in entries if covers(progress.spans, entry.key)]
         take(entries)
         progress.keys += len(entries)
-        progress.bytes += sum(len(entry.key) + len(entry.value) for entry in entries)
+        progress.bytes += sum([len(entry[0]) + len(entry[1]) for entry in entries])
     progress.finished = True
 
 

@@ -252,8 +252,6 @@ async def _fill(etcd: Reading, given: int | None, otherwise: int | None) -> Fill
 
     if not isinstance(etcd, ClusterReading):
         file = await etcd.origin()
-        if file.fault:
-            console.print_note(f"{file.name}: {file.fault}")
         return Fill(file.db_size or 0, file.db_size_in_use or 0, given, given is not None)
     used = in_use = 0
     quotas = []

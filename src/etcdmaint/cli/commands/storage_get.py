@@ -16,6 +16,7 @@ import click
 from etcdmaint.cli import console
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.file_input import opened
 from etcdmaint.cli.options import output_option
 from etcdmaint.cli.resource_names import resource_named
 from etcdmaint.cli.signals import run
@@ -133,12 +134,8 @@ async def _reader(connection: ConnectionOptions, key: bytes) -> AsyncIterator[Ke
         async with await connection.open() as cluster:
             yield await MemberKeyReader.find(cluster, key, connection.command_timeout)
         return
-    from etcdmaint.etcd.database_file import DatabaseFile
-
-    with DatabaseFile.open(connection.file) as file:
+    with opened(connection.file) as file:
         yield FileKeyReader(file)
-        if fault := file.fault():
-            console.print_note(f"{file.path}: {fault}")
 
 
 def _parse(target: str, name: str, namespace: str) -> bytes | Location:

@@ -93,7 +93,8 @@ def scan(
     policy = read_policy(policy_file) if policy_file else None
 
     async def work() -> int:
-        from etcdmaint.cli.saved_scan import print_csv, read_earlier
+        from etcdmaint.cli.saved_scan import read_earlier
+        from etcdmaint.cli.scan_csv import print_csv
         from etcdmaint.cli.scan_report import Scanned, build_report
         from etcdmaint.storage.scan import ScanProgress
         from etcdmaint.storage.storage_statistics import StorageStatistics, none_for
@@ -134,8 +135,6 @@ def scan(
         providers = {form.provider for row in report.resources for form in row.forms}
         if scope.chain and not scope.decrypt_kms and "kms:v1" in providers:
             console.print_note("KMS v1 values were not decrypted: add --decrypt-kms")
-        if report.fault:
-            console.print_note(f"{report.source}: {report.fault}")
         root = scope.keyspace.root.decode("utf-8", "replace")
         if not report.values:
             console.print_note("NO KEYS FOUND: check --resource and --storage-prefix")

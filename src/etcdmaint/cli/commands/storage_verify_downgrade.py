@@ -27,7 +27,8 @@ from etcdmaint.errors import InvalidInput
 
 
 @click.command(
-    "verify-downgrade", epilog="\b\nExit codes besides 0, 1, 2 and 130:\n  15  not verified"
+    "verify-downgrade",
+    epilog="\b\nExit codes besides 0, 1, 2 and 130:\n  10  the file of --file is damaged\n  15  not verified",
 )
 @partial(with_connection, kubernetes=True, files=True)
 @with_scope

@@ -1,0 +1,105 @@
+"""Opens the database of --file once for a command, and ends the command with exit code 10 if it is damaged."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+from click.core import ParameterSource
+
+from etcdmaint.cli.console import print_note
+from etcdmaint.cli.exits import ExitCode, sentence
+from etcdmaint.cli.options import SIZE, TEXT, Parsed, option
+from etcdmaint.cli.signals import interruptible
+from etcdmaint.errors import EtcdmaintError, InvalidInput
+from etcdmaint.files import MOST_UNPACKED
+from etcdmaint.quantities import format_bytes
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.database_file import DatabaseFile
+
+FILE_OPTIONS = (
+    option(
+        "--file",
+        "Read a snapshot or a stopped member's database instead of a running etcd: a file, an archive, a "
+        "directory, or - for standard input. The exit code is 10 if it is damaged.",
+        type=Parsed("file", lambda text: Path(TEXT.read(text))),
+        metavar="FILE",
+        shell_complete=click.Path().shell_complete,
+    ),
+    option(
+        "--file-entry",
+        "The database to read, if --file contains several.",
+        type=TEXT,
+        metavar="NAME",
+    ),
+    option(
+        "--max-unpacked-size",
+        "Unpack at most this much of --file, into a temporary file in $TMPDIR.",
+        type=SIZE,
+        default=format_bytes(MOST_UNPACKED),
+    ),
+)
+
+
+@contextmanager
+def opened(path: Path) -> Iterator[DatabaseFile]:
+    """Open the database at this path. Raises InvalidInput.
+
+    Within a command, every call has the same outcome, because standard input can be read only once.
+    """
+    from etcdmaint.etcd.backups import open_backup
+
+    ctx = click.get_current_context(silent=True)
+    if ctx is None or ctx.params.get("file") != path:
+        with open_backup(path) as file:
+            yield file
+        return
+    if __name__ not in ctx.meta:
+        entry, limit = ctx.params["file_entry"], ctx.params["max_unpacked_size"]
+        try:
+            with interruptible():
+                file = open_backup(path, entry=entry, limit=limit, note=print_note)
+            ctx.meta[__name__] = ctx.with_resource(file)
+        except InvalidInput as error:
+            ctx.meta[__name__] = error
+    if isinstance(found := ctx.meta[__name__], InvalidInput):
+        raise found
+    yield found
+
+
+def checking_file(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Check the file that a command has `opened`, after the command has shown what it could read."""
+
+    @functools.wraps(command)
+    def checked(*arguments: Any, **keywords: Any) -> Any:
+        ctx = click.get_current_context()
+        for each in () if ctx.params.get("file") else FILE_OPTIONS:
+            if ctx.get_parameter_source(str(each.name)) is ParameterSource.COMMANDLINE:
+                raise InvalidInput(each.opts[0], "means something only beside --file")
+        try:
+            code = command(*arguments, **keywords)
+        except EtcdmaintError as error:
+            # Damage may be the cause of the error.
+            if isinstance(error, InvalidInput) or not _report_damage(ctx):
+                raise
+            print_note(sentence(error))
+            return ExitCode.CORRUPT
+        return ExitCode.CORRUPT if _report_damage(ctx) else code
+
+    return checked
+
+
+def _report_damage(ctx: click.Context) -> bool:
+    file: DatabaseFile | InvalidInput | None = ctx.meta.get(__name__)
+    if file is None or isinstance(file, InvalidInput):
+        return False
+    if damage := file.damage():
+        print_note(f"{file.name}: {damage}")
+    elif not file.is_snapshot:
+        print_note(f"{file.name}: checksum not checked: it has none, like a member's own file")
+    return bool(damage)

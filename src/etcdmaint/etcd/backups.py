@@ -1,0 +1,172 @@
+"""Opens a database as people keep it: as a file, in an archive, in a directory, or on standard input."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import stat
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from pathlib import Path
+from typing import IO
+
+from etcdmaint.errors import DamagedArchive, InvalidInput
+from etcdmaint.etcd.bolt import meta_pages
+from etcdmaint.etcd.database_file import FIELD, DatabaseFile
+from etcdmaint.files import MOST_UNPACKED
+
+# Beside a member's database: what it was sent by a leader, or has left of a defragmentation.
+_LEFTOVER = re.compile(r"(^|/)snap/([0-9a-f]{16}\.snap\.db|db\.tmp[.\d]*|tmp\d+)$")
+_LISTED = 50
+
+Note = Callable[[str], object]
+
+
+def open_backup(
+    path: Path, *, entry: str | None = None, limit: int = MOST_UNPACKED, note: Note = lambda _: None
+) -> DatabaseFile:
+    """Open the only database at `path` (`-`: standard input), or the one named `entry`. Raises InvalidInput.
+
+    At most `limit` bytes are unpacked. `note` is told which database was chosen, and what was passed over.
+    """
+    given = name = "standard input" if str(path) == "-" else str(path)
+    try:
+        if str(path) != "-" and path.is_dir():
+            path, entry = _in_directory(path, entry, limit, note)
+            name = str(path)
+        with _source(path) as (source, size):
+            metas = meta_pages(partial(os.pread, source.fileno())) if size and not entry else []
+            if metas and metas[0].offset == 0:
+                file = DatabaseFile.of_descriptor(os.dup(source.fileno()), path, name)
+            else:
+                file = _unpacked(source, size, path, name, entry, limit, note)
+    except OSError as error:
+        raise InvalidInput(FIELD, f"{name} cannot be read: {error.strerror}") from None
+    if file.name != given:
+        note(f"reading {file.name}")
+    return file
+
+
+@contextmanager
+def _source(path: Path) -> Iterator[tuple[IO[bytes], int]]:
+    """Open a file and tell its size, which is 0 for a stream."""
+    if "\0" in str(path):
+        raise InvalidInput(FIELD, f"{path} cannot be read: it is no name of a file")
+    with open(os.dup(sys.stdin.fileno()) if str(path) == "-" else path, "rb") as source:
+        if source.isatty():
+            raise InvalidInput(FIELD, "standard input is a terminal: pipe a snapshot into it")
+        found = os.fstat(source.fileno())
+        yield source, found.st_size if stat.S_ISREG(found.st_mode) else 0
+
+
+def _unpacked(
+    source: IO[bytes], size: int, path: Path, name: str, entry: str | None, limit: int, note: Note
+) -> DatabaseFile:
+    from etcdmaint.etcd.archives import ArchiveSearch
+
+    search, names, copy = ArchiveSearch(name, limit), [], None
+    with ExitStack() as stack:
+        for found in search.databases(source, size):
+            names.append(found.name)
+            if copy is None and _is_meant(found.name, entry):
+                copy = stack.enter_context(found.on_disk())
+        problems = {each: f"cannot be read: {why}" for each, why in search.faults.items()}
+        problems |= search.skipped
+        told = {each: f"{_joined(name, each)} {why}" for each, why in problems.items()}
+        if not names and not told:
+            told[""] = (
+                f"{name} is no database or snapshot of etcd and contains none, or its first pages are damaged"
+            )
+        chosen = _chosen(name, names, entry, list(told.values()), damaged=bool(search.faults))
+        assert copy is not None
+        file = DatabaseFile.of_descriptor(os.dup(copy.fileno()), path, _joined(name, chosen))
+    for each, text in told.items():
+        if each in search.faults and _contains(each, chosen):
+            file.archive_fault = file.archive_fault or search.faults[each]
+        else:
+            note(text)
+    return file
+
+
+def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tuple[Path, str]:
+    """Find the file that has the database, and the database's name inside it."""
+    from etcdmaint.etcd.archives import MOST_ENTRIES, ArchiveSearch
+
+    places: dict[str, tuple[Path, str]] = {}
+    problems: list[str] = []
+    damaged = False
+    above = [folder / each for each in (entry, *Path(entry).parents)] if entry else []
+    named = [each for each in above if folder in each.parents and each.is_file()]
+    for number, path in enumerate(named or _files(folder, problems)):
+        if number >= MOST_ENTRIES:
+            raise InvalidInput(FIELD, f"{folder} has more than {MOST_ENTRIES:,} files: name one")
+        search = ArchiveSearch(str(path), limit)
+        try:
+            with _source(path.absolute()) as (source, size):
+                inside = [each.name for each in search.databases(source, size)]
+        except OSError as error:
+            problems.append(f"{path} cannot be read: {error.strerror}")
+            continue
+        places |= {_joined(str(path.relative_to(folder)), each): (path, each) for each in inside}
+        if not inside:
+            damaged = damaged or bool(search.faults)
+            problems += [f"{_joined(str(path), at)} {why}" for at, why in search.skipped.items()]
+            problems += [f"{path} cannot be read: {why}" for why in search.faults.values()]
+            if not (search.faults or search.skipped) and re.search(r"(^|\.)db$", path.name):
+                # It may be the newest backup, which has failed.
+                problems.append(f"{path} is no database of etcd, or its first pages are damaged")
+    chosen = _chosen(str(folder), list(places), entry, problems, damaged=damaged)
+    for text in problems:
+        note(text)
+    return places[chosen]
+
+
+def _files(folder: Path, problems: list[str]) -> Iterator[Path]:
+    """Yield each regular file once: a link such as `latest` is no second backup."""
+
+    def unreadable(error: OSError) -> None:
+        problems.append(f"{error.filename} cannot be read: {error.strerror}")
+
+    real = folder.resolve()
+    for parent, _, names in os.walk(folder, onerror=unreadable):
+        for path in (Path(parent, name) for name in sorted(names)):
+            if os.path.isfile(path) and not (path.is_symlink() and real in path.resolve().parents):
+                yield path
+
+
+def _chosen(
+    place: str, names: Sequence[str], entry: str | None, problems: Sequence[str], *, damaged: bool
+) -> str:
+    """Return the one name that is meant. Raises InvalidInput, which lists the choices."""
+    meant = [name for name in names if _is_meant(name, entry)]
+    if len(meant) == 1:
+        return meant[0]
+    if not names:
+        told = "; ".join(problems[:_LISTED]) or f"{place} contains no database or snapshot of etcd"
+        raise (DamagedArchive if damaged else InvalidInput)(FIELD, told)
+    if not any(names):
+        raise InvalidInput("--file-entry", f"{place} is a single database, and has no entries")
+    if entry and meant:
+        raise InvalidInput(
+            "--file-entry", f"{place} has {len(meant)} entries of this name: unpack it first"
+        )
+    # Names of backups end with their time, so the last ones are the newest.
+    listed = ", ".join(map(shlex.quote, sorted(names)[-_LISTED:]))
+    listed += f", and {len(names) - _LISTED} more" if len(names) > _LISTED else ""
+    found = f"{len(names)} databases" if meant else f"no database named {entry or 'db'}"
+    raise InvalidInput(FIELD, f"{place} contains {found}; choose one with --file-entry: {listed}")
+
+
+def _is_meant(name: str, entry: str | None) -> bool:
+    return name == entry.removeprefix("./") if entry else not _LEFTOVER.search(name)
+
+
+def _contains(outer: str, inner: str) -> bool:
+    return not outer or f"{inner}/".startswith(f"{outer}/")
+
+
+def _joined(outer: str, inner: str) -> str:
+    return f"{outer}/{inner}" if inner else outer

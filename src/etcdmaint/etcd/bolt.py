@@ -1,0 +1,85 @@
+"""The layout of bbolt's pages, which etcd's file consists of. Source: bbolt's page and meta."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable, Iterator
+from typing import Final, NamedTuple
+
+PAGE: Final = struct.Struct("<QHHI")
+"""A page's number, its kind, its number of elements, and how many following pages belong to it."""
+BRANCH, LEAF = 1, 2
+LEAF_ELEMENT: Final = struct.Struct("<4I")
+"""Flags, the distance to the key, and the sizes of the key and the value."""
+IS_BUCKET: Final = 1
+
+# Magic number, version, page size, flags; root page and sequence of the top bucket; free list, end of the file
+# in pages, transaction, checksum.
+_META_PAGE: Final = struct.Struct("<4I6Q")
+_MAGIC, _VERSION = 0xED0CDAED, 2
+_BRANCH_ELEMENT: Final = struct.Struct("<IIQ")
+_PAGE_SIZES: Final = (4096, 8192, 16384, 32768, 65536)
+
+HEAD_BYTES: Final = max(_PAGE_SIZES) + PAGE.size + _META_PAGE.size
+"""So many bytes at the start of a file contain both meta pages."""
+
+
+class DamagedPage(Exception):
+    """These bytes are no page, or not the expected one."""
+
+
+class MetaPage(NamedTuple):
+    """Where the tree was after a transaction. `root` and `end` count pages, `offset` bytes."""
+
+    transaction: int
+    page_size: int
+    root: int
+    end: int
+    offset: int
+
+
+def meta_pages(read: Callable[[int, int], bytes]) -> list[MetaPage]:
+    """Return the intact ones of the two meta pages. `read` takes a size and an offset."""
+    found = []
+    for offset in (0, *_PAGE_SIZES):
+        data = read(_META_PAGE.size, offset + PAGE.size)
+        if len(data) < _META_PAGE.size:
+            continue
+        magic, version, size, _, root, _, _, end, number, checksum = _META_PAGE.unpack(data)
+        intact = (magic, version) == (_MAGIC, _VERSION) and checksum == _fnv(data[:-8])
+        if intact and size and offset in (0, size):
+            found.append(MetaPage(number, size, root, end, offset))
+    return found
+
+
+def elements(page: bytes) -> Iterator[tuple[int, bytes, bytes]]:
+    """Yield the flags, key and value of each element of a leaf, the last first. Raises DamagedPage."""
+    try:
+        _, _, count, _ = PAGE.unpack_from(page)
+        for at in range(PAGE.size * count, 0, -PAGE.size):
+            flags, position, keys, values = LEAF_ELEMENT.unpack_from(page, at)
+            start = at + position
+            middle = start + keys
+            if middle + values > len(page):
+                raise DamagedPage
+            yield flags, page[start:middle], page[middle : middle + values]
+    except struct.error:
+        raise DamagedPage from None
+
+
+def children(page: bytes) -> tuple[list[int], bool]:
+    """Return the pages below a branch, and whether these are all. Raises DamagedPage."""
+    size = PAGE.unpack_from(page)[2] * _BRANCH_ELEMENT.size
+    if not 0 < size <= len(page) - PAGE.size:
+        raise DamagedPage
+    found = list(_BRANCH_ELEMENT.iter_unpack(page[PAGE.size : PAGE.size + size]))
+    # The first key follows the last element.
+    return [each[2] for each in found], found[0][0] == size
+
+
+def _fnv(data: bytes) -> int:
+    """FNV-1a with 64 bits."""
+    number = 0xCBF29CE484222325
+    for byte in data:
+        number = (number ^ byte) * 0x100000001B3 & (1 << 64) - 1
+    return number

@@ -1,0 +1,58 @@
+"""Keeps a stream in a private temporary file, without filling the disk.
+
+The file has no name, so the system removes it however the process ends.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, contextmanager
+from typing import IO
+
+from etcdmaint.errors import InvalidInput
+from etcdmaint.etcd.database_file import FIELD
+from etcdmaint.quantities import format_bytes
+
+# Stays free, or a twentieth of a small disk: an etcd may write to the same one.
+_RESERVE = 1 << 30
+
+
+@contextmanager
+def spooled(chunks: Iterable[bytes], size: int = 0) -> Iterator[IO[bytes]]:
+    """Copy a stream of `size` bytes, 0 if unknown. Raises InvalidInput where there is no room."""
+    # Left to itself, tempfile would pass over a TMPDIR that it cannot use.
+    folder = os.environ.get("TMPDIR")
+    with ExitStack() as stack:
+        try:
+            folder = folder or tempfile.gettempdir()
+            file = stack.enter_context(tempfile.TemporaryFile(dir=folder, buffering=0))
+            written = 0
+            for chunk in chunks:
+                _check_room(folder, written, max(size, written + len(chunk)))
+                written += len(chunk)
+                while chunk:
+                    chunk = chunk[file.write(chunk) :]
+        except OSError as error:
+            raise _refusal(folder or "a temporary directory", str(error.strerror)) from None
+        yield file
+
+
+def _check_room(folder: str, written: int, needed: int) -> None:
+    disk = shutil.disk_usage(folder)
+    free, reserve = disk.free + written, min(_RESERVE, disk.total // 20)
+    # Some file systems report no size.
+    if disk.total and needed > free - reserve:
+        raise _refusal(
+            folder,
+            f"no room for {format_bytes(needed)} or more ({format_bytes(free)} are free, and "
+            f"{format_bytes(reserve)} must stay free)",
+        )
+
+
+def _refusal(folder: str, reason: str) -> InvalidInput:
+    return InvalidInput(
+        FIELD, f"cannot unpack into {folder}: {reason}; set TMPDIR to another directory"
+    )
