@@ -98,7 +98,7 @@ def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tu
     places: dict[str, tuple[Path, str]] = {}
     problems: list[str] = []
     damaged = False
-    above = [folder / each for each in (entry, *Path(entry).parents)] if entry else []
+    above = [folder / each for each in (Path(entry), *Path(entry).parents)] if entry else []
     named = [each for each in above if folder in each.parents and each.is_file()]
     for number, path in enumerate(named or _files(folder, problems)):
         if number >= MOST_ENTRIES:
