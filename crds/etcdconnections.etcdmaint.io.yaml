@@ -180,8 +180,8 @@ spec:
                         name: *secretName
                 metricsPort:
                   description: >-
-                    The port on each member's host that serves /metrics in plaintext, as etcd's
-                    --listen-metrics-urls says (2381 with kubeadm). Left out, /metrics is read at the
+                    The port on each member's host that serves /metrics, with or without TLS, as etcd's
+                    --listen-metrics-urls says (2381 with k3s). Left out, /metrics is read at the
                     client URL itself.
                   type: integer
                   format: int32
@@ -202,7 +202,7 @@ spec:
                 quotaBackendBytes:
                   description: >-
                     The members' --quota-backend-bytes; used only where a member does not say it
-                    itself, as etcd before 3.6. At most 1Ei.
+                    itself, as etcd before 3.6.6. At most 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
                   x-kubernetes-validations:
@@ -216,7 +216,7 @@ spec:
                     How long the defragmentation of one member may take, a duration such as 5m, from 1s
                     to 24h: etcd answers nothing on that member meanwhile. A member that is expected to
                     take longer is skipped. Left out, the liveness probes of etcd and of the API server
-                    beside it count, where this is the etcd of this very Kubernetes cluster.
+                    beside it count, where the operator may read their Pods.
                   type: string
                   maxLength: 32
                   x-kubernetes-validations:
@@ -224,6 +224,31 @@ spec:
                         self.matches('^\\+?(([0-9]+(\\.[0-9]*)?|\\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+$') &&
                         duration(self) >= duration('1s') && duration(self) <= duration('24h')
                       message: maxTurn must be a duration such as 5m, from 1s to 24h
+                controlPlane:
+                  description: >-
+                    Says that Kubernetes controllers run beside the members, and lose their leader
+                    election during a long defragmentation. Left out, the operator warns where it finds
+                    an API server on a member's host.
+                  type: object
+                  required: [renewDeadline]
+                  properties:
+                    renewDeadline:
+                      description: >-
+                        The controllers' --leader-elect-renew-deadline, usually 10s. A defragmentation
+                        that is expected to take so long gets a warning.
+                      type: string
+                      maxLength: 32
+                      x-kubernetes-validations:
+                        - rule: >-
+                            self.matches('^\\+?(([0-9]+(\\.[0-9]*)?|\\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+$') &&
+                            duration(self) >= duration('1s') && duration(self) <= duration('24h')
+                          message: renewDeadline must be a duration such as 10s, from 1s to 24h
+                    enforce:
+                      description: >-
+                        Skip a member that may take longer than renewDeadline. For k3s, where etcd
+                        exits with the controllers. It does not apply under NOSPACE, or where maxTurn
+                        is set.
+                      type: boolean
                 compaction:
                   description: >-
                     Compaction of old revisions, by the same election as kube-apiserver's own. Left

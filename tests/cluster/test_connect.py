@@ -134,7 +134,8 @@ def test_a_hosts_etcd_is_made_known_and_renewed_and_maintained_by_that(
 ) -> None:
     """From no object at all to a defragmentation, without typing an address."""
     said = host.connect()
-    assert (said.code, said.err) == (0, "")
+    assert said.code == 0
+    assert "set spec.volumeSize" in said.err
     assert said.out.splitlines() == [
         "Secret kube-system/kube-etcd-ca created",
         "Secret kube-system/kube-etcd-client created",
@@ -171,7 +172,7 @@ def test_with_a_policy_it_is_looked_after_and_to_renew_changes_nothing_of_that(
 ) -> None:
     """Issue 12: compaction, each night, and before it is full; what a person has changed stays."""
     said = host.connect("--policy")
-    assert (said.code, said.err) == (0, "")
+    assert said.code == 0, said.err
     assert said.out.splitlines()[-1] == "EtcdDefragPolicy kube-system/kube-etcd created"
     example = yaml.safe_load((ROOT / "examples/etcddefragpolicy.yaml").read_text())
     found = plane.api.request("GET", POLICY)["spec"]

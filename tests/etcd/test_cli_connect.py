@@ -34,7 +34,7 @@ def test_the_members_own_addresses_and_the_certificates_are_printed(
     )
     said = etcdmaint("connect", *access_to(cluster), "-o", "yaml")
     assert said.code == 0, said.err
-    assert "private key" in one_sentence(said)
+    assert "private key" in said.err
     authority, client, connection = yaml.safe_load(said.out)["items"]
     assert base64.b64decode(authority["data"]["ca.crt"]) == tls.ca_file.read_bytes()
     assert base64.b64decode(client["data"]["tls.key"]) == tls.client_key_file.read_bytes()
@@ -68,6 +68,6 @@ def test_a_member_that_is_down_is_told_and_written_down_all_the_same(
     down.kill()
     said = etcdmaint("connect", endpoints(cluster), "-o", "yaml", "--dial-timeout=5s")
     assert said.code == 0, said.err
-    assert f"member {down.name} does not answer" in one_sentence(said)
+    assert f"member {down.name} does not answer" in said.err
     (connection,) = yaml.safe_load(said.out)["items"]
     assert len(connection["spec"]["endpoints"]) == 3

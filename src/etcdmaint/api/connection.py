@@ -68,6 +68,13 @@ class KubernetesStorageSpec(Spec):
     prefix: str = "/registry"
 
 
+class ControlPlaneSpec(Spec):
+    """Kubernetes controllers run beside the members, and exit after `renew_deadline` seconds."""
+
+    renew_deadline: MaxTurn
+    enforce: bool = False
+
+
 class EtcdConnectionSpec(Spec):
     """How to reach the cluster, and what is known about it beside etcd itself."""
 
@@ -81,6 +88,7 @@ class EtcdConnectionSpec(Spec):
     compaction: CompactionSpec | None = None
     kubernetes_storage: KubernetesStorageSpec | None = None
     quota_protection: QuotaProtectionSpec | None = None
+    control_plane: ControlPlaneSpec | None = None
 
 
 class ConnectionMember(Status):

@@ -32,10 +32,11 @@ from etcdmaint.cli.options import (
     option,
 )
 from etcdmaint.errors import AuthNotEnabled, InvalidInput
-from etcdmaint.host.known_places import PROFILES, known_place, only_place
+from etcdmaint.host.known_places import PROFILES, KnownPlace, known_place, only_place
 
 if TYPE_CHECKING:
     from etcdmaint.defrag.run import Target
+    from etcdmaint.defrag.turn_limit import Probes
     from etcdmaint.etcd.access import Access
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.endpoint import Endpoint
@@ -92,9 +93,13 @@ CONNECTION_OPTIONS: tuple[click.Option, ...] = (
     ADDRESS_MAP,
     option(
         "--profile",
-        "Use the etcd of this control-plane host, with the certificates that this installer of "
-        "Kubernetes created.",
+        "Use the etcd of this control-plane host, as this installer of Kubernetes has configured it.",
         type=click.Choice(PROFILES),
+    ),
+    option(
+        "--events-etcd",
+        "With --profile: use the separate etcd in which this host's API server keeps Events.",
+        is_flag=True,
     ),
     option(
         "--root",
@@ -157,7 +162,17 @@ class ConnectionOptions:
     object_name: ObjectName | None = None
     file: Path | None = None
     flags: str = ""
+    place: KnownPlace | None = None
+    """What was read on this host, with a profile."""
     _auth_is_off: bool = field(default=False, init=False)
+
+    @property
+    def host_probes(self) -> Probes:
+        """The liveness probes of this host's member, with a profile; else unknown ones."""
+        from etcdmaint.defrag.turn_limit import Probes
+
+        cluster = self.place.cluster_at(self.target.seeds) if self.place else None
+        return cluster.probes if cluster else Probes()
 
     async def open(self) -> ClusterClient:
         """Find the cluster; the caller closes it. Raises EtcdError subclasses."""
@@ -201,7 +216,7 @@ def with_connection(
     """Give a click command the connection options, after its own, as one argument `connection`.
 
     A command that `changes` etcd has to be told which one. `kubernetes`: it asks the Kubernetes API too.
-    `files`: it can read a file instead. `without` names an option that means nothing there.
+    `files`: it can read a file instead. `without` names the options that mean nothing there.
     """
 
     def build(**values: Any) -> ConnectionOptions:
@@ -224,7 +239,7 @@ def with_connection(
             keywords["keyspace"] = keyspace
         return command(*arguments, connection=connection, **keywords)
 
-    options = [option for option in CONNECTION_OPTIONS if option.name != without]
+    options = [option for option in CONNECTION_OPTIONS if option.name not in without.split()]
     if files:
         options[:0] = FILE_OPTIONS
     return grouped("connection", build, *options)(checking_file(collected))  # type: ignore[return-value]  # called by click only
@@ -236,6 +251,9 @@ def _chosen(
     """Check the options against each other and find the etcd; `typed` are those from the command line."""
     ref, profile, root = (values.pop(name, None) for name in ("connection", "profile", "root"))
     file, *_ = (values.pop(str(each.name), None) for each in FILE_OPTIONS)
+    events = values.pop("events_etcd", False)
+    if events and not profile:
+        raise InvalidInput("--events-etcd", "means something only beside --profile")
     kube = Kubernetes(values.pop("kubeconfig"), values.pop("context"))
     timeouts = (values.pop("dial_timeout"), values.pop("command_timeout"))
     if (stray := typed & {"kubeconfig", "context"}) and not (ref or kubernetes):
@@ -258,6 +276,7 @@ def _chosen(
         # etcdctl's variables are about another way to etcd.
         values = {n: value for n, value in values.items() if n in typed or n not in _ETCDCTL}
         place = known_place(profile, Path(root or "/"))
+        place = place.for_events() if events else place
     elif all(values[name] in (None, ()) for name in _ETCDCTL):
         if changes:
             raise click.UsageError(
@@ -272,9 +291,11 @@ def _chosen(
     from etcdmaint.cli.etcdctl_options import target_from
 
     target = target_from(**values, place=place)
+    for problem in place.problems if place else ():
+        print_note(f"warning: {problem}; going on without it")
     if place is not None and place.kubeconfig.is_file():
         kube = replace(kube, otherwise=str(place.kubeconfig))
-    return ConnectionOptions(target, *timeouts, kube, flags=flags)
+    return ConnectionOptions(target, *timeouts, kube, flags=flags, place=place)
 
 
 def _flags(typed: set[str]) -> str:

@@ -46,8 +46,10 @@ def target_from(
             "such mode; give the CA that signs the members with --cacert",
         )
     if place is not None:
-        endpoints = endpoints or LOCAL_ENDPOINTS
-        cacert, cert, key = str(place.ca), str(place.certificate), str(place.key)
+        configured = place.cluster.endpoints if place.cluster else ()
+        endpoints = endpoints or tuple(each.url for each in configured) or LOCAL_ENDPOINTS
+        if not (place.cluster and place.cluster.plaintext):
+            cacert, cert, key = str(place.ca), str(place.certificate), str(place.key)
     asked_for_tls = bool(cacert or cert or key) or insecure_transport is False
     seeds = _seeds(endpoints, asked_for_tls=asked_for_tls)
     tls = None
@@ -68,7 +70,14 @@ def target_from(
         address_map=read_address_map(etcd_address_map),
         allow_plaintext_password=allow_plaintext_password,
     )
-    return Target(seeds=seeds, access=access)
+    target = Target(seeds=seeds, access=access)
+    if place is None or place.cluster is None:
+        return target
+    target = replace(target, kubernetes_prefix=place.cluster.prefix or target.kubernetes_prefix)
+    if (cluster := place.cluster_at(seeds)) is None:
+        return target
+    access = replace(access, metrics_listeners=cluster.metrics)
+    return replace(target, access=access, quota_bytes=cluster.quota)
 
 
 def read_address_map(path: str | None) -> AddressMap:

@@ -169,7 +169,7 @@ _OPTIONS = (
     option(
         "--max-turn",
         "How long the defragmentation of one member may take. A member that is expected to take longer "
-        "is skipped. Default: what the liveness probes allow, if /etc/kubernetes/manifests or "
+        "is skipped. Default: what the liveness probes allow, if this host's static Pods or "
         "--connection tells them.",
         type=DURATION,
     ),
@@ -181,8 +181,7 @@ _OPTIONS = (
     ),
     option(
         "--metrics-port",
-        "Port on each member's host that serves /metrics in plaintext, if the client URLs do not "
-        "serve it.",
+        "Port on each member's host that serves /metrics, if the client URLs do not serve it.",
         type=click.IntRange(1, 65535),
     ),
 )

@@ -98,21 +98,23 @@ class TerminalRun:
         return self._target
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
-        """Read the liveness probes on this host if a member runs here: kubeadm gives all hosts the same.
+        """Read the liveness probes on this host if a member runs here: installers give all hosts the same.
 
         Else read them from the Kubernetes API, if --connection names an EtcdConnection there.
         """
+        if self._connection.place is not None:
+            return self._connection.host_probes
         found = read_probes([url for each in cluster.members for url in each.client_urls])
         if found.found is not None or self._connection.object_name is None:
             return found
         from etcdmaint.kube.client import KubeError
-        from etcdmaint.kube.probes import read_control_plane_probes
+        from etcdmaint.kube.probes import read_member_probes
 
-        timeout = self.timing.rpc_timeout
+        timeout, namespace = self.timing.rpc_timeout, self._connection.object_name.namespace
         async with self._connection.kubernetes.api() as api:
             try:
-                return await read_control_plane_probes(
-                    api, target, cluster, member, timeout=timeout
+                return await read_member_probes(
+                    api, target, cluster, member, namespace=namespace, timeout=timeout
                 )
             except KubeError:
                 return Probes()

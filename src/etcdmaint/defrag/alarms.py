@@ -6,14 +6,17 @@ its quota by its own fresh word. CORRUPT is never disarmed.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Collection, Mapping
 
+from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.record import Severity
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
 from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.errors import ClusterNotHealthy, EtcdError, LockLost
-from etcdmaint.etcd.types import Alarm, AlarmKind
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, LockLost, SpaceExceeded
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.types import Alarm, AlarmKind, Compare, PutOp
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT
@@ -26,10 +29,12 @@ def why_kept(
     quotas: Mapping[int, int | None],
     *,
     quota_field: str = "quotaBackendBytes",
+    full_size: int = 0,
 ) -> str:
     """Why NOSPACE may not be disarmed, or ""; an unreadable voter counts as over its quota.
 
-    `quota_field` is where a person states a quota that no member reports.
+    `quota_field` is where a person states a quota that no member reports. Such a member must be at half
+    of `full_size` or less: the size of the file that raised the alarm, which is about the quota.
     """
     if any(alarm.kind is AlarmKind.CORRUPT for alarm in {*alarms, *observation.alarms}):
         return "CORRUPT is armed too"
@@ -40,7 +45,7 @@ def why_kept(
                 continue
             return f"the size of member {name} cannot be read"
         quota = quotas.get(member.id)
-        if quota == UNKNOWN_QUOTA:
+        if quota == UNKNOWN_QUOTA and 2 * status.db_size > full_size:
             return f"the quota of member {name} is not known: set {quota_field}"
         if quota and status.db_size > (limit := int(quota * HEADROOM_LIMIT)):
             over = format_bytes(status.db_size - limit)
@@ -61,6 +66,13 @@ async def settle_alarms(lock: RunLock) -> bool:
     except (EtcdError, ClusterNotHealthy) as error:
         lock.record.note(f"whether an alarm is armed could not be read at the end: {error}")
         return False
+
+
+async def _check_quota(client: MemberClient, timeout: float) -> None:
+    """Have a member arm NOSPACE again if it is over its quota. It checks a put that is never carried out."""
+    never = Compare.mod_revision(LOCK_KEY, -1)
+    with contextlib.suppress(SpaceExceeded):
+        await client.txn([never], [PutOp(LOCK_KEY, b"")], timeout=timeout)
 
 
 async def _settle(lock: RunLock) -> bool:
@@ -84,7 +96,10 @@ async def _settle(lock: RunLock) -> bool:
         return False
     answering = [m.id for m in seen.members if seen.status(m.id) is not None]
     quotas = {i: member_sizes(view.target, seen, i).quota for i in answering}
-    if kept := why_kept(alarms, seen, quotas, quota_field=view.target.fields.quota):
+    before = {row.member_id: row.db_size_before or 0 for row in record.state.rows}
+    full_size = min(before.get(member_id, 0) for member_id in armed)
+    field = view.target.fields.quota
+    if kept := why_kept(alarms, seen, quotas, quota_field=field, full_size=full_size):
         record.note(f"NOSPACE stays armed: {kept}")
         return True
     await view.compare(seen)
@@ -103,7 +118,14 @@ async def _settle(lock: RunLock) -> bool:
         names = ", ".join(disarmed)
         record.event(Severity.NORMAL, "AlarmDisarmed", f"NOSPACE disarmed for {names}")
         record.note(f"NOSPACE was disarmed for {names}")
+    unknown = [m.id for m in seen.voters if quotas.get(m.id) == UNKNOWN_QUOTA]
+    if unknown:
+        record.note(
+            f"The quota is not known, so the size of the full file stood in for it: set {field}"
+        )
     try:
+        for member_id in unknown:
+            await _check_quota(view.cluster.client(member_id), timeout)
         again = await client.alarms(timeout=timeout)
     except EtcdError as error:
         record.note(f"whether NOSPACE is gone is not known: {error}")

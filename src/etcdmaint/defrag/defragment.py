@@ -7,6 +7,7 @@ process or another, waits until it is idle and judges by evidence (D33, D36).
 
 from __future__ import annotations
 
+import math
 import random
 from dataclasses import dataclass, replace
 
@@ -19,6 +20,7 @@ from etcdmaint.defrag.turn_limit import restarted_message
 from etcdmaint.defrag.turns import Turns
 from etcdmaint.errors import (
     ClusterNotHealthy,
+    ConnectionLost,
     EtcdError,
     MemberUnreachable,
     NoDiskSpace,
@@ -38,6 +40,8 @@ class _Asked:
     turn: MemberTurn
     at: float
     failure: EtcdError | None = None
+    lost_at: float = math.inf
+    """When the connection broke, in Unix seconds."""
 
 
 class Defragmenter:
@@ -103,7 +107,8 @@ class Defragmenter:
         except (MemberUnreachable, WrongMember):
             raise
         except EtcdError as error:
-            self._asked = replace(asked, failure=error)
+            lost_at = clock.now().timestamp() if isinstance(error, ConnectionLost) else math.inf
+            self._asked = replace(asked, failure=error, lost_at=lost_at)
             return None if error.reason in OUTCOME_UNKNOWN else self._failed(row, error)
         finally:
             seconds = clock.monotonic() - asked.at
@@ -142,7 +147,9 @@ class Defragmenter:
     async def resolve(self, row: MemberRow) -> None:
         """Find out what became of a member that may have been asked, and record it (D33, D36)."""
         asked = self._asked
-        found = await investigate(self._lock, row, asked=asked is not None)
+        found = await investigate(
+            self._lock, row, asked=asked is not None, failure=asked.failure if asked else None
+        )
         how = "after all" if asked else "while no operator ran"
         if found.resolution is Resolution.DEFRAGMENTED:
             done = await self._measure(row, how)
@@ -150,6 +157,8 @@ class Defragmenter:
             done = await self._measure(row, f"{how}, by its size", reason="InferredFromSize")
         elif found.resolution is Resolution.RESTARTED:
             done = await self._restarted(row, found.restarted_at)
+        elif found.resolution is Resolution.PRESUMED_RESTARTED:
+            done = await self._restarted(row, asked.lost_at if asked else math.inf, presumed=True)
         elif found.resolution is Resolution.GONE:
             return await self.record_gone(row)
         elif asked is not None and asked.failure is not None:
@@ -182,14 +191,16 @@ class Defragmenter:
         reclaimed = None if before is None or after is None else before - after
         return replace(done, db_size_after=after, reclaimed_bytes=reclaimed)
 
-    async def _restarted(self, row: MemberRow, started: float) -> MemberRow:
+    async def _restarted(
+        self, row: MemberRow, started: float, *, presumed: bool = False
+    ) -> MemberRow:
         """The row of a member that restarted in its turn; later runs get to know of it (D34)."""
         now = self._deps.clock.now()
         began = (row.started_at or now).timestamp()
         # The two clocks may differ.
         seconds = min(max(1.0, started - began), max(1.0, now.timestamp() - began))
-        await self._turns.learn(row, seconds, restarted=True)
-        message = restarted_message(seconds, row.db_size_in_use_before or 0)
+        await self._turns.learn(row, seconds, restarted=True, presumed=presumed)
+        message = restarted_message(seconds, row.db_size_in_use_before or 0, presumed=presumed)
         return row.ended(Outcome.FAILED, "MemberRestarted", message, now)
 
     def _failed(self, row: MemberRow, error: EtcdError) -> MemberRow:
@@ -223,8 +234,10 @@ class Defragmenter:
             self._deps.recorder.turn(replace(asked.turn, row=row))
 
 
-async def investigate(lock: RunLock, row: MemberRow, *, asked: bool) -> Conclusion:
-    """What became of the member; `asked`: this process itself has sent the RPC.
+async def investigate(
+    lock: RunLock, row: MemberRow, *, asked: bool, failure: EtcdError | None = None
+) -> Conclusion:
+    """What became of the member; `asked`: this process itself has sent the RPC, and got `failure`.
 
     Raises ClusterNotHealthy, `WaitingForMember`, while it may still be defragmenting.
     """
@@ -263,5 +276,6 @@ async def investigate(lock: RunLock, row: MemberRow, *, asked: bool) -> Conclusi
         metrics,
         member_sizes(view.target, seen, row.member_id),
         lock.deps.request.rule,
+        failure=failure,
         marked=not (asked or full),
     )

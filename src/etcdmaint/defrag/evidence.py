@@ -12,6 +12,7 @@ from enum import Enum, auto
 from etcdmaint.defrag.lock import LockValue
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.defrag.rule import MemberSizes, Rule, still_due
+from etcdmaint.errors import ConnectionLost, EtcdError, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 
 
@@ -24,6 +25,8 @@ class Resolution(Enum):
     """Defragmented, by its size."""
     NOT_DONE = auto()
     RESTARTED = auto()
+    PRESUMED_RESTARTED = auto()
+    """Without /metrics, a restart looks like a request that never arrived. Asking again could kill it again."""
     GONE = auto()
     """Removed from the cluster meanwhile (D39)."""
 
@@ -45,10 +48,12 @@ def weigh(
     rule: Rule,
     *,
     marked: bool,
+    failure: EtcdError | None = None,
 ) -> Conclusion:
     """What an idle member's figures say; `before` is what the lock had last, of whichever member.
 
-    `marked`: the lock would name the member, had it been asked.
+    `marked`: the lock would name the member, had it been asked. `failure` is what this process got for an
+    answer.
     """
     mark = before if before is not None and before.member == row.member_id else None
     ran = _counted(mark, metrics)
@@ -63,10 +68,14 @@ def weigh(
         why = "the earlier process stopped before it had asked the member"
         return Conclusion(Resolution.NOT_DONE, why)
     started = _restarted_at(row, mark, metrics)
-    by_size = started is not None and row.db_size_before is not None
+    blind = metrics is None or metrics.process_start is None
+    cut_off = blind and isinstance(failure, ConnectionLost)
+    by_size = (started is not None or cut_off) and row.db_size_before is not None
     due = not shrunk and (by_size or still_due(rule, sizes))
     if not due:
         return Conclusion(Resolution.INFERRED)
+    if blind and (failure is None or isinstance(failure, ConnectionLost | RPCTimeout)):
+        return Conclusion(Resolution.PRESUMED_RESTARTED)
     if started is None:
         return Conclusion(Resolution.NOT_DONE, "it is still due by the rule")
     return Conclusion(Resolution.RESTARTED, restarted_at=started)

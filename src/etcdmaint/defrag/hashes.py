@@ -24,7 +24,7 @@ from etcdmaint.errors import (
     StopRequested,
 )
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.types import KeyValueHash
+from etcdmaint.etcd.types import AlarmKind, KeyValueHash
 from etcdmaint.health.consistency import Comparison, MembersDiffer, Replica, difference_of
 from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import rough_duration
@@ -91,7 +91,8 @@ class _Hasher:
         """Return the timeout of the member's call. It reads what a defragmentation reads."""
         status = observation.status(member_id)
         size = status.db_size_in_use if status else 0
-        expected, budget = await Turns(self._lock).estimate(member_id, size)
+        full = any(alarm.kind is AlarmKind.NOSPACE for alarm in observation.alarms)
+        expected, budget = await Turns(self._lock).estimate(member_id, size, full=full)
         if budget.seconds is not None and RESERVE * expected > budget.seconds:
             raise ClusterNotHealthy(
                 "TurnTooLong",

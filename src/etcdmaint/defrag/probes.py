@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
+from etcdmaint.api.containers import containers_of, program_flags
 from etcdmaint.api.objects import part_of
+from etcdmaint.defrag.controllers import renew_deadline_of
 from etcdmaint.defrag.turn_limit import Probe, Probes
+from etcdmaint.etcd.endpoint import hosts_of
 
 _ADVERTISED = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 
@@ -21,39 +24,91 @@ def pod_probes(pod: Json) -> Probes:
 def control_plane_probes(pods: Collection[Json], client_urls: Collection[str]) -> Probes:
     """The probes on the node of the etcd member that advertises one of these URLs.
 
-    Unknown where kubeadm runs no such member.
+    Unknown where neither that member nor an API server with its address is among the Pods.
     """
-    for pod in pods:
-        if _component(pod) == "etcd" and not _advertised(pod).isdisjoint(client_urls):
-            break
-    else:
+    own = member_pod(pods, client_urls)
+    hosts = hosts_of(client_urls)
+    servers = (p for p in pods if _containers(p, "kube-apiserver") and _has_address(p, hosts))
+    if (anchor := own or next(servers, None)) is None:
         return Probes()
-    node = part_of(pod, "spec").get("nodeName")
-    servers = [
-        other
-        for other in pods
-        if _component(other) == "kube-apiserver" and part_of(other, "spec").get("nodeName") == node
-    ]
-    found = [*_liveness(pod, "etcd")]
-    for server in servers:
-        found += _liveness(server, "kube-apiserver")
-    return Probes(found=tuple(found), api_server=bool(servers))
+    node = part_of(anchor, "spec").get("nodeName")
+    beside = [pod for pod in pods if part_of(pod, "spec").get("nodeName") == node]
+    return _probes([own] if own else [], beside)
 
 
-def _component(pod: Json) -> object:
-    return part_of(pod, "metadata", "labels").get("component")
+def host_probes(pods: Collection[Json], client_urls: Collection[str]) -> Probes:
+    """The probes among the static Pods of a host that is known to run the member with these URLs."""
+    own = member_pod(pods, client_urls)
+    unnamed = [pod for pod in pods if _containers(pod, "etcd") and not _advertised(pod)]
+    return _probes([own] if own else unnamed, pods)
+
+
+def member_pod(pods: Collection[Json], urls: Collection[str]) -> Json | None:
+    """Find the Pod of the member with these URLs: by what it advertises, else by its address or DNS name."""
+    members, hosts = [pod for pod in pods if _containers(pod, "etcd")], hosts_of(urls)
+    for pod in members:
+        if not _advertised(pod).isdisjoint(urls):
+            return pod
+    # One that advertises other URLs is another etcd on the same node.
+    return next((p for p in members if _has_address(p, hosts) and not _advertised(p)), None)
+
+
+def _probes(members: list[Json], beside: Collection[Json]) -> Probes:
+    servers = [pod for pod in beside if _containers(pod, "kube-apiserver")]
+    if not members and not servers:
+        return Probes()
+    found = [probe for pod in members for probe in _liveness(pod, "etcd")]
+    found += (probe for pod in servers for probe in _liveness(pod, "kube-apiserver"))
+    deadlines = (renew_deadline_of(f) for p in beside for f in _flags(p, "kube-controller-manager"))
+    return Probes(
+        found=tuple(found), api_server=bool(servers), renew_deadline=min(deadlines, default=None)
+    )
+
+
+def _containers(pod: Json, program: str) -> list[Json]:
+    """The containers that run a program: by their name, else their command, else their image."""
+    every = containers_of(pod)
+    return (
+        [each for each in every if each.get("name") == program]
+        or [each for each in every if program_flags(each, program) is not None]
+        or [each for each in every if _image_name(each) == program and not each.get("command")]
+    )
+
+
+def _image_name(container: Json) -> str:
+    return str(container.get("image")).partition("@")[0].rpartition("/")[2].partition(":")[0]
+
+
+def _flags(pod: Json, program: str) -> Iterator[dict[str, str]]:
+    return (program_flags(each, program) or {} for each in _containers(pod, program))
 
 
 def _advertised(pod: Json) -> set[str]:
-    urls = part_of(pod, "metadata", "annotations").get(_ADVERTISED)
-    return set(str(urls or "").split(","))
+    given = [flags.get("--advertise-client-urls", "") for flags in _flags(pod, "etcd")]
+    given.append(str(part_of(pod, "metadata", "annotations").get(_ADVERTISED) or ""))
+    return {url for urls in given if "$" not in urls for url in urls.split(",") if url}
 
 
-def _liveness(pod: Json, container: str) -> Iterable[Probe]:
+def _has_address(pod: Json, hosts: Collection[str]) -> bool:
+    status, spec, metadata = (part_of(pod, part) for part in ("status", "spec", "metadata"))
+    if status.get("phase") in ("Succeeded", "Failed"):
+        return False
+    addresses = {status.get("podIP"), *(each.get("ip") for each in status.get("podIPs") or ())}
+    if spec.get("hostNetwork"):
+        addresses.add(spec.get("nodeName"))
+    name, namespace = spec.get("hostname") or metadata.get("name"), metadata.get("namespace")
+    # Behind a headless Service, or behind a Service of the Pod's own name.
+    names = (f"{name}.{spec.get('subdomain')}.{namespace}.svc.", f"{name}.{namespace}.svc.")
+    return any(
+        host in addresses or host.startswith(names) or any(n.startswith(f"{host}.") for n in names)
+        for host in hosts
+    )
+
+
+def _liveness(pod: Json, program: str) -> Iterable[Probe]:
     metadata = part_of(pod, "metadata")
-    for each in part_of(pod, "spec").get("containers") or ():
-        probe = part_of(each, "livenessProbe")
-        if each.get("name") == container and probe:
+    for each in _containers(pod, program):
+        if probe := part_of(each, "livenessProbe"):
             yield Probe(
                 owner=f"Pod {metadata.get('namespace')}/{metadata.get('name')}",
                 # As the API server fills them in.

@@ -16,7 +16,7 @@ from etcdmaint.api.vocabulary import LeaderTransfer as LeaderTransfer
 from etcdmaint.clock import Clock
 from etcdmaint.defrag.record import MemberRow, RunState, Severity
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.defrag.turn_limit import Probes
+from etcdmaint.defrag.turn_limit import Controllers, Probes
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.types import DesiredMember as DesiredMember
@@ -86,6 +86,7 @@ class Target:
     member_names: Mapping[int, str] = field(default_factory=dict)
     kubernetes_prefix: str = "/registry"
     max_turn: float | None = None
+    controllers: Controllers | None = None
     fields: Fields = Fields()
 
 

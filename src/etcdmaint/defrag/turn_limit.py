@@ -25,6 +25,18 @@ TELLING_TURNS = 5
 KEPT_FOR = timedelta(days=30)
 LONG_FOR_API_SERVER = 40.0
 """Seconds without their API server after which nodes are about to be NotReady."""
+RENEW_DEADLINE = 10.0
+"""Seconds without its API server after which kube-controller-manager exits, by default."""
+CONTROLLERS = "spec.controlPlane.renewDeadline"
+"""The source of a budget that the controllers set."""
+
+
+@dataclass(frozen=True, slots=True)
+class Controllers:
+    """Controllers run beside the members, and exit after so many seconds. `enforce` makes that a limit."""
+
+    renew_deadline: float = RENEW_DEADLINE
+    enforce: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,6 +67,8 @@ class Probes:
 
     found: tuple[Probe, ...] | None = None
     api_server: bool = False
+    renew_deadline: float | None = None
+    """Seconds after which the controller manager there exits, `inf` for never; None if it was not seen."""
 
     @property
     def shortest(self) -> Probe | None:
@@ -84,6 +98,8 @@ class Turn:
     finished_at: datetime
     restarted: bool = False
     budget: float | None = None
+    presumed: bool = False
+    """The restart was not seen, but could not be ruled out."""
 
     @property
     def rate(self) -> float:
@@ -146,6 +162,17 @@ def budget_of(probes: Probes, max_turn: float | None, field: str) -> Budget:
     return Budget(shortest.budget, f"the liveness probe of {shortest.owner}")
 
 
+def within(budget: Budget, controllers: Controllers | None) -> Budget:
+    """Shorten a budget to the controllers' deadline, where that is enforced."""
+    if (
+        controllers
+        and controllers.enforce
+        and controllers.renew_deadline < (budget.seconds or math.inf)
+    ):
+        return Budget(controllers.renew_deadline, CONTROLLERS)
+    return budget
+
+
 def refusal(
     prediction: Prediction, budget: Budget, restart: Turn | None, field: str
 ) -> tuple[str, str] | None:
@@ -156,14 +183,18 @@ def refusal(
     is called.
     """
     needed = RESERVE * prediction.seconds
+    relax = "Relax the liveness probe for the time"
+    if budget.source == CONTROLLERS:
+        relax = "Raise it together with the controllers' --leader-elect-renew-deadline"
     remedy = (
-        f"Relax the liveness probe for the time, give {field} another value, reduce what is in use, or "
+        f"{relax}, give {field} another value, reduce what is in use, or "
         "defragment the member offline with etcdutl"
     )
     same = restart is not None and budget.seconds in (None, restart.budget)
     if restart is not None and same and needed > restart.seconds:
+        what = "may have restarted within" if restart.presumed else "restarted"
         return "MemberRestarted", (
-            f"it restarted {rough_duration(restart.seconds)} after its last defragmentation had begun, on "
+            f"it {what} {rough_duration(restart.seconds)} after its last defragmentation had begun, on "
             f"{restart.finished_at:%Y-%m-%d}, and no change of its time limit is known: {prediction}. {remedy}"
         )
     if budget.seconds is not None and needed > budget.seconds:
@@ -174,9 +205,13 @@ def refusal(
     return None
 
 
-def restarted_message(seconds: float, size: int) -> str:
+def restarted_message(seconds: float, size: int, *, presumed: bool = False) -> str:
     """What is told of a member that restarted in its turn (D34); `size`: its bytes in use before."""
-    return (
-        f"it restarted {rough_duration(seconds)} after its defragmentation had begun, so nothing was "
-        f"reclaimed. A file db.tmp.* of up to {format_bytes(size)} may be left beside its database: delete it"
-    )
+    after = f"{rough_duration(seconds)} after its defragmentation had begun"
+    what = f"it restarted {after}, so nothing was reclaimed"
+    if presumed:
+        what = (
+            f"it is taken to have restarted within {after}: no answer came, its file is no smaller, "
+            "and its /metrics cannot be read"
+        )
+    return f"{what}. A file db.tmp.* of up to {format_bytes(size)} may be left beside its database: delete it"

@@ -14,11 +14,13 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
+from etcdmaint.defrag.controllers import is_stacked
 from etcdmaint.defrag.members import judge_member
 from etcdmaint.defrag.record import MemberRow, Outcome, Severity
 from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.defrag.turn_limit import (
     LONG_FOR_API_SERVER,
+    RENEW_DEADLINE,
     TELLING_SIZE,
     TELLING_TURNS,
     Budget,
@@ -29,9 +31,11 @@ from etcdmaint.defrag.turn_limit import (
     refusal,
     restart_of,
     still_valid,
+    within,
 )
-from etcdmaint.errors import EtcdError, LockLost, SpaceExceeded
+from etcdmaint.errors import EtcdError, LockLost, PermissionDenied, SpaceExceeded
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import rough_duration
 
@@ -62,6 +66,7 @@ def encode(turns: Sequence[Turn]) -> bytes:
             "restarted": turn.restarted,
             # JSON has no infinity.
             "budget": 0 if turn.budget == math.inf else turn.budget,
+            **({"presumed": True} if turn.presumed else {}),
         }
         for turn in turns
     ]
@@ -87,6 +92,7 @@ def _read(row: Any) -> Turn | None:
             finished_at=datetime.fromisoformat(row["finishedAt"]),
             restarted=row.get("restarted") is True,
             budget=None if budget is None else float(budget) or math.inf,
+            presumed=row.get("presumed") is True,
         )
     except _MALFORMED:
         return None
@@ -109,6 +115,8 @@ class Turns:
         self._record = lock.record
         self._view = lock.view
         self._own: list[Turn] = []
+        self._full = False
+        """Whether NOSPACE was armed at the last decision: no controller can renew a Lease then."""
 
     async def decide(self, observation: Observation, row: MemberRow) -> tuple[MemberRow, float]:
         """The member's row, Skipped where it is not to be touched, and its turn's expected seconds."""
@@ -120,6 +128,7 @@ class Turns:
             return row, 0.0
         if not self._deps.request.defragment:
             return row.ended(Outcome.SKIPPED, "NotSelected", "only alarms are checked", now), 0.0
+        self._full = any(alarm.kind is AlarmKind.NOSPACE for alarm in observation.alarms)
         kept, probes = await self._read_kept(), await self._probes(row.member_id)
         fields, budget = self._view.target.fields, self._budget(probes)
         prediction = predict(row.member_id, row.db_size_in_use_before or 0, self._own, kept)
@@ -137,17 +146,52 @@ class Turns:
         if probes.api_server and expected > LONG_FOR_API_SERVER:
             what = "Nodes that use one API server alone may become NotReady"
             silent = f"does not answer for about {rough_duration(expected)}"
-            why = f"the one beside {row.name} {silent}"
-            if self._note_once(what, why) and self._record.state.begun:
-                self._record.event(Severity.WARNING, "LongTurn", f"{what}: {why}")
+            self._warn("LongTurn", what, f"the one beside {row.name} {silent}")
+        if not self._full:
+            await self._warn_of_controllers(observation, row, probes, expected)
         return replace(row, message=f"{row.message}; {prediction}"), expected
 
-    async def estimate(self, member_id: int, size: int) -> tuple[float, Budget]:
-        """How many seconds a member with so many bytes in use is expected to take, and may take."""
+    async def _warn_of_controllers(
+        self, observation: Observation, row: MemberRow, probes: Probes, expected: float
+    ) -> None:
+        target = self._view.target
+        stated = target.controllers
+        deadline = stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE
+        if expected < deadline:
+            return
+        if not (stated or probes.api_server):
+            member = next(m for m in observation.members if m.id == row.member_id)
+            client, timeout = self._lock.client(), self._deps.timing.rpc_timeout
+            try:
+                if not await is_stacked(client, member, target.kubernetes_prefix, timeout=timeout):
+                    return
+            except PermissionDenied:
+                return
+        self._warn(
+            "ControllersMayRestart",
+            "Controllers may lose their leader election and exit",
+            f"the API server beside {row.name} stands still for about {rough_duration(expected)}, and "
+            f"kube-controller-manager waits {rough_duration(deadline)}. On k3s, etcd exits with it",
+        )
+
+    def _warn(self, reason: str, what: str, why: str) -> None:
+        if self._note_once(what, why) and self._record.state.begun:
+            self._record.event(Severity.WARNING, reason, f"{what}: {why}")
+
+    async def estimate(
+        self, member_id: int, size: int, *, full: bool = False
+    ) -> tuple[float, Budget]:
+        """How many seconds a member with so many bytes in use is expected to take, and may take.
+
+        `full`: NOSPACE is armed.
+        """
+        self._full = full
         prediction = predict(member_id, size, self._own, await self._read_kept())
         return prediction.seconds, self._budget(await self._probes(member_id))
 
-    async def learn(self, row: MemberRow, seconds: float, *, restarted: bool = False) -> None:
+    async def learn(
+        self, row: MemberRow, seconds: float, *, restarted: bool = False, presumed: bool = False
+    ) -> None:
         """Remember how long a turn took, for this run and, where it tells something, for later ones.
 
         That a member restarted must be kept: raises what is in the way of it, to be tried again.
@@ -158,6 +202,7 @@ class Turns:
             seconds=seconds,
             finished_at=self._deps.clock.now(),
             restarted=restarted,
+            presumed=presumed,
             budget=self._budget(await self._probes(row.member_id)).seconds if restarted else None,
         )
         try:
@@ -188,9 +233,9 @@ class Turns:
     def _budget(self, probes: Probes) -> Budget:
         target = self._view.target
         wanted = self._deps.request.max_turn
-        return budget_of(
-            probes, target.max_turn if wanted is None else wanted, target.fields.max_turn
-        )
+        wanted = target.max_turn if wanted is None else wanted
+        budget = budget_of(probes, wanted, target.fields.max_turn)
+        return budget if self._full or wanted is not None else within(budget, target.controllers)
 
     def _note_unchecked(self, observation: Observation, budget: Budget) -> None:
         """Say once what could not be checked before this turn (D27)."""
@@ -199,7 +244,7 @@ class Turns:
         if silent:
             names = ", ".join(map(observation.name, silent))
             why = f"/metrics of {names} cannot be read, see {fields.metrics}"
-            self._note_once("Snapshots in progress and restarts are not noticed", why)
+            self._note_once("Clients that read a snapshot are not noticed", why)
         if self._view.target.volume_size is None:
             self._note_once("Room on the disk is not checked", f"set {fields.volume_size}")
         if budget.seconds is None:

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.endpoint import AddressMap
+from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 
 # What OpenSSL says of a key that is another certificate's, of the same kind (RSA, ECDSA) or of another.
 _MISMATCHES = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"})
@@ -112,6 +112,8 @@ class Access:
     login: Login | None = None
     address_map: AddressMap = field(default_factory=AddressMap)
     allow_plaintext_password: bool = False
+    metrics_listeners: tuple[Endpoint, ...] = ()
+    """Where the member of this host listens for HTTP, beside its client URLs."""
 
     def __post_init__(self) -> None:
         if self.login is not None and self.tls is None and not self.allow_plaintext_password:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
-from dataclasses import replace
 from functools import partial
 from typing import Self, TypeVar
 
@@ -20,7 +19,8 @@ from etcdmaint.etcd.calls import Session
 from etcdmaint.etcd.client import MemberClient, MemberIdentity, RpcObserver
 from etcdmaint.etcd.discovery import ANSWERS, MemberLists, advertised
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.metrics import MemberMetrics, read_metrics
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.metrics_finder import MetricsFinder
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import Member, MemberList, MemberStatus, format_id
 
@@ -45,9 +45,8 @@ class ClusterClient:
         """Only remembers: `connect` is the way to make one."""
         self.cluster_id = 0
         self._seeds = tuple(dict.fromkeys(seeds))
-        self._access = access
         self._timeout = timeout
-        self._metrics_port = metrics_port
+        self._metrics = MetricsFinder(access, metrics_port)
         self._new_client = partial(
             MemberClient, access=access, timeout=timeout, observer=observer, keepalive=keepalive
         )
@@ -55,7 +54,6 @@ class ClusterClient:
         self._clients: dict[int, MemberClient] = {}
         self._others: dict[Endpoint, MemberClient] = {}
         self._faults: dict[int, EtcdError] = {}
-        self._metrics_at: dict[int, Endpoint] = {}
         self._refreshing = asyncio.Lock()
         self._closed = False
         # A learner gives out no tokens but knows those of the voters.
@@ -167,36 +165,14 @@ class ClusterClient:
     async def metrics(self, member_id: int, timeout: float | None = None) -> MemberMetrics | None:
         """The member's own /metrics, or None where no page has this member's ID.
 
-        It needs no channel to the member. On a `metrics_port` plain HTTP is tried too: members
-        commonly serve it without TLS there, and nothing secret is sent.
+        It needs no channel to the member.
         """
-        places = self._metrics_places(member_id)
-        loop = asyncio.get_running_loop()
-        deadline = loop.time() + (self._timeout if timeout is None else timeout)
-        for tried, endpoint in enumerate(places):
-            seconds = (deadline - loop.time()) / (len(places) - tried)
-            try:
-                found = await read_metrics(endpoint, self._access, timeout=seconds)
-            except EtcdError:
-                continue
-            if found.server_id == member_id:
-                self._metrics_at[member_id] = endpoint
-                return found
-        return None
-
-    def _metrics_places(self, member_id: int) -> list[Endpoint]:
-        places = [self._clients[member_id].endpoint] if member_id in self._clients else []
+        urls = [self._clients[member_id].endpoint] if member_id in self._clients else []
         if member_id in self._members:
-            places += advertised(self._members[member_id])[0]
-        if self._metrics_port is not None:
-            plain = [Endpoint(place.host, self._metrics_port) for place in places]
-            secure = [replace(place, secure=True) for place in plain]
-            places = [*(secure if self._access.tls is not None else []), *plain]
-        elif self._access.tls is not None:
-            places = [place for place in places if place.secure]
-        # Where it was found before comes first.
-        places.sort(key=lambda place: place != self._metrics_at.get(member_id))
-        return list(dict.fromkeys(places))
+            urls += advertised(self._members[member_id])[0]
+        return await self._metrics.read(
+            member_id, urls, self._timeout if timeout is None else timeout
+        )
 
     async def refresh(self) -> None:
         """Read the member list afresh: drop who is gone, reach who is new or could not be reached.
@@ -292,7 +268,7 @@ class ClusterClient:
             self._clients[member.id] = proven
             return
         self._faults[member.id] = discovery.unreachable(
-            f"member {member} cannot be reached",
+            f"member {member} cannot be reached{discovery.loopback_advice(member, self.members)}",
             [*unusable, *faults],
             endpoint=str(endpoints[0]) if endpoints else "",
         )

@@ -177,6 +177,18 @@ def unreachable(what: str, faults: Sequence[Exception], endpoint: str = "") -> M
     )
 
 
+def loopback_advice(member: Member, members: Iterable[Member]) -> str:
+    """Say what works where several members advertise the same loopback address; else ""."""
+    urls = advertised(member)[0]
+    shared = sum(other.client_urls == member.client_urls for other in members) > 1
+    if not (shared and urls and all(url.is_local for url in urls)):
+        return ""
+    return (
+        " (it advertises only its own host's loopback address, as with k0s: open a tunnel to each "
+        "other host, and list every member in --endpoints)"
+    )
+
+
 def advertised(member: Member) -> tuple[list[Endpoint], list[InvalidInput]]:
     """A member's own client URLs, each once, and what is wrong with the others."""
     endpoints: list[Endpoint] = []

@@ -6,9 +6,10 @@ what an address without a scheme means.
 
 from __future__ import annotations
 
+import contextlib
 import ipaddress
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -74,8 +75,30 @@ class Endpoint:
         """`https://host:port`, or http."""
         return f"{'https' if self.secure else 'http'}://{self.target}"
 
+    @property
+    def is_unspecified(self) -> bool:
+        """Whether a listener with this address takes connections to every address of its host."""
+        return self.host in ("0.0.0.0", "::")  # noqa: S104 - nothing is bound
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the address leads to the host that uses it, as localhost does."""
+        try:
+            return self.is_unspecified or ipaddress.ip_address(self.host).is_loopback
+        except ValueError:
+            return self.host == "localhost"
+
     def __str__(self) -> str:
         return self.url
+
+
+def hosts_of(urls: Iterable[str]) -> set[str]:
+    """Return the hosts of the URLs that are valid, and that mean the same host everywhere."""
+    found = []
+    for url in urls:
+        with contextlib.suppress(InvalidInput):
+            found.append(Endpoint.parse(url))
+    return {each.host for each in found if not each.is_local}
 
 
 def _split(text: str, field: str) -> tuple[str, int]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.consistency import Comparison
 from etcdmaint.health.observation import START_LAG, Observation, leadership_objections
@@ -84,7 +85,10 @@ def members(survey: Survey) -> Check:
         if metrics and metrics.defrag_inflight:
             faults.append(f"{member} is being defragmented")
         else:
-            faults.append(f"{member} gives no status: {seen.statuses.get(member.id)}")
+            error = seen.statuses.get(member.id)
+            faults.append(f"{member} gives no status: {error}")
+            if metrics is None and isinstance(error, RPCTimeout):
+                faults[-1] += " (without its /metrics, a defragmentation looks the same)"
             urgent = True
     if faults:
         return CheckName.MEMBERS.failed("; ".join(faults), urgent=urgent)

@@ -1,1 +1,1 @@
-"""Reads the files of a control-plane host: etcd's certificates and the static Pods."""
+"""Reads the files of a control-plane host: the configuration of etcd and kube-apiserver."""

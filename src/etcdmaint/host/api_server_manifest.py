@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import yaml
 
+from etcdmaint.api.containers import flag_spans, parse_flags, words_of
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.files import read_whole
@@ -122,7 +123,7 @@ class ApiServerManifest:
         members: dict[str, str] = {}
         for pod in read_pods(self.path.parent):
             for container in (pod.get("spec") or {}).get("containers") or ():
-                if {"gateway", "run"} <= set(_words(container)):
+                if {"gateway", "run"} <= set(words_of(container)):
                     flags = _flags(container)
                     urls = (flags.get(flag, "").split(",") for flag in ("--listen", "--endpoints"))
                     members.update(zip(*urls, strict=False))
@@ -157,37 +158,19 @@ def flags_of(pod: Pod) -> dict[str, str]:
 def _api_server(pod: Pod) -> dict[str, Any]:
     containers = pod["spec"]["containers"]
     found: dict[str, Any]
-    (found,) = (c for c in containers if "".join(_words(c)[:1]).endswith("kube-apiserver"))
+    (found,) = (c for c in containers if "".join(words_of(c)[:1]).endswith("kube-apiserver"))
     return found
-
-
-def _words(container: Mapping[str, Any]) -> list[str]:
-    return [str(word) for key in ("command", "args") for word in container.get(key) or ()]
-
-
-def _spans(words: list[str]) -> Iterator[tuple[str, str, slice]]:
-    """Yield each flag, its value and its words. `--flag value` counts, and `_` is `-`."""
-    for index, word in enumerate(words):
-        name, joined, value = word.partition("=")
-        if name.startswith("--"):
-            apart = [w for w in words[index + 1 : index + 2] if not (joined or w.startswith("-"))]
-            span = slice(index, index + 1 + len(apart))
-            yield name.replace("_", "-"), apart[0] if apart else value, span
 
 
 def _flags(container: Mapping[str, Any]) -> dict[str, str]:
-    found: dict[str, str] = {}
-    for name, value, _ in _spans(_words(container)):
-        is_list = name in found and name.startswith("--etcd-servers")
-        found[name] = f"{found[name]},{value}" if is_list else value
-    return found
+    return parse_flags(words_of(container))
 
 
 def _set_flag(container: dict[str, Any], flag: str, value: str) -> None:
     """Replace a flag, or remove it if the value is empty."""
     lists = [container[key] for key in ("command", "args") if container.get(key)]
     for words in lists:
-        for name, _, span in reversed([*_spans([*map(str, words)])]):
+        for name, _, span in reversed([*flag_spans([*map(str, words)])]):
             if name == flag:
                 del words[span]
     if value:

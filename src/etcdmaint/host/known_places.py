@@ -1,18 +1,26 @@
-"""Where the installers of Kubernetes keep the files that a client of their etcd needs.
+"""Finds the etcd of a control-plane host, and the files that a client of it needs.
 
-Pure: the host's root directory goes in, files come out, and nothing is read or dialled. The root is
-another one where a container has the host's files mounted.
+This module is imported for every `--help`, so it imports the readers only when a command runs.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from etcdmaint.errors import InvalidInput
+from etcdmaint.host.profiles import INSTALLERS
+from etcdmaint.host.root import HostRoot, exists
 
-# Every installer has etcd listen there as well; which of the two, the host's addresses decide.
+if TYPE_CHECKING:
+    from etcdmaint.etcd.endpoint import Endpoint
+    from etcdmaint.host.clusters import HostCluster
+
+PROFILES = tuple(INSTALLERS)
+
+# Tried where no configuration names an address.
 LOCAL_ENDPOINTS = ("https://127.0.0.1:2379", "https://[::1]:2379")
 
 
@@ -22,6 +30,8 @@ class KnownPlace:
 
     `databases` is a folder that has `etcd` in it where the installer runs etcd, and not another
     database. `server_name` replaces the address as the name that a member's certificate must have.
+    `cluster` is what the host's configuration says of its etcd, and `others` of those for single resources.
+    `problems` names the files that could not be used.
     """
 
     profile: str
@@ -31,17 +41,39 @@ class KnownPlace:
     kubeconfig: Path
     databases: Path | None = None
     server_name: str | None = None
+    cluster: HostCluster | None = None
+    others: Mapping[str, HostCluster] = field(default_factory=dict, hash=False)
+    problems: tuple[str, ...] = ()
+
+    def for_events(self) -> KnownPlace:
+        """Return the same for the etcd that holds Events. Raises InvalidInput if there is none."""
+        from etcdmaint.host.clusters import EVENTS
+
+        if EVENTS not in self.others:
+            fault = "this host's configuration names no separate etcd for Events"
+            raise InvalidInput("--events-etcd", fault)
+        return replace(self, cluster=self.others[EVENTS], others={})
+
+    def cluster_at(self, seeds: Collection[Endpoint]) -> HostCluster | None:
+        """Return the cluster that has the port of these addresses: --endpoints may lead to another one."""
+        ports = {seed.port for seed in seeds}
+        for each in filter(None, (self.cluster, *self.others.values())):
+            if ports & {endpoint.port for endpoint in each.endpoints}:
+                return each
+        return None if self.cluster and self.cluster.endpoints else self.cluster
 
     def fault(self) -> str:
         """Say why no client of etcd can use these files; "" if one can."""
-        for file in (self.ca, self.certificate, self.key):
-            if not _exists(file):
-                return (
-                    f"{file} does not exist: this host runs no etcd that {self.profile} installed"
-                )
+        plaintext = self.cluster is not None and self.cluster.plaintext
+        for file in () if plaintext else (self.ca, self.certificate, self.key):
+            if not exists(file):
+                why = f"this host runs no etcd that {self.profile} installed"
+                if self.cluster and self.cluster.endpoints:
+                    why = f"it is needed for the etcd at {self.cluster.endpoints[0]}"
+                return f"{file} does not exist: {'; '.join(self.problems) or why}"
         folder = self.databases
         # In a container only the certificates may be mounted.
-        if folder is not None and _exists(folder) and not _exists(folder / "etcd"):
+        if folder is not None and exists(folder) and not exists(folder / "etcd"):
             return (
                 f"{folder} has no etcd: here {self.profile} keeps its data in SQLite or in another "
                 "database, and there is no etcd to maintain"
@@ -49,44 +81,31 @@ class KnownPlace:
         return ""
 
 
-def _places(root: Path) -> Iterator[KnownPlace]:
-    pki = root / "etc/kubernetes/pki/etcd"
-    yield KnownPlace(
-        "kubeadm",
-        ca=pki / "ca.crt",
-        certificate=pki / "healthcheck-client.crt",
-        key=pki / "healthcheck-client.key",
-        kubeconfig=root / "etc/kubernetes/admin.conf",
-    )
-    for name in ("k3s", "rke2"):
-        server = root / "var/lib/rancher" / name / "server"
-        yield KnownPlace(
-            name,
-            ca=server / "tls/etcd/server-ca.crt",
-            certificate=server / "tls/etcd/client.crt",
-            key=server / "tls/etcd/client.key",
-            kubeconfig=root / "etc/rancher" / name / f"{name}.yaml",
-            # k3s makes the certificates also where it runs on SQLite.
-            databases=server / "db",
-        )
-    pki = root / "var/lib/k0s/pki"
-    yield KnownPlace(
-        "k0s",
-        ca=pki / "etcd/ca.crt",
-        certificate=pki / "apiserver-etcd-client.crt",
-        key=pki / "apiserver-etcd-client.key",
-        kubeconfig=pki / "admin.conf",
-        # Its members' certificates name nothing but the host itself.
-        server_name="localhost",
-    )
+def _read_place(name: str, root: Path) -> tuple[KnownPlace, bool]:
+    """Return what a profile finds, and whether the installer's own CA file is there."""
+    from etcdmaint.host.clusters import client_files, main_cluster, other_clusters
+    from etcdmaint.host.configuration import HostConfiguration
 
-
-PROFILES = tuple(place.profile for place in _places(Path("/")))
+    profile = INSTALLERS[name]
+    host = HostConfiguration(profile, HostRoot(root))
+    cluster = main_cluster(host)
+    external = bool(cluster.endpoints) and not host.members
+    place = KnownPlace(
+        name,
+        *client_files(host),
+        kubeconfig=host.path(profile.kubeconfig),
+        databases=host.path(profile.databases) if profile.databases and not external else None,
+        server_name=None if external else profile.server_name,
+        cluster=cluster,
+        others=other_clusters(host),
+        problems=tuple(dict.fromkeys(host.root.problems)),
+    )
+    return place, exists(host.path(profile.ca))
 
 
 def known_place(profile: str, root: Path) -> KnownPlace:
     """Return the files of one of the PROFILES. Raises InvalidInput if no client of etcd can use them."""
-    place = next(place for place in _places(root) if place.profile == profile)
+    place, _ = _read_place(profile, root)
     if fault := place.fault():
         raise InvalidInput("--profile", f"{profile}: {fault}")
     return place
@@ -94,19 +113,13 @@ def known_place(profile: str, root: Path) -> KnownPlace:
 
 def only_place(root: Path) -> KnownPlace | None:
     """Find the installer that this host has, or None. Raises InvalidInput if there are several."""
-    found = [place for place in _places(root) if not place.fault()]
+    # Several installers use kubeadm's manifests. Their own CA file tells them apart.
+    kubeadm, _ = _read_place("kubeadm", root)
+    others = (_read_place(name, root) for name in PROFILES if name != kubeadm.profile)
+    found = [place for place, has_ca in others if has_ca and not place.fault()]
+    if not kubeadm.fault() and all(place.ca != kubeadm.ca for place in found):
+        found.insert(0, kubeadm)
     if len(found) > 1:
         names = " and ".join(place.profile for place in found)
         raise InvalidInput("--profile", f"is needed: this host has the files of {names}")
     return found[0] if found else None
-
-
-def _exists(path: Path) -> bool:
-    """Whether the file exists; also if this user may not know: reading it then says so."""
-    try:
-        path.stat()
-    except PermissionError:
-        return True
-    except OSError:
-        return False
-    return True

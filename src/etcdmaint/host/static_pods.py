@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from etcdmaint.defrag.turn_limit import Probes
-from etcdmaint.errors import InvalidInput
-from etcdmaint.files import read_whole
+from etcdmaint.host.root import HostRoot
 
 MANIFESTS = Path("/etc/kubernetes/manifests")
+SUFFIXES = (".yaml", ".yml", ".json", ".manifest")
 
 
 def read_probes(client_urls: Collection[str], folder: Path = MANIFESTS) -> Probes:
@@ -25,24 +25,12 @@ def read_probes(client_urls: Collection[str], folder: Path = MANIFESTS) -> Probe
 
     try:
         return control_plane_probes(pods, client_urls)
-    except (AttributeError, TypeError, ValueError):
+    except (AttributeError, LookupError, TypeError, ValueError):
         # No manifest that a kubelet would start.
         return Probes()
 
 
 def read_pods(folder: Path) -> list[dict[str, Any]]:
     """Read the static Pods of this host; none where it has none, or they may not be read."""
-    try:
-        return [pod for path in sorted(folder.glob("*.yaml")) if (pod := _read(path))]
-    except OSError:
-        return []
-
-
-def _read(path: Path) -> dict[str, Any] | None:
-    import yaml
-
-    try:
-        pod = yaml.safe_load(read_whole(path, field=str(path)))
-    except (InvalidInput, RecursionError, yaml.YAMLError):
-        return None
-    return pod if isinstance(pod, dict) else None
+    root = HostRoot()
+    return [pod for file in root.files(folder.absolute(), *SUFFIXES) if (pod := root.mapping(file))]

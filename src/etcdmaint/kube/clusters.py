@@ -12,6 +12,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection, Kubernete
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.defrag.run import Fields, Target
+from etcdmaint.defrag.turn_limit import Controllers
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, CredentialsUnavailable, InvalidInput
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
@@ -83,7 +84,7 @@ class Clusters:
         if spec.auth is not None:
             ref = spec.auth.credentials_secret_ref
             login = make_login(await read_secret(self.api, namespace, ref.name))
-        storage = spec.kubernetes_storage
+        storage, plane = spec.kubernetes_storage, spec.control_plane
         return Target(
             seeds=seeds,
             access=Access(
@@ -99,6 +100,7 @@ class Clusters:
             paused=cozystack.paused_by("EtcdConnection", obj),
             kubernetes_prefix=storage.prefix if storage else KubernetesStorageSpec().prefix,
             max_turn=spec.max_turn,
+            controllers=Controllers(plane.renew_deadline, plane.enforce) if plane else None,
             fields=_CONNECTION_FIELDS,
         )
 

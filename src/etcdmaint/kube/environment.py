@@ -26,11 +26,7 @@ from etcdmaint.kube.client import (
 )
 from etcdmaint.kube.cozystack import paused_by
 from etcdmaint.kube.dependencies import Dependencies
-from etcdmaint.kube.probes import (
-    CONTROL_PLANE_NAMESPACE,
-    pod_probes,
-    read_control_plane_probes,
-)
+from etcdmaint.kube.probes import pod_probes, read_member_probes
 from etcdmaint.kube.resources import PODS, ObjectRef
 from etcdmaint.kube.status import phase_of, write_state
 
@@ -69,20 +65,8 @@ class DefragEnvironment:
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
         """As the member's Pod has them; unknown where it is not to be found, or may not be read."""
-        deps, watched = self.deps, self.deps.namespaces
-        try:
-            if self.defrag.spec.cluster_ref.kind is ClusterKind.ETCD_CLUSTER:
-                name = target.member_names.get(member.id, member.name)
-                return pod_probes(await deps.api.get(PODS, self.ref.namespace, name))
-            if watched and CONTROL_PLANE_NAMESPACE not in watched:
-                return Probes()  # the operator's rights end at the namespaces that it watches
-            return await read_control_plane_probes(
-                deps.api, target, cluster, member, timeout=deps.timing.rpc_timeout
-            )
-        except (NotFound, Forbidden) as error:
-            if error.status == 401:
-                raise
-            return Probes()
+        kind = self.defrag.spec.cluster_ref.kind
+        return await member_probes(self.deps, self.ref.namespace, kind, target, cluster, member)
 
     async def record(self, state: RunState) -> None:
         """Write the status of the object."""
@@ -106,6 +90,34 @@ class DefragEnvironment:
                 "expected_seconds": round(turn.expected_seconds, 1),
             },
         )
+
+
+async def member_probes(
+    deps: Dependencies,
+    namespace: str,
+    kind: ClusterKind,
+    target: Target,
+    cluster: ClusterClient,
+    member: Member,
+) -> Probes:
+    """Read the liveness probes of a member whose cluster is an object of this kind and namespace."""
+    try:
+        if kind is ClusterKind.ETCD_CLUSTER:
+            name = target.member_names.get(member.id, member.name)
+            return pod_probes(await deps.api.get(PODS, namespace, name))
+        return await read_member_probes(
+            deps.api,
+            target,
+            cluster,
+            member,
+            namespace=namespace,
+            watched=deps.namespaces,
+            timeout=deps.timing.rpc_timeout,
+        )
+    except (NotFound, Forbidden) as error:
+        if error.status == 401:
+            raise
+        return Probes()
 
 
 async def write_record(deps: Dependencies, ref: ObjectRef, state: RunState) -> None:

@@ -6,12 +6,20 @@ a command line that was given an EtcdConnection, and by one on such a host, whic
 
 from __future__ import annotations
 
+import contextlib
+import re
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from http import HTTPStatus
 from typing import TYPE_CHECKING
 
+from etcdmaint.api.objects import part_of
 from etcdmaint.defrag.probes import Json as Json
 from etcdmaint.defrag.probes import control_plane_probes as control_plane_probes
+from etcdmaint.defrag.probes import member_pod
 from etcdmaint.defrag.probes import pod_probes as pod_probes
 from etcdmaint.defrag.turn_limit import Probes
+from etcdmaint.etcd.endpoint import hosts_of
 from etcdmaint.kube.resources import PODS
 
 if TYPE_CHECKING:
@@ -21,14 +29,91 @@ if TYPE_CHECKING:
     from etcdmaint.kube.client import KubeApi
 
 CONTROL_PLANE_NAMESPACE = "kube-system"
-_CONTROL_PLANE_PODS = "tier=control-plane,component in (etcd,kube-apiserver)"
-"""The label selector of what kubeadm runs beside an etcd member."""
+_CONTROL_PLANE_PODS = (
+    "tier=control-plane,component in (etcd,kube-apiserver,kube-controller-manager)"
+)
+"""The label selector of what kubeadm, RKE2 and Talos run beside an etcd member."""
+_IP_ADDRESS = re.compile(r"[\d.]+|.*:.*")
+_POD_NAME = re.compile(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
+
+
+async def read_member_probes(
+    api: KubeApi,
+    target: Target,
+    cluster: ClusterClient,
+    member: Member,
+    *,
+    namespace: str,
+    watched: Collection[str] = (),
+    timeout: float,
+) -> Probes:
+    """The probes of the member's Pod and of the control plane on its node, as far as they may be read.
+
+    `namespace` is the EtcdConnection's. Only `watched` namespaces are asked, if there are any.
+    """
+    found = Probes()
+    if not watched or CONTROL_PLANE_NAMESPACE in watched:
+        with _if_readable():
+            found = await read_control_plane_probes(api, target, cluster, member, timeout=timeout)
+    # With the probes of both etcd and the API server, there is no other to find.
+    if len(found.found or ()) > 1 or not (pod := await find_pod(api, member, namespace, watched)):
+        return found
+    labels = part_of(pod, "metadata", "labels")
+    kubeadms = (labels.get("tier"), labels.get("component")) == ("control-plane", "etcd")
+    if kubeadms and pod["metadata"].get("namespace") == CONTROL_PLANE_NAMESPACE:
+        return found  # it counts only for the etcd that is proven to be this cluster's own
+    own = pod_probes(pod).found or ()
+    return replace(found, found=tuple(dict.fromkeys((*own, *(found.found or ())))))
+
+
+async def find_pod(
+    api: KubeApi, member: Member, namespace: str, watched: Collection[str] = ()
+) -> Json | None:
+    """Find the member's Pod by its DNS name or the member's name, else by its address. Raises KubeError."""
+    urls = (*member.client_urls, *member.peer_urls)
+    hosts = sorted(hosts_of(urls))
+    for where, name in dict.fromkeys(_pod_names(member, hosts, namespace)):
+        if _POD_NAME.fullmatch(name) and (not watched or where in watched):
+            with _if_readable():
+                if pod := member_pod([await api.get(PODS, where, name)], urls):
+                    return pod
+    for address in filter(_IP_ADDRESS.fullmatch, hosts):
+        for where in watched or (namespace, ""):
+            with _if_readable():
+                pods = await api.list(PODS, where, fields=f"status.podIP={address}")
+                if pod := member_pod(pods, urls):
+                    return pod
+    return None
+
+
+def _pod_names(member: Member, hosts: list[str], namespace: str) -> Iterator[tuple[str, str]]:
+    for host in hosts:
+        match [] if _IP_ADDRESS.fullmatch(host) else host.split("."):
+            case [name, where, "svc", *_] | [name, _, where, "svc", *_] | [name, _, where]:
+                yield where, name
+            case [name] | [name, _]:
+                yield namespace, name
+    if hosts:
+        yield namespace, member.name
+        # A static Pod has the name of its node after its own.
+        yield namespace, f"etcd-{member.name}"
+
+
+@contextlib.contextmanager
+def _if_readable() -> Iterator[None]:
+    from etcdmaint.kube.client import Forbidden, NotFound
+
+    try:
+        yield
+    except (Forbidden, NotFound) as error:
+        if error.status == HTTPStatus.UNAUTHORIZED:
+            raise
 
 
 async def read_control_plane_probes(
     api: KubeApi, target: Target, cluster: ClusterClient, member: Member, *, timeout: float
 ) -> Probes:
-    """The probes on the member's node; unknown where kubeadm does not run it, or for another API server.
+    """The probes on the member's node; unknown on any other node, and for another API server's etcd.
 
     `timeout` (seconds) is for each request to etcd. Raises KubeError and EtcdError.
     """

@@ -41,6 +41,30 @@ FILES = {
         "var/lib/k0s/pki/apiserver-etcd-client.key",
         "var/lib/k0s/pki/admin.conf",
     ),
+    "minikube": (
+        "var/lib/minikube/certs/etcd/ca.crt",
+        "var/lib/minikube/certs/etcd/healthcheck-client.crt",
+        "var/lib/minikube/certs/etcd/healthcheck-client.key",
+        "etc/kubernetes/admin.conf",
+    ),
+    "talos": (
+        "system/secrets/etcd/ca.crt",
+        "system/secrets/etcd/admin.crt",
+        "system/secrets/etcd/admin.key",
+        "etc/kubernetes/admin.conf",
+    ),
+    "kubespray": (
+        "etc/ssl/etcd/ssl/ca.pem",
+        "etc/ssl/etcd/ssl/node-HOST.pem",
+        "etc/ssl/etcd/ssl/node-HOST-key.pem",
+        "etc/kubernetes/admin.conf",
+    ),
+    "kops": (
+        "srv/kubernetes/kube-apiserver/etcd-ca.crt",
+        "srv/kubernetes/kube-apiserver/etcd-client.crt",
+        "srv/kubernetes/kube-apiserver/etcd-client.key",
+        "etc/kubernetes/admin.conf",
+    ),
 }
 
 

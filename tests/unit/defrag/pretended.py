@@ -244,8 +244,7 @@ class World:
         self.trail.append(f"{now():.1f}: {process.epoch} defragments {member.id}")
         told = "\n".join(self.trail)
         assert process.leads, f"sent without the Lease\n{told}"
-        # Without metrics nobody can tell a restart from a request that was lost.
-        assert not (self.tells and member.broken_off), f"asked after its restart\n{told}"
+        assert not member.broken_off, f"asked after its restart\n{told}"
         for other in self.members.values():
             assert other.busy is None, f"{other.id} is still at it\n{told}"
             assert not other.lost_writes, f"{other.id} has other data\n{told}"

@@ -1090,6 +1090,8 @@ def test_an_alarm_that_stays_for_an_unknown_quota_names_the_option_that_states_i
 ) -> None:
     """D21, D41: a person at a terminal has no field quotaBackendBytes."""
     monkeypatch.setattr("tests.unit.defrag.pretended.QUOTA", 0)
-    result = timeless(Process(World([1.0], nospace=True), "1").sweep().run())
+    world = World([1.0], nospace=True)
+    world.members[1].in_use = 301 * MIB  # more than half of the full file
+    result = timeless(Process(world, "1").sweep().run())
     assert result.ending is Ending.ALARM_LEFT
     assert any("is not known: set --quota-backend-bytes" in note for note in result.state.notes)

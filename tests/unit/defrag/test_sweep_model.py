@@ -95,6 +95,11 @@ def test_left_at_any_await_the_run_is_completed_by_the_next_process(
         world = World(takes, faults={at: fault}, tells=tells)
         play(world)
         check(world)
+        if not tells and world.state.reason == "MemberRestarted":
+            # Left between the mark and the RPC: without metrics that looks like a restart.
+            (failed,) = world.state.with_outcome(Outcome.FAILED)
+            assert not world.members[failed.member_id].asked
+            continue
         assert world.state.phase is Phase.COMPLETE, "\n".join(world.trail)
         assert world.state.defragmented == 2, "\n".join(world.trail)
 

@@ -7,7 +7,7 @@ it renews them. Printing the objects needs no Kubernetes client: `kubectl apply`
 from __future__ import annotations
 
 import base64
-import ipaddress
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -22,19 +22,19 @@ from etcdmaint.api.names import (
 from etcdmaint.cli import console
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.options import output_option
+from etcdmaint.cli.options import KEYSPACE, SIZE, TEXT, output_option
 from etcdmaint.cli.signals import run
-from etcdmaint.errors import EtcdError, InvalidInput
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
 
 if TYPE_CHECKING:
+    from etcdmaint.cli.connect_facts import ConnectionFacts
     from etcdmaint.defrag.run import Target
     from etcdmaint.etcd.cluster import ClusterClient
-    from etcdmaint.etcd.endpoint import Endpoint
-    from etcdmaint.kube.client import KubeApi
 
 CONNECTION_KIND, POLICY_KIND = "EtcdConnection", "EtcdDefragPolicy"
 NAMESPACE = "kube-system"
 NAME = "kube-etcd"
+EVENTS_NAME = "kube-etcd-events"
 
 POLICY = {
     "clusterRef": {"kind": CONNECTION_KIND, "name": NAME},
@@ -56,101 +56,221 @@ _PROTECTED = (
 Json = dict[str, Any]
 
 
+@dataclass(frozen=True, slots=True)
+class _Plan:
+    """The objects for one etcd. `given` are the fields that flags have set."""
+
+    objects: list[Json]
+    facts: ConnectionFacts
+    quota: int | None
+    given: Json
+
+
 @click.command("connect")
-@partial(with_connection, kubernetes=True, without="connection")
+@partial(with_connection, kubernetes=True, without="connection events_etcd")
 @click.option(
     "--policy",
     is_flag=True,
     help="Also have etcd compacted every 5m, and defragmented each night and above 80% of its quota. A new "
     "connection also gets quota protection, which shortens history when it would fill etcd.",
 )
+@click.option(
+    "--renew",
+    is_flag=True,
+    help="Only copy this host's certificates to the Secrets of an existing connection. Changes no spec.",
+)
+@click.option(
+    "--storage-prefix",
+    "prefix",
+    type=TEXT,
+    metavar="PREFIX",
+    help="The API server's --etcd-prefix. Default: from its configuration, or from the keys in etcd.",
+)
+@click.option(
+    "--quota-backend-bytes",
+    "quota",
+    type=SIZE,
+    help="Record this quota. Default: that of this host's member, if the operator cannot ask for it.",
+)
+@click.option(
+    "--metrics-port",
+    type=click.IntRange(1, 65535),
+    help="Record this port for /metrics. Default: from etcd's configuration, if the client port has none.",
+)
 @output_option(
     console.YAML, console.JSON, default=None, help="Print the objects instead of creating them."
 )
-def connect(connection: ConnectionOptions, policy: bool, style: str | None) -> int:
+def connect(
+    connection: ConnectionOptions,
+    policy: bool,
+    style: str | None,
+    renew: bool = False,
+    prefix: str | None = None,
+    quota: int | None = None,
+    metrics_port: int | None = None,
+) -> int:
     """Tell the operator how to reach the etcd of this Kubernetes cluster.
 
     Run it on a control-plane host. It finds the certificates, asks etcd for its members, and creates in
     namespace kube-system the EtcdConnection kube-etcd with the Secrets kube-etcd-ca and
     kube-etcd-client. Run again, it renews them and says what has changed; fields that you have added
     to the EtcdConnection stay. With --policy it creates the EtcdDefragPolicy kube-etcd too, unless there
-    is one.
+    is one. A separate etcd for Events gets objects named kube-etcd-events.
     """
     if connection.target.access.login is not None:
         raise InvalidInput(
             "--user", "is not written into Kubernetes: make the EtcdConnection yourself"
         )
-    run(_connect(connection, policy, style))
+    if renew:
+        if policy or style:
+            fault = "writes only Secrets, and cannot be given beside --policy or --output"
+            raise InvalidInput("--renew", fault)
+        run(_renew(connection))
+        return ExitCode.DONE
+    target = connection.target
+    connection.target = replace(
+        target,
+        kubernetes_prefix="/" + (prefix or _prefix(connection)).strip("/"),
+        quota_bytes=quota or target.quota_bytes,
+        metrics_port=metrics_port,
+    )
+    given = {"quotaBackendBytes": quota and str(quota), "metricsPort": metrics_port}
+    run(_connect(connection, policy, style, {name: v for name, v in given.items() if v}))
     return ExitCode.DONE
 
 
-async def _connect(connection: ConnectionOptions, policy: bool, style: str | None) -> None:
+def _prefix(connection: ConnectionOptions) -> str:
+    from etcdmaint.cli.storage_prefix import detected
+
+    place = connection.place
+    if place and place.cluster and place.cluster.prefix:
+        return place.cluster.prefix
+    expected = KEYSPACE.read(connection.target.kubernetes_prefix)
+    return detected(expected, None, connection.open).root.decode(errors="replace")
+
+
+async def _connect(
+    connection: ConnectionOptions, policy: bool, style: str | None, given: Json
+) -> None:
     async with await connection.open() as cluster:
-        objects = objects_for(connection.target, await _advertised(connection, cluster))
-        if policy:
-            objects[-1]["spec"]["compaction"] = COMPACTION
-            objects[-1]["spec"]["quotaProtection"] = QUOTA_PROTECTION
-            version = f"{COZYSTACK_GROUP}/{COZYSTACK_VERSION}"
-            objects.append(_object(version, POLICY_KIND, NAME, spec=POLICY))
+        plans = [await _plan(connection, cluster, NAME, policy, given)]
+        plans += await _plan_events(connection, cluster, policy)
         if style is None:
-            await _store(connection, cluster, objects)
+            await _store(connection, cluster, plans)
             return
+    objects = [each for plan in plans for each in plan.objects]
     console.print_document({"apiVersion": "v1", "kind": "List", "items": objects}, style)
-    if policy:
-        console.print_note(_PROTECTED)
+    for plan in plans:
+        for each in plan.objects:
+            if each["kind"] == CONNECTION_KIND:
+                _tell(each, plan.facts, new=True)
     if connection.target.access.tls is not None:
         console.print_note(
             "warning: this has a private key with which everything in etcd can be read and changed"
         )
 
 
-async def _store(
-    connection: ConnectionOptions, cluster: ClusterClient, objects: list[Json]
-) -> None:
-    """Create or renew the objects, but never give the key of one cluster's etcd to another cluster."""
-    from etcdmaint.kube.cluster_identity import unproven_reason
+async def _plan(
+    connection: ConnectionOptions, cluster: ClusterClient, name: str, policy: bool, given: Json
+) -> _Plan:
+    from etcdmaint.cli.connect_facts import gather_facts
 
-    prefix, timeout = connection.target.kubernetes_prefix, connection.command_timeout
+    facts = await gather_facts(connection, cluster)
+    *secrets, made = objects_for(connection.target, facts.endpoints)
+    made["metadata"]["name"] = name
+    made["spec"] |= facts.spec | given
+    # An API server has one certificate for every etcd.
+    objects = [*secrets, made] if name == NAME else [made]
+    if policy:
+        made["spec"] |= {"compaction": COMPACTION, "quotaProtection": QUOTA_PROTECTION}
+        spec = {**POLICY, "clusterRef": {"kind": CONNECTION_KIND, "name": name}}
+        objects.append(
+            _object(f"{COZYSTACK_GROUP}/{COZYSTACK_VERSION}", POLICY_KIND, name, spec=spec)
+        )
+    return _Plan(objects, facts, connection.target.quota_bytes, given)
+
+
+async def _plan_events(
+    connection: ConnectionOptions, main: ClusterClient, policy: bool
+) -> list[_Plan]:
+    """A second etcd that cannot be connected does not hold up the first."""
+    from etcdmaint.host.clusters import EVENTS
+
+    target, plans, seen = connection.target, [], {main.cluster_id}
+    others = connection.place.others if connection.place else {}
+    for resource in sorted(others, key=lambda each: each != EVENTS):
+        found = others[resource]
+        tls = None if found.plaintext else target.access.tls
+        access = replace(target.access, tls=tls, metrics_listeners=found.metrics)
+        own = replace(
+            target, seeds=found.endpoints, access=access, quota_bytes=found.quota, metrics_port=None
+        )
+        other = replace(connection, target=own)
+        missing = f"warning: the etcd for {resource} at {found.endpoints[0]} is not connected"
+        try:
+            async with await other.open() as cluster:
+                if cluster.cluster_id in seen:
+                    continue
+                seen.add(cluster.cluster_id)
+                if resource == EVENTS:
+                    plans.append(await _plan(other, cluster, EVENTS_NAME, policy, {}))
+                else:
+                    console.print_note(f"{missing}: write an EtcdConnection for it")
+        except (EtcdError, ClusterNotHealthy, click.ClickException) as error:
+            console.print_note(f"{missing}: {error}")
+    return plans
+
+
+async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: list[_Plan]) -> None:
+    from etcdmaint.cli.connect_store import require_own_etcd, store, warn_of_other_quota
+    from etcdmaint.kube.client import Forbidden
+
     async with connection.kubernetes.api() as api:
-        if why := await unproven_reason(cluster, api, prefix, timeout=timeout):
-            server = (await connection.kubernetes.access()).server
-            raise click.ClickException(
-                f"nothing is created: it is not proven that {server} stores its objects in this "
-                f"etcd: {why}. Check --kubeconfig, or print the objects with -o yaml and apply them"
+        await require_own_etcd(api, connection, cluster, connection.target.kubernetes_prefix)
+        for plan in plans:
+            try:
+                for each in plan.objects:
+                    after, new = await store(api, each, given=plan.given)
+                    if each["kind"] == CONNECTION_KIND:
+                        _tell(after, plan.facts, new=new)
+                        warn_of_other_quota(after, plan.quota)
+            except Forbidden as error:
+                if plan is plans[0]:
+                    raise
+                console.print_note(f"warning: {EVENTS_NAME} is not written: {error}")
+
+
+async def _renew(connection: ConnectionOptions) -> None:
+    from etcdmaint.cli import connect_store
+
+    *secrets, made = objects_for(connection.target, [])
+    async with connection.kubernetes.api() as api:
+        if not (existing := await connect_store.stored(api, made)):
+            console.print_note(
+                f"nothing to renew: there is no {CONNECTION_KIND} {NAMESPACE}/{NAME}"
             )
-        await _apply(api, objects)
+            return
+        storage = existing["spec"].get("kubernetesStorage") or made["spec"]["kubernetesStorage"]
+        async with await connection.open() as cluster:
+            await connect_store.require_own_etcd(api, connection, cluster, storage["prefix"])
+        await connect_store.renew_secrets(api, existing, secrets)
+    connect_store.warn_of_other_quota(existing, connection.target.quota_bytes)
 
 
-async def _advertised(connection: ConnectionOptions, cluster: ClusterClient) -> list[str]:
-    """Return the addresses at which Pods reach the voters; warn of each voter that does not answer."""
-    from etcdmaint.etcd.discovery import advertised
-
-    found: list[str] = []
-    answers = await cluster.statuses(connection.command_timeout)
-    for member in cluster.members:
-        if member.is_learner or not member.started:
-            continue
-        endpoints = advertised(member)[0]
-        reachable = [endpoint.url for endpoint in endpoints if not _is_local(endpoint)]
-        if not reachable:
-            urls = ", ".join(member.client_urls) or "nothing"
-            raise click.ClickException(
-                f"member {member} advertises {urls}, which no Pod can reach: have etcd listen on the "
-                "host's address as well, and advertise that"
-            )
-        found += reachable
-        if isinstance(fault := answers[member.id], EtcdError):
-            console.print_note(f"warning: member {member} does not answer: {fault}")
-    return sorted(set(found))
-
-
-def _is_local(endpoint: Endpoint) -> bool:
-    """Whether the address leads to the host that uses it, as localhost does."""
-    try:
-        address = ipaddress.ip_address(endpoint.host)
-    except ValueError:
-        return endpoint.host == "localhost"
-    return address.is_loopback or address.is_unspecified
+def _tell(made: Json, facts: ConnectionFacts, *, new: bool) -> None:
+    name, spec = made["metadata"]["name"], made["spec"]
+    if new and "quotaProtection" in spec:
+        console.print_note(_PROTECTED)
+    if new and spec.get("controlPlane", {}).get("enforce"):
+        console.print_note(
+            f"{name}: k3s exits when its API server stands still for {spec['controlPlane']['renewDeadline']}, "
+            "so a member that may need longer is skipped unless etcd is full: see spec.controlPlane"
+        )
+    for field, sentence in facts.unknown.items():
+        if field not in spec:
+            console.print_note(f"{name}: {sentence}")
+    for sentence in facts.warnings:
+        console.print_note(f"warning: {name}: {sentence}")
 
 
 def objects_for(target: Target, endpoints: list[str]) -> list[Json]:
@@ -179,52 +299,3 @@ def _secret(name: str, kind: str, data: dict[str, bytes]) -> Json:
 def _object(version: str, kind: str, name: str, **content: Any) -> Json:
     metadata = {"name": name, "namespace": NAMESPACE}
     return {"apiVersion": version, "kind": kind, "metadata": metadata, **content}
-
-
-async def _apply(api: KubeApi, objects: list[Json]) -> None:
-    from etcdmaint.api.connection import ETCD_CONNECTIONS
-    from etcdmaint.api.policy import DEFRAG_POLICIES
-    from etcdmaint.kube.client import NotFound
-    from etcdmaint.kube.resources import SECRETS
-
-    try:
-        await api.schema(ETCD_CONNECTIONS)
-    except NotFound:
-        raise click.ClickException(
-            f"this Kubernetes API has no kind {CONNECTION_KIND}: install the chart first"
-        ) from None
-    for each in objects:
-        resource = next(
-            known
-            for known in (SECRETS, ETCD_CONNECTIONS, DEFRAG_POLICIES)
-            if known.kind == each["kind"]
-        )
-        name = each["metadata"]["name"]
-        try:
-            before = await api.get(resource, NAMESPACE, name)
-        except NotFound:
-            before = None
-        if before is not None and resource is DEFRAG_POLICIES:
-            console.print_line(f"{resource.kind} {NAMESPACE}/{name} left as it is")
-            continue
-        if before is not None and (compaction := (before.get("spec") or {}).get("compaction")):
-            # To renew a certificate must neither end compaction nor change its interval.
-            each["spec"]["compaction"] = compaction
-        if before is not None and resource is ETCD_CONNECTIONS:
-            # Only a new connection gets protection, and an existing one keeps what it has.
-            each["spec"].pop("quotaProtection", None)
-            if protection := before["spec"].get("quotaProtection"):
-                each["spec"]["quotaProtection"] = protection
-        after = await api.apply(resource, NAMESPACE, each)
-        what = "created" if before is None else _difference(before, after)
-        console.print_line(f"{resource.kind} {NAMESPACE}/{name} {what}")
-        if before is None and "quotaProtection" in each.get("spec", {}):
-            console.print_note(_PROTECTED)
-
-
-def _difference(before: Json, after: Json) -> str:
-    """Name the fields that have changed, without their values."""
-    part = "data" if "data" in after else "spec"
-    old, new = before.get(part) or {}, after[part]
-    changed = [name for name in sorted({*old, *new}) if old.get(name) != new.get(name)]
-    return f"changed: {', '.join(changed)}" if changed else "unchanged"

@@ -1,0 +1,66 @@
+"""Reads which program a container runs, and with which flags."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from etcdmaint.api.objects import part_of
+
+Json = Mapping[str, Any]
+
+
+def containers_of(pod: Json) -> list[Json]:
+    """Return the containers of a Pod."""
+    return list(part_of(pod, "spec").get("containers") or ())
+
+
+def words_of(container: Json) -> list[str]:
+    """Return the command and its arguments."""
+    return [str(word) for key in ("command", "args") for word in container.get(key) or ()]
+
+
+def variables_of(container: Json) -> dict[str, str]:
+    """Return the environment variables whose values are in the Pod itself."""
+    return {v["name"]: str(v["value"]) for v in container.get("env") or () if "value" in v}
+
+
+def flag_spans(words: list[str]) -> Iterator[tuple[str, str, slice]]:
+    """Yield each flag, its value and its words. `--flag value` counts, and `_` is `-`."""
+    for index, word in enumerate(words):
+        name, joined, value = word.partition("=")
+        if name.startswith("--"):
+            apart = [w for w in words[index + 1 : index + 2] if not (joined or w.startswith("-"))]
+            span = slice(index, index + 1 + len(apart))
+            yield name.replace("_", "-"), apart[0] if apart else value, span
+
+
+def parse_flags(words: list[str]) -> dict[str, str]:
+    """Return the flags with their values. The last one counts, but lists of etcd servers add up."""
+    found: dict[str, str] = {}
+    for name, value, _ in flag_spans(words):
+        is_list = name in found and name.startswith("--etcd-servers")
+        found[name] = f"{found[name]},{value}" if is_list else value
+    return found
+
+
+def program_flags(container: Json, program: str) -> dict[str, str] | None:
+    """Return the flags of a program, also behind a wrapper or `sh -c`; None if it is not run."""
+    variables = variables_of(container)
+    words = [
+        re.sub(r"\$\((\w+)\)", lambda found: variables.get(found[1], found[0]), word)
+        for word in words_of(container)
+    ]
+    if words and words[0].endswith("sh"):
+        try:
+            words = shlex.split(" ".join(words).replace("\\\n", " "), comments=True)
+        except ValueError:
+            return None
+    for index, word in enumerate(words):
+        before = words[index - 1] if index else "exec"
+        is_command = before in ("exec", "-c", "--") or word.endswith(f"bin/{program}")
+        if is_command and word.rpartition("/")[2] == program:
+            return parse_flags(words[index + 1 :])
+    return parse_flags(words) if container.get("name") == program else None

@@ -1,0 +1,175 @@
+"""Reads how a host runs etcd and Kubernetes: manifests, configuration files, environment files, processes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path, PurePath
+from typing import Any
+
+from etcdmaint.api.containers import (
+    Json,
+    containers_of,
+    parse_flags,
+    program_flags,
+    variables_of,
+    words_of,
+)
+from etcdmaint.api.objects import part_of
+from etcdmaint.host.profiles import Profile
+from etcdmaint.host.root import HostRoot
+from etcdmaint.host.settings import Settings
+from etcdmaint.host.static_pods import SUFFIXES
+
+_ASSIGNMENT = re.compile(r"""\s*(?:export\s+)?(\w+)\s*=\s*(["']?)(.*?)\2\s*""")
+_KUBERNETES = ("kube-apiserver", "kube-controller-manager")
+
+
+class HostConfiguration:
+    """What is found where a profile says to look. It reads files and dials nothing."""
+
+    def __init__(self, profile: Profile, root: HostRoot) -> None:
+        self.profile, self.root = profile, root
+        self.members: list[Settings] = []
+        """The etcd members of this host."""
+        self.pods: list[Json] = []
+        self._programs: dict[str, Settings] = {}
+        self._gateways: dict[str, str] = {}
+        server = self._server_config()
+        self.data_dir = PurePath(str(server.get("data-dir") or profile.data_dir))
+        if profile.etcd_config:
+            self._add_member(
+                Settings(flags={"--config-file": str(self.data_dir / profile.etcd_config)})
+            )
+        for file in profile.etcd_environments:
+            lines = filter(None, map(_ASSIGNMENT.fullmatch, root.text(file).splitlines()))
+            flags = _variable_flags({line[1]: line[3] for line in lines})
+            self._add_member(Settings(file, flags, complete=True))
+        if profile.manifests:
+            self._read_manifests(self.data_dir / profile.manifests)
+        if profile.pid_files:
+            self._add_member(self._process("etcd"))
+            self._programs = {name: self._process(name) for name in _KUBERNETES}
+        for name in _KUBERNETES if server else ():
+            flags = _server_flags(server, name)
+            self._programs.setdefault(name, Settings(profile.server_config, flags))
+
+    def path(self, of_profile: str | PurePath) -> Path:
+        """Return where a path of the profile, or of the host, is here."""
+        return self.root.path(self.data_dir / of_profile)
+
+    @property
+    def api_server(self) -> Settings:
+        """The flags of kube-apiserver, with each gateway of this host replaced by its etcd."""
+        found = self._programs.get("kube-apiserver", Settings())
+        direct = {
+            name: re.sub(r"[^,;#]+", lambda url: self._gateways.get(url[0]) or url[0], value)
+            for name, value in found.flags.items()
+            if name.startswith("--etcd-servers")
+        }
+        return replace(found, flags={**found.flags, **direct})
+
+    @property
+    def controller_manager(self) -> Settings:
+        """The flags of kube-controller-manager."""
+        return self._programs.get("kube-controller-manager", Settings())
+
+    def _add_member(self, member: Settings) -> None:
+        if file := member.file("--config-file"):
+            # With this file, etcd ignores all flags and variables.
+            content = self.root.mapping(file)
+            content |= part_of(content, "client-transport-security")
+            flags = {
+                f"--{k}": _text(v) for k, v in content.items() if isinstance(v, str | int | float)
+            }
+            member = Settings(str(file), flags, member.mounts, complete=True)
+        if member.flags and member.source not in (each.source for each in self.members):
+            self.members.append(member)
+
+    def _read_manifests(self, folder: PurePath) -> None:
+        for file in self.root.files(folder, *SUFFIXES):
+            pod = self.root.mapping(file)
+            try:
+                for container in containers_of(pod):
+                    self._read_container(
+                        Settings(str(file), mounts=dict(_mounts(pod, container))), container
+                    )
+            except (AttributeError, LookupError, TypeError):
+                self.root.problems.append(f"{self.root.path(file)} is not a valid Pod")
+            else:
+                self.pods.append(pod)
+
+    def _read_container(self, blank: Settings, container: Json) -> None:
+        words = words_of(container)
+        variables = _variable_flags(variables_of(container))
+        if {"gateway", "run"} <= set(words):
+            urls = (parse_flags(words).get(f, "").split(",") for f in ("--listen", "--endpoints"))
+            self._gateways.update(zip(*urls, strict=False))
+        elif (flags := program_flags(container, "etcd")) is not None:
+            # A script may set more than can be seen.
+            direct = bool(words) and PurePath(words[0]).name == "etcd"
+            self._add_member(replace(blank, flags=variables | flags, complete=direct))
+        elif (flags := program_flags(container, "etcd-manager")) is not None:
+            # kOps: it starts etcd on this port, and passes its ETCD_ variables on.
+            url = re.sub(r"//[^:]+", "//127.0.0.1", flags.get("--client-urls", ""))
+            self._add_member(replace(blank, flags={"--listen-client-urls": url} | variables))
+        for name in _KUBERNETES:
+            if (flags := program_flags(container, name)) is not None:
+                self._programs.setdefault(name, replace(blank, flags=flags, complete=True))
+
+    def _process(self, program: str) -> Settings:
+        pid = self.root.text(f"{self.profile.pid_files}/{program}.pid").strip()
+        file = f"/proc/{pid}/cmdline"
+        words = self.root.text(file).split("\0") if pid.isdecimal() else [""]
+        # The number may be another program's by now.
+        return (
+            Settings(file, parse_flags(words)) if PurePath(words[0]).name == program else Settings()
+        )
+
+    def _server_config(self) -> dict[str, Any]:
+        """Merge config.yaml and its drop-in files: a later value replaces, and `key+` appends."""
+        first = self.profile.server_config
+        merged: dict[str, Any] = {}
+        for file in (
+            (PurePath(first), *self.root.files(f"{first}.d", ".yaml", ".yml")) if first else ()
+        ):
+            for key, value in self.root.mapping(file).items():
+                name = str(key).removesuffix("+")
+                merged[name] = value if name == key else _list(merged.get(name)) + _list(value)
+        return merged
+
+
+def _server_flags(server: Mapping[str, Any], program: str) -> dict[str, str]:
+    flags = {}
+    # Any other datastore is an SQL database, whose address has a password in it.
+    if (servers := str(server.get("datastore-endpoint"))).startswith(("http://", "https://")):
+        flags["--etcd-servers"] = servers
+        for name in ("cafile", "certfile", "keyfile"):
+            flags[f"--etcd-{name}"] = str(server.get(f"datastore-{name}") or "")
+    given = _list(server.get(f"{program}-arg"))
+    return flags | parse_flags([f"--{str(each).lstrip('-')}" for each in given])
+
+
+def _variable_flags(variables: Mapping[str, str]) -> dict[str, str]:
+    """Turn ETCD_NAME into --name, and ETCDCTL_KEY into --etcdctl-key."""
+    return {
+        "--" + name.removeprefix("ETCD_").lower().replace("_", "-"): value
+        for name, value in variables.items()
+        if name.startswith(("ETCD_", "ETCDCTL_")) and value
+    }
+
+
+def _mounts(pod: Json, container: Json) -> Iterator[tuple[str, PurePath]]:
+    volumes = {v["name"]: v.get("hostPath") for v in pod["spec"].get("volumes") or ()}
+    for mount in container.get("volumeMounts") or ():
+        if host := volumes.get(mount["name"]):
+            yield str(mount["mountPath"]), PurePath(host["path"], mount.get("subPath", ""))
+
+
+def _text(value: str | float) -> str:
+    return f"{value:.0f}" if isinstance(value, float) else str(value)
+
+
+def _list(value: object) -> list[Any]:
+    return value if isinstance(value, list) else [value] if value else []

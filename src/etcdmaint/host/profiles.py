@@ -1,0 +1,103 @@
+"""Where each installer of Kubernetes keeps the configuration of etcd and kube-apiserver. Data only."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+METRICS_SETTING = "add the host's address to etcd's --listen-metrics-urls"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Profile:
+    """Paths on a host; relative ones are below `data_dir`."""
+
+    data_dir: str
+    ca: str
+    client: tuple[str, str]
+    """Certificate and key. With `ca`, they are used where no configuration names others."""
+    kubeconfig: str = "/etc/kubernetes/admin.conf"
+    manifests: str = ""
+    etcd_config: str = ""
+    etcd_environments: tuple[str, ...] = ()
+    pid_files: str = ""
+    """The folder in which a supervisor names the processes that it has started."""
+    server_config: str = ""
+    """The config.yaml of k3s or RKE2."""
+    databases: str = ""
+    server_name: str | None = None
+    metrics_urls: tuple[str, ...] = ()
+    """Where to look for /metrics if etcd's configuration is in no file."""
+    metrics_setting: str = METRICS_SETTING
+    labels_pods: bool = True
+    """Whether the control plane runs in Pods with kubeadm's labels, where the operator finds their limits."""
+    one_process: bool = False
+    """Whether etcd runs in the process of the controllers, and exits with them."""
+
+
+_MANIFESTS = "/etc/kubernetes/manifests"
+_HEALTHCHECK = ("etcd/healthcheck-client.crt", "etcd/healthcheck-client.key")
+
+
+def _rancher(name: str, *, manifests: str = "") -> Profile:
+    config = f"/etc/rancher/{name}/config.yaml"
+    return Profile(
+        data_dir=f"/var/lib/rancher/{name}",
+        ca="server/tls/etcd/server-ca.crt",
+        client=("server/tls/etcd/client.crt", "server/tls/etcd/client.key"),
+        kubeconfig=f"/etc/rancher/{name}/{name}.yaml",
+        manifests=manifests,
+        etcd_config="server/db/etcd/config",
+        server_config=config,
+        # k3s makes the certificates also where it runs on SQLite.
+        databases="server/db",
+        metrics_setting=f"set `etcd-expose-metrics: true` in {config} on every server",
+        labels_pods=bool(manifests),
+        one_process=not manifests,
+    )
+
+
+INSTALLERS = {
+    "kubeadm": Profile(
+        data_dir="/etc/kubernetes/pki", ca="etcd/ca.crt", client=_HEALTHCHECK, manifests=_MANIFESTS
+    ),
+    "k3s": _rancher("k3s"),
+    "rke2": _rancher("rke2", manifests="agent/pod-manifests"),
+    "k0s": Profile(
+        data_dir="/var/lib/k0s",
+        ca="pki/etcd/ca.crt",
+        client=("pki/apiserver-etcd-client.crt", "pki/apiserver-etcd-client.key"),
+        kubeconfig="pki/admin.conf",
+        pid_files="/run/k0s",
+        labels_pods=False,
+        # Its members' certificates name nothing but the host itself.
+        server_name="localhost",
+    ),
+    "minikube": Profile(
+        data_dir="/var/lib/minikube/certs",
+        ca="etcd/ca.crt",
+        client=_HEALTHCHECK,
+        manifests=_MANIFESTS,
+    ),
+    "talos": Profile(
+        data_dir="/system/secrets/etcd",
+        ca="ca.crt",
+        client=("admin.crt", "admin.key"),
+        metrics_urls=("https://0.0.0.0:2383",),
+        metrics_setting="set listen-metrics-urls in cluster.etcd.extraArgs and give --metrics-port",
+    ),
+    "kubespray": Profile(
+        data_dir="/etc/ssl/etcd/ssl",
+        ca="ca.pem",
+        # HOST is the name in the inventory, which only the configuration tells.
+        client=("node-HOST.pem", "node-HOST-key.pem"),
+        manifests=_MANIFESTS,
+        etcd_environments=("/etc/etcd.env", "/etc/etcd-events.env"),
+    ),
+    "kops": Profile(
+        data_dir="/srv/kubernetes/kube-apiserver",
+        ca="etcd-ca.crt",
+        client=("etcd-client.crt", "etcd-client.key"),
+        labels_pods=False,
+        manifests=_MANIFESTS,
+    ),
+}

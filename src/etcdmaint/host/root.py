@@ -1,0 +1,96 @@
+"""Reads the files of a host whose root directory may be mounted somewhere else."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from pathlib import Path, PurePath
+from typing import Any
+
+from etcdmaint.errors import InvalidInput
+from etcdmaint.files import read_whole
+
+_MOST_LINKS = 40
+
+
+@dataclass(frozen=True, slots=True)
+class HostRoot:
+    """A file that is missing tells nothing. One that cannot be used is also named in `problems`."""
+
+    folder: Path = Path("/")
+    problems: list[str] = field(default_factory=list)
+
+    def path(self, on_host: str | PurePath) -> Path:
+        """Return where a path of the host is here. Symbolic links and `..` mean what they mean there."""
+        if self.folder == Path("/"):
+            return self.folder / on_host
+        found, parts, links = self.folder, list(PurePath(on_host).parts), 0
+        while parts:
+            part = parts.pop(0)
+            if part.startswith("/"):
+                found = self.folder
+            elif part == "..":
+                found = found if found == self.folder else found.parent
+            elif (target := _link(found / part)) is None:
+                found /= part
+            elif (links := links + 1) > _MOST_LINKS:
+                raise InvalidInput("--root", f"{on_host} is a loop of symbolic links")
+            else:
+                parts[:0] = target.parts
+        return found
+
+    def files(self, folder: str | PurePath, *suffixes: str) -> list[PurePath]:
+        """List the files of a folder that are not hidden and have one of these endings."""
+        try:
+            names = sorted(each.name for each in self.path(folder).iterdir())
+        except PermissionError as error:
+            self.problems.append(f"{self.path(folder)} cannot be read: {error.strerror}")
+            return []
+        except (OSError, ValueError):
+            return []
+        return [PurePath(folder, n) for n in names if n.endswith(suffixes) and n[0] != "."]
+
+    def text(self, on_host: str | PurePath) -> str:
+        """Read a file; "" if that fails."""
+        path = self.path(on_host)
+        try:
+            data = read_whole(path, field=str(path)) if exists(path) else b""
+        except InvalidInput as error:
+            self.problems.append(f"{path} {error.fault}")
+            return ""
+        is_utf16 = data.startswith((b"\xff\xfe", b"\xfe\xff"))
+        return data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
+
+    def mapping(self, on_host: str | PurePath) -> dict[str, Any]:
+        """Read the first document of a YAML or JSON file; empty if that fails."""
+        if not (text := self.text(on_host)):
+            return {}
+        import yaml
+
+        loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+        try:
+            found: Any = next(filter(None, yaml.load_all(text, loader)), {})
+        except (yaml.YAMLError, RecursionError, ValueError):
+            found = None
+        if isinstance(found, dict):
+            return found
+        # The parser's own message quotes the file, which may hold a token.
+        self.problems.append(f"{self.path(on_host)} is not a valid YAML mapping")
+        return {}
+
+
+def exists(path: Path) -> bool:
+    """Whether the file exists; also if this user may not know: reading it then says so."""
+    try:
+        path.stat()
+    except PermissionError:
+        return True
+    except (OSError, ValueError):
+        return False
+    return True
+
+
+def _link(path: Path) -> Path | None:
+    try:
+        return path.readlink()
+    except (OSError, ValueError):
+        return None
