@@ -6,6 +6,9 @@ takes the machine with it. This module must not know what a file means.
 
 from __future__ import annotations
 
+import codecs
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
@@ -17,6 +20,23 @@ MOST_UNPACKED = 16 << 30
 """Bytes: twice the largest quota that etcd recommends."""
 MOST_OF_A_VALUE = 16 << 20
 """Bytes: etcd takes 1.5 MiB in a request, and advises against a limit of more than 10."""
+
+
+def as_utf8(text: bytes) -> bytes:
+    """Return a text file without its byte order mark, and as UTF-8 if it is UTF-16, as PowerShell saves it."""
+    if text.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return text.decode("utf-16", "replace").encode()
+    return text.removeprefix(codecs.BOM_UTF8)
+
+
+@contextmanager
+def naming(path: Path) -> Iterator[None]:
+    """Begin the message of an InvalidInput with the file's name. Its `field` and `fault` do not change."""
+    try:
+        yield
+    except InvalidInput as error:
+        error.args = (f"{path}: {error}",)
+        raise
 
 
 def read_whole(

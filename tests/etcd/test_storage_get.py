@@ -80,7 +80,7 @@ def test_a_frame_is_taken_off(cluster: EtcdCluster, etcdmaint: CommandLine) -> N
 def test_other_kinds_come_out_by_number_and_custom_ones_as_they_are(
     cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:
-    assert get(etcdmaint, cluster, "pods", "p", "-n", "default")["fields"]["1"]["1"] == "p"
+    assert get(etcdmaint, cluster, "pods", "p", "-n", "default")["metadata"]["name"] == "p"
     assert get(etcdmaint, cluster, "widgets.example.com", "w", "-n", "default") == json.loads(
         objects.JSON
     )

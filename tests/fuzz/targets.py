@@ -17,6 +17,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.gateway.messages import ANSWERS, CallFailed, unframed
 from etcdmaint.gateway.policy import ValueTransformer
 from etcdmaint.gateway.relay import Relay
+from etcdmaint.objects import decoding
 from tests.unit.compression.encryption.fuzzing import fuzz_one
 from tests.unit.gateway.fakes import Recorder, Transport
 
@@ -68,6 +69,7 @@ def identification(value: bytes) -> str:
     assert found.size == len(value)
     with contextlib.suppress(ValueError):
         protobuf.dump(value)
+    decoding.decode(value)
     location = Keyspace().locate(value)
     assert location is None or Keyspace().key(location) == value
     return str(found.content)

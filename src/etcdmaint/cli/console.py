@@ -97,9 +97,9 @@ def print_document(document: Any, style: str) -> None:
     """Write a document as JSON or YAML to standard output; others may follow."""
     # What is not ASCII is escaped: a control character of 8 bits steers a terminal as well.
     if style == YAML:
-        import yaml
+        from etcdmaint.objects.yaml_form import to_yaml
 
-        yaml.safe_dump(document, sys.stdout, sort_keys=False, explicit_start=True, width=100)
+        sys.stdout.write(to_yaml(document))
     else:
         json.dump(document, sys.stdout, indent=2)
         sys.stdout.write("\n")
@@ -177,7 +177,7 @@ def confirm(question: str, otherwise: str = "nothing was changed") -> bool:
     """Ask on the terminal. Without a yes it says what is so `otherwise`."""
     try:
         with interruptible():
-            answer = click.confirm(question, err=True)
+            answer = click.confirm(one_line(question), err=True)
     except click.Abort as abort:
         # click raises the same for a Ctrl-C and for the end of the input.
         if not isinstance(abort.__context__, EOFError):

@@ -7,7 +7,6 @@ a Secret is left out unless it is asked for, whichever way the value comes.
 from __future__ import annotations
 
 import contextlib
-import json
 import sys
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
@@ -21,9 +20,10 @@ from etcdmaint.cli.exits import ExitCode, code_for
 from etcdmaint.cli.options import KEY, grouped, option
 from etcdmaint.cli.scanning import encryption_config, storage_prefix
 from etcdmaint.compression import frame
-from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, Content, StoredValue, identify
+from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, PROTOBUF_MAGIC, Content, identify
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, InvalidInput
-from etcdmaint.files import MOST_OF_A_VALUE, read_whole
+from etcdmaint.files import MOST_OF_A_VALUE, as_utf8, read_whole
+from etcdmaint.objects import decoding
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import EncryptionChain, ResourceChain
@@ -36,18 +36,19 @@ CODES_OF_VALUES = (
 )
 """For the help of a command that reads values."""
 
-# Whatever writes a document follows it by recursion.
-_MOST_DEPTH = 128
-
 
 @dataclass(frozen=True, slots=True)
 class Decoded(console.CommandResult):
-    """The layers from the outside in, the object where it could be read, and what is wrong."""
+    """The layers from the outside in, the object where it could be read, and what is wrong.
+
+    `warning` says what the object lacks although the value is intact.
+    """
 
     layers: list[dict[str, Any]]
     object: dict[str, Any] | None = None
     exit_code: int = 0
     fault: str = ""
+    warning: str = ""
 
     def tell(self, *, wide: bool) -> None:
         """The layers as a table, and below them the object in YAML."""
@@ -64,8 +65,8 @@ class Decoded(console.CommandResult):
 def show_decoded(decoded: Decoded, style: str) -> int:
     """Write the layers and the object, then what is wrong; return the exit code."""
     console.show(decoded, style)
-    if decoded.fault:
-        console.print_note(decoded.fault)
+    if note := decoded.fault or decoded.warning:
+        console.print_note(note)
     return decoded.exit_code
 
 
@@ -100,6 +101,11 @@ class Decoder:
         if frame.is_framed(value) and not keep_frame:
             yield frame.decode(value)
 
+    def plaintext(self, stored: bytes, key: bytes) -> bytes:
+        """Decrypt and decompress a value. Raises FrameError and EncryptionError."""
+        *_, value = self.layers_of(stored, key)
+        return value
+
     def decode(self, stored: bytes, key: bytes) -> Decoded:
         """Decode all layers of a value. Raises KmsUnavailable."""
         layers: list[dict[str, Any]] = []
@@ -108,11 +114,14 @@ class Decoder:
                 layers.append(_layer(value))
         except (frame.FrameError, DecryptionFailed, EncryptionKeyMissing) as error:
             return Decoded(layers, None, code_for(error), str(error))
-        document = _document(value)
-        if document is None and self.keyspace.resource(key) is not None:
+        read = decoding.decode(value)
+        if read is None:
+            if self.keyspace.resource(key) is None and not value.startswith(PROTOBUF_MAGIC):
+                return Decoded(layers)
             fault = "damaged: the value is not a complete Kubernetes object"
             return Decoded(layers, None, ExitCode.CORRUPT, fault)
-        if document is not None and self.hides(value, key):
+        document = read.document
+        if self.hides(value, key):
             found = identify(value)
             document = {
                 "apiVersion": found.api_version,
@@ -120,7 +129,9 @@ class Decoder:
                 "metadata": {"namespace": found.namespace, "name": found.name},
                 "hidden": "--show-secrets shows the data of a Secret",
             }
-        return Decoded(layers, document)
+        if read.damaged:
+            return Decoded(layers, document, ExitCode.CORRUPT, f"damaged: {read.warning}")
+        return Decoded(layers, document, warning=read.warning)
 
     def print_bytes(self, value: bytes, key: bytes, *, as_hex: bool = False) -> None:
         """Write the bytes. Raises InvalidInput for a Secret's data and, unless `as_hex`, for a terminal."""
@@ -168,13 +179,20 @@ with_decoder = grouped(
 """The options that a Decoder is made of."""
 
 
+def input_name(file: str) -> str:
+    """Return what errors call the argument FILE."""
+    return "standard input" if file == "-" else file
+
+
 def _given(file: str, is_hex: bool, etcd_key: bytes) -> tuple[bytes, bytes]:
-    name = "standard input" if file == "-" else file
+    name = input_name(file)
     data = read_whole(
         sys.stdin.buffer if file == "-" else Path(file), field=name, most=MOST_OF_A_VALUE
     )
     try:
-        return bytes.fromhex(data.decode()) if is_hex else data, etcd_key
+        return bytes.fromhex(
+            as_utf8(data).decode().replace("\\x", "")
+        ) if is_hex else data, etcd_key
     except ValueError:
         # Not quoted: it may be a Secret's.
         raise InvalidInput(name, "must consist of pairs of hex digits") from None
@@ -213,38 +231,3 @@ def _layer(value: bytes) -> dict[str, Any]:
         for name, each in told.items()
         if each not in ("", None)
     }
-
-
-def _document(value: bytes) -> dict[str, Any] | None:
-    """Decode the object; None if the value is none or is incomplete."""
-    try:
-        document = _read(value, identify(value))
-    except (ValueError, RecursionError):
-        return None
-    return document if document and _has_an_end(document) else None
-
-
-def _read(value: bytes, found: StoredValue) -> dict[str, Any]:
-    from etcdmaint.compression import cbor, protobuf
-
-    document: dict[str, Any] = {}
-    if found.content is Content.JSON:
-        document = json.loads(value)
-    elif found.content is Content.CBOR:
-        document = cbor.loads(value)
-    elif found.content is Content.YAML:
-        document = {"yaml": value.decode("utf-8", "replace")}
-    elif found.content is Content.PROTOBUF:
-        (raw,) = protobuf.last(value[4:], 2)
-        document = protobuf.read(raw, found.api_version, found.kind)
-    return document
-
-
-def _has_an_end(document: dict[str, Any]) -> bool:
-    level: list[Any] = [document]
-    for _ in range(_MOST_DEPTH):
-        values = (each.values() if isinstance(each, dict) else each for each in level)
-        level = [below for each in values for below in each if isinstance(below, dict | list)]
-        if not level:
-            return True
-    return False

@@ -1,9 +1,9 @@
-"""Protobuf as Kubernetes stores objects in it, read into what `kubectl get -o yaml` shows.
+"""Reads the protobuf wire format without the protobuf library: envelopes, metadata and fields by number.
 
-The bytes may be hostile: the number of fields and the depth are bounded. A handful of kinds, and the
-metadata that all of them have, are known by their fields: those that are looked at when something is wrong.
-Of all others each field is told by its number. Every function raises ValueError for bytes that are no
-message, and for nothing else. Numbers: generated.proto of k8s.io/api and k8s.io/apimachinery.
+`etcdmaint.objects` decodes whole objects. `read` and `KINDS` remain for programs that use the package without
+its extras. The bytes may be hostile: the number of fields and the depth are bounded. Every function raises
+ValueError for bytes that are no message, and for nothing else. Numbers: generated.proto of k8s.io/api and
+k8s.io/apimachinery.
 """
 
 from __future__ import annotations
@@ -50,6 +50,7 @@ KINDS: Final = {
     "12 action, 13 related Reference, 14 reportingComponent, 15 reportingInstance",
     ("coordination.k8s.io/v1", "Lease"): "2 spec LeaseSpec",
 }
+_ZERO_IS_SET: Final = ("deletionGracePeriodSeconds", "leaseDurationSeconds", "leaseTransitions")
 
 
 class Span(NamedTuple):
@@ -189,7 +190,7 @@ def _message(octets: bytes, described: str) -> dict[str, Any]:
         elif form[0] == "{":
             entry = _message(_octets(value), f"1 key, 2 value {form[1:-1]}")
             found.setdefault(name, {})[entry.get("key", "")] = entry.get("value", "")
-        elif told := _value(value, form):
+        elif (told := _value(value, form)) or form == "bool" or name in _ZERO_IS_SET:
             found[name] = told
     if unknown:
         found["fieldsNotKnown"] = list(unknown)

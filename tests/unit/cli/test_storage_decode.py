@@ -138,7 +138,8 @@ def test_no_byte_of_the_input_is_eaten(storage: Storage, tail: bytes, tmp_path: 
         assert said.out == plaintext
     hexed = storage("encode", "--frame", "-o", "hex", stdin=plaintext).out
     assert bytes.fromhex(hexed.decode()) == framed
-    assert storage("decode", stdin=framed + b"\n").code == 10
+    assert storage("decode", "--exact", stdin=framed + b"\n").code == 10
+    assert storage("decode", "-o", "raw", stdin=framed + b"\n").out == plaintext
 
 
 def test_an_object_is_shown_whatever_its_form(storage: Storage) -> None:
@@ -153,8 +154,8 @@ def test_an_object_is_shown_whatever_its_form(storage: Storage) -> None:
                 assert document == case["object"]
             elif case["form"] == "protobuf":
                 assert document["kind"] == case["object_kind"]
-                metadata = document.get("metadata") or document["fields"]["1"]
-                assert case["object_name"] in (metadata.get("name"), metadata.get("1"))
+                assert document["metadata"]["name"] == case["object_name"]
+                assert said.err == ""
             assert case["object_name"] in said.out.decode()
 
 

@@ -93,8 +93,8 @@ def get(
 ) -> int:
     """Show an object from etcd, by type and name as in kubectl (`po web-0`, `pods/web-0`) or by its KEY.
 
-    Without a name, list the objects of the TYPE. Custom resources and a few built-in kinds are shown as
-    kubectl shows them, other kinds by the field numbers of their protobuf.
+    Without a name, list the objects of the TYPE. An object is shown as kubectl shows it, in the API version
+    that it is stored in. To restore objects, use `etcdmaint storage export`.
     """
     at = _parse(target, name, namespace)
     if (history or raw) and isinstance(at, Location) and not at.name:
@@ -179,9 +179,11 @@ def _missing(key: bytes, advice: str = "") -> int:
 
 def _show(found: KeyValue, decoder: Decoder, style: str | None) -> int:
     decoded = decoder.decode(found.value, found.key)
-    if decoded.object is None or style in (console.TABLE, console.WIDE):
+    if decoded.object is None or decoded.fault or style in (console.TABLE, console.WIDE):
         return show_decoded(decoded, style or console.YAML)
     console.print_document(decoded.object, style or console.YAML)
+    if decoded.warning:
+        console.print_note(decoded.warning)
     return ExitCode.DONE
 
 
@@ -215,6 +217,8 @@ async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str |
         decoded = decoder.decode(kv.value, key)
         items.append(replace(_item(kv, shown(key)), object=decoded.object))
         codes.add(decoded.exit_code)
+        if decoded.warning:
+            console.print_note(f"revision {kv.mod_revision}: {decoded.warning}")
         size += len(kv.value)
         if size > _MOST_BYTES:
             console.print_note(

@@ -1,0 +1,123 @@
+"""Converts the protobuf of a built-in object to the JSON that the API server prints for it.
+
+Kubernetes does not use protobuf's own JSON mapping, but Go's encoding/json on its structs. Defaults are not
+applied, and the object keeps the version that it is stored in.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections.abc import Callable, MutableSequence
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final
+
+from google.protobuf.message import DecodeError
+from google.protobuf.unknown_fields import UnknownFieldSet
+
+from etcdmaint.compression import cbor
+from etcdmaint.objects import schema
+from etcdmaint.objects.schema import JsonField, Rule
+from etcdmaint.objects.unknown_fields import MARKER
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_GO_ZERO_TIME = -62_135_596_800
+# Every object that Kubernetes wrote before 1.25 has an empty metadata.clusterName.
+_RETIRED = ("ObjectMeta", 15, b"")
+
+
+def from_protobuf(raw: bytes, api_version: str, kind: str) -> dict[str, Any] | None:
+    """Decode the object inside an envelope; None if its kind is not known.
+
+    Raises ValueError if the bytes are not an object of this kind.
+    """
+    known = schema.message_class(api_version, kind)
+    if known is None:
+        return None
+    try:
+        return {"apiVersion": api_version, "kind": kind, **_struct(known.FromString(raw))}
+    except (DecodeError, OverflowError, UnicodeError):
+        # Not chained: the cause may quote the value.
+        raise ValueError("the value does not match the schema of its kind") from None
+
+
+def _struct(message: Any) -> dict[str, Any]:
+    present = {field.name: value for field, value in message.ListFields()}
+    found: dict[str, Any] = {}
+    unknown = _unknown_numbers(message)
+    for field in schema.json_fields(message.DESCRIPTOR):
+        if field.rule is Rule.INLINE:
+            found |= _struct(getattr(message, field.attribute))
+            unknown += found.pop(MARKER, [])
+        elif field.attribute in present:
+            value = _field(present[field.attribute], field)
+            if value or field.rule is not Rule.OMIT_EMPTY:
+                found[field.name] = value
+        elif field.rule is Rule.ALWAYS:
+            found[field.name] = _field(getattr(message, field.attribute), field)
+        elif field.rule is Rule.NULLABLE:
+            found[field.name] = None
+    if unknown:
+        found[MARKER] = unknown
+    return found
+
+
+def _unknown_numbers(message: Any) -> list[int]:
+    numbers: dict[int, None] = {}
+    unknown: Any = UnknownFieldSet(message)
+    for field in unknown:
+        if field.field_number in message.DESCRIPTOR.fields_by_number:
+            raise ValueError("a field has the wrong type")
+        if (message.DESCRIPTOR.name, field.field_number, field.data) != _RETIRED:
+            numbers[field.field_number] = None
+    return list(numbers)
+
+
+def _field(value: Any, field: JsonField) -> Any:
+    if field.is_map:
+        entries = {_value(key): _value(value[key], field.is_bytes) for key in list(value)}
+        return dict(sorted(entries.items()))
+    if isinstance(value, MutableSequence):
+        return [_value(each, field.is_bytes) for each in value]
+    return _value(value, field.is_bytes)
+
+
+def _value(value: Any, is_bytes: bool = False) -> Any:
+    if isinstance(value, str | int | float):
+        return value
+    if isinstance(value, bytes):
+        # The library also returns bytes for a string that is not UTF-8.
+        return base64.b64encode(value).decode() if is_bytes else value.decode("utf-8", "replace")
+    mapping = schema.mapping_of(value.DESCRIPTOR)
+    if mapping not in ("custom", "list"):
+        return _struct(value)
+    if unknown := _unknown_numbers(value):
+        # The new field may change what the others mean.
+        return {MARKER: unknown}
+    if mapping == "list":
+        return [_value(each) for each in value.items]
+    return CUSTOM[value.DESCRIPTOR.name](value)
+
+
+def _time(message: Any, precision: str) -> str | None:
+    if not message.ListFields() or message.seconds == _GO_ZERO_TIME:
+        return None
+    moment = _EPOCH + timedelta(seconds=message.seconds, microseconds=message.nanos // 1000)
+    return moment.isoformat(timespec=precision).replace("+00:00", "Z")
+
+
+def _embedded(raw: bytes) -> Any:
+    if raw.startswith(cbor.SELF_DESCRIBED):
+        return cbor.loads(raw)
+    return json.loads(raw.decode("utf-8", "replace")) if raw else None
+
+
+CUSTOM: Final[dict[str, Callable[[Any], Any]]] = {
+    "FieldsV1": lambda message: _embedded(message.Raw),
+    "IntOrString": lambda message: _value(message.strVal if message.type else message.intVal),
+    "MicroTime": lambda message: _time(message, "microseconds"),
+    "Quantity": lambda message: _value(message.string) or "0",
+    "RawExtension": lambda message: _embedded(message.raw),
+    "Time": lambda message: _time(message, "seconds"),
+}
+"""The types of k8s.io/apimachinery that have their own MarshalJSON."""

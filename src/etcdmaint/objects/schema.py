@@ -1,0 +1,104 @@
+"""Loads the protobuf descriptors of Kubernetes and their JSON mapping, one API group version at a time.
+
+scripts/generate_descriptors.py generates both. The descriptors have a pool of their own, so they cannot clash
+with those of a program that imports etcdmaint.
+"""
+
+from __future__ import annotations
+
+import json
+from enum import StrEnum
+from functools import cache
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from google.protobuf import descriptor_pool, message_factory
+from google.protobuf.descriptor import Descriptor
+from google.protobuf.message import Message
+
+from etcdmaint.compression import protobuf
+
+_FOLDER = Path(__file__).with_name("descriptors")
+_POOL: Any = descriptor_pool.DescriptorPool()
+
+
+class Rule(StrEnum):
+    """When the API server prints a field."""
+
+    OMIT_EMPTY = "omitempty"
+    """Unless it is false, 0 or empty."""
+    OPTIONAL = "optional"
+    """If it is set, even to false or 0: a pointer in Go."""
+    NULLABLE = "nullable"
+    """Always, as null if it is not set."""
+    ALWAYS = "always"
+    """Always, as its zero value if it is not set."""
+    INLINE = "inline"
+    """Its fields are printed as fields of the parent."""
+
+
+class JsonField(NamedTuple):
+    """A field of a message: its name in protobuf and in JSON, and how it is printed."""
+
+    attribute: str
+    name: str
+    rule: Rule
+    is_bytes: bool
+    is_map: bool
+
+
+def release() -> str:
+    """Return the Kubernetes release of the descriptors, such as `1.38`."""
+    return str(_mapping()["release"])
+
+
+def message_class(api_version: str, kind: str) -> type[Message] | None:
+    """Return the protobuf class of a built-in kind; None if the release does not have it."""
+    package = _mapping()["apiVersions"].get(api_version)
+    if package is None or not (kind.isascii() and kind.isalnum()):
+        return None
+    found = _file(package).message_types_by_name.get(kind)
+    if found is None or "metadata" not in found.fields_by_name:
+        return None
+    return message_factory.GetMessageClass(found)
+
+
+@cache
+def mapping_of(message: Descriptor) -> str:
+    """Return `list` for a Go slice, `custom` for a type that prints itself, or the rules of the fields."""
+    return str(_mapping()["packages"][message.file.package]["messages"].get(message.name, ""))
+
+
+@cache
+def json_fields(message: Descriptor) -> tuple[JsonField, ...]:
+    """Return the fields of a struct, in the order in which the API server prints them."""
+    words = (word.split(":") for word in mapping_of(message).split())
+    rules = {int(number): rest for number, *rest in words}
+    found = []
+    for field in message.fields:
+        rule, name, *_ = *rules.get(field.number, [Rule.OMIT_EMPTY]), field.name
+        # The only nested messages are the entries of maps.
+        entry = field.message_type
+        value = entry.fields_by_name["value"] if entry and entry.containing_type else field
+        is_bytes = value.type == value.TYPE_BYTES
+        found.append(JsonField(field.name, name, Rule(rule), is_bytes, value is not field))
+    return tuple(found)
+
+
+@cache
+def _mapping() -> Any:
+    return json.loads((_FOLDER / "mapping.json").read_bytes())
+
+
+@cache
+def _serialized_files() -> list[int | bytes]:
+    """Split the FileDescriptorSet without parsing its files."""
+    return [file for _, file in protobuf.fields((_FOLDER / "kubernetes.binpb").read_bytes())]
+
+
+@cache
+def _file(package: str) -> Any:
+    described = _mapping()["packages"][package]
+    for imported in described["imports"]:
+        _file(imported)
+    return _POOL.AddSerializedFile(_serialized_files()[described["index"]])

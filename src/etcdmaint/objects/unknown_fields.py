@@ -1,0 +1,47 @@
+"""Finds the protobuf fields of a decoded object that the descriptors do not have.
+
+Protobuf stores no names, so such a field cannot be printed as JSON. Its number is listed where it was found,
+and kubectl's validation then refuses the object instead of applying a part of it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+MARKER: Final = "fieldsNotKnown"
+_MOST_NAMED = 5
+
+
+def describe(document: dict[str, Any]) -> str:
+    """Return a sentence that names the unknown fields, or "" if there are none."""
+    places = [
+        f"number {number} in {path.lstrip('.') or 'the object'}"
+        for path, parent in _marked(document, "")
+        for number in parent[MARKER]
+    ]
+    if not places:
+        return ""
+    from etcdmaint.objects.schema import release
+
+    more = f" and {len(places) - _MOST_NAMED} more" if len(places) > _MOST_NAMED else ""
+    named = ", ".join(places[:_MOST_NAMED])
+    return f"fields that Kubernetes {release()} does not have cannot be decoded: {named}{more}"
+
+
+def remove(document: dict[str, Any]) -> None:
+    """Remove the markers, so that kubectl accepts the rest of the object."""
+    for _, parent in list(_marked(document, "")):
+        del parent[MARKER]
+
+
+def _marked(value: Any, path: str) -> Iterator[tuple[str, dict[str, Any]]]:
+    if isinstance(value, dict):
+        # A label or a ConfigMap's key may have the same name, but holds a string.
+        if isinstance(value.get(MARKER), list):
+            yield path, value
+        for name, each in value.items():
+            yield from _marked(each, f"{path}.{name}")
+    elif isinstance(value, list):
+        for index, each in enumerate(value):
+            yield from _marked(each, f"{path}[{index}]")
