@@ -315,5 +315,13 @@ class MalformedFrame(FrameError):
     """An intact frame that no writer should have made: a bug somewhere, not corruption."""
 
 
+class ObjectDamaged(EtcdmaintError):
+    """A value at the key of a Kubernetes object is not one."""
+
+
+class SchemaUnknown(EtcdmaintError):
+    """An intact object has a kind or a field that the descriptors of Kubernetes do not have."""
+
+
 class PlaintextTooLarge(ValueError):
     """More bytes than a frame may hold (KEP-6264: the ceiling)."""

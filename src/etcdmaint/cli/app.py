@@ -45,6 +45,7 @@ COMMANDS = {
     "storage decode": "Show the layers of a stored value, and the object in it.",
     "storage encode": "Compress and encrypt an object as an API server stores it.",
     "storage get": "Show an object from etcd, and its history.",
+    "storage export": "Write objects from a snapshot or from history as manifests.",
     "storage scan": "Show what fills etcd, and what is damaged.",
     "storage estimate": "Estimate what compression would save.",
     "storage purge": "Delete many objects through the API server.",

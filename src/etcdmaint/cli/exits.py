@@ -48,6 +48,8 @@ _CODES: tuple[tuple[type[EtcdmaintError], ExitCode], ...] = (
     (errors.StopRequested, ExitCode.INTERRUPTED),
     (errors.ChecksumMismatch, ExitCode.CORRUPT),
     (errors.DecryptionFailed, ExitCode.CORRUPT),
+    (errors.ObjectDamaged, ExitCode.CORRUPT),
+    (errors.SchemaUnknown, ExitCode.NEWER),
     (errors.UnsupportedAlgorithm, ExitCode.NEWER),
     (errors.MalformedFrame, ExitCode.MALFORMED),
     (errors.EncryptionKeyMissing, ExitCode.NO_KEY),

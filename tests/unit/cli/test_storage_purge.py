@@ -10,11 +10,12 @@ from typing import Any
 import pytest
 
 from etcdmaint.api.names import Resource
-from etcdmaint.cli.commands.storage_purge import Deleter, Purged, Selection, _conditions
+from etcdmaint.cli.commands.storage_purge import Deleter, Purged, Selection
 from etcdmaint.compression.resources import Location
 from etcdmaint.errors import InvalidInput
 from etcdmaint.kube.client import Conflict, KubeError, NotFound, Rejected, Unavailable
 from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.objects.labels import parse_selector
 from tests.unit.clock import START, FakeClock
 
 CONFIG_MAPS = Resource("", "v1", "configmaps", "ConfigMap")
@@ -27,6 +28,10 @@ CONFIG_MAPS = Resource("", "v1", "configmaps", "ConfigMap")
         ("a == b", {"a": "b"}, True),
         ("a!=b", {"a": "b"}, False),
         ("a != b", {}, True),
+        ("a in (b, c),d", {"a": "c", "d": ""}, True),
+        ("a in (b)", {}, False),
+        ("a notin (b,c)", {"a": "c"}, False),
+        ("a notin (b,c)", {}, True),
         ("a=", {"a": ""}, True),
         ("a", {"a": ""}, True),
         ("! a", {"a": ""}, False),
@@ -37,17 +42,17 @@ CONFIG_MAPS = Resource("", "v1", "configmaps", "ConfigMap")
 def test_a_selector_means_what_it_means_to_kubectl(
     text: str, labels: dict[str, str], taken: bool
 ) -> None:
-    assert all(condition(labels) for condition in _conditions(text)) is taken
+    assert all(condition(labels) for condition in parse_selector(text)) is taken
 
 
 @pytest.mark.parametrize(
     "text",
-    ["", "a=b,", "a in (b)", "a notin (b,c)", "a!=b c=d", "a!=b;c", "!a=b", "!a>5", "a>5", "a!=b!=c", "!!a"],
+    ["", "a=b,", "a in (b", "a notin ()", "a!=b c=d", "a!=b;c", "!a=b", "!a>5", "a>5", "a!=b!=c", "!!a"],
 )  # fmt: skip
 def test_what_is_no_selector_is_refused(text: str) -> None:
     """`a!=b c=d` would be true of nearly every object."""
     with pytest.raises(InvalidInput, match="none of a=b"):
-        _conditions(text)
+        parse_selector(text)
 
 
 @pytest.mark.parametrize(

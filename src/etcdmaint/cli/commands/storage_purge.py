@@ -7,7 +7,6 @@ so finalizers, admission and audit see it, and an object that has changed meanwh
 from __future__ import annotations
 
 import asyncio
-import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager, aclosing, suppress
@@ -37,7 +36,8 @@ from etcdmaint.cli.signals import run
 from etcdmaint.clock import Clock, SystemClock
 from etcdmaint.compression.resources import INTERNAL, Location, named
 from etcdmaint.errors import InvalidInput, KubeError
-from etcdmaint.quantities import format_duration, quoted
+from etcdmaint.objects.labels import parse_selector
+from etcdmaint.quantities import format_duration
 
 if TYPE_CHECKING:
     from etcdmaint.api.names import Resource
@@ -59,12 +59,6 @@ _ATTEMPTS = 3
 _MOST_REASONS = 20
 # So many may be denied before it is taken to be so for all.
 _REFUSALS = 30
-# Labels as Kubernetes has them. What is no condition must not become one that many objects fulfil.
-_NAME = r"[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?"
-_LABEL_NAME = rf"([a-z0-9.-]{{1,253}}/)?{_NAME}"
-_CONDITION = re.compile(
-    rf"!\s*(?P<absent>{_LABEL_NAME})|(?P<name>{_LABEL_NAME})(\s*(?P<is>==?|!=)\s*(?P<value>({_NAME})?))?"
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,23 +106,6 @@ class Selection:
         return all(condition(labels) for condition in self.labels)
 
 
-def _conditions(text: str) -> tuple[Callable[[dict[str, str]], bool], ...]:
-    """Parse a label selector: `a=b`, `a!=b`, `a` and `!a`, separated by commas."""
-    return tuple(map(_condition, text.split(",")))
-
-
-def _condition(text: str) -> Callable[[dict[str, str]], bool]:
-    found = _CONDITION.fullmatch(text.strip())
-    if found is None:
-        raise InvalidInput("", f"{quoted(text)} is none of a=b, a!=b, a and !a")
-    absent, name, value = found["absent"], found["name"], found["value"]
-    if absent:
-        return lambda labels: absent not in labels
-    if value is None:
-        return lambda labels: name in labels
-    return lambda labels: (labels.get(name) == value) is (found["is"] != "!=")
-
-
 @dataclass(slots=True)
 class Purged(console.CommandResult):
     """What became of the objects that were `matched`; `examples` are some of their names.
@@ -174,9 +151,9 @@ class Purged(console.CommandResult):
     "-l",
     "--selector",
     "labels",
-    type=Parsed("selector", _conditions),
+    type=Parsed("selector", parse_selector),
     default=(),
-    help="Only objects with these labels: a=b, a!=b, a and !a, separated by commas.",
+    help="Only objects with these labels: a=b, a!=b, a, !a, a in (b,c) and a notin (b,c), separated by commas.",
 )
 @click.option(
     "--writer",

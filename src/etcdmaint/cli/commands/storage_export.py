@@ -1,0 +1,223 @@
+"""`etcdmaint storage export`: writes stored objects as manifests for `kubectl apply`.
+
+It only reads etcd, and needs no API server. Unless it is forced, it writes all selected objects or none.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from itertools import chain as flatten
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from etcdmaint.cli import console
+from etcdmaint.cli.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.options import LABEL, Parsed, grouped, option, output_option
+from etcdmaint.cli.resource_names import resource_named
+from etcdmaint.cli.scanning import (
+    ClusterReading,
+    Scope,
+    encryption_config,
+    limit_rate,
+    reading,
+    storage_prefix,
+)
+from etcdmaint.cli.signals import run
+from etcdmaint.cli.stored_object import CODES_OF_VALUES, Decoder
+from etcdmaint.compression.resources import Location
+from etcdmaint.errors import InvalidInput
+from etcdmaint.objects.labels import LabelCondition, parse_selector
+from etcdmaint.objects.restoring import Omission
+from etcdmaint.quantities import quoted
+
+if TYPE_CHECKING:
+    from etcdmaint.storage.export import Export, ExportSelection
+
+
+def _targets(text: str) -> list[Location]:
+    kinds, slash, name = text.partition("/")
+    if slash and (not kinds or not name or "/" in name):
+        raise InvalidInput("", f"{quoted(text)} is not TYPE or TYPE/NAME")
+    return [
+        Location(*resource_named(each.strip()), "", name) for each in kinds.strip(",").split(",")
+    ]
+
+
+def _one_object(text: str) -> Location:
+    first, *others = _targets(text)
+    if others or not first.name:
+        raise InvalidInput("", f"{quoted(text)} is not TYPE/NAME, such as namespace/shop")
+    return first
+
+
+def _omissions(text: str) -> list[Omission]:
+    try:
+        return [Omission(each.strip().lower()) for each in text.strip(",").split(",")]
+    except ValueError:
+        raise InvalidInput("", f"{quoted(text)} is not a list of {', '.join(Omission)}") from None
+
+
+def _selection(
+    targets: tuple[list[Location], ...],
+    namespace: tuple[str, ...],
+    all_namespaces: bool,
+    selector: tuple[LabelCondition, ...] | None,
+    include: tuple[list[Omission], ...],
+    no_dependencies: bool,
+) -> ExportSelection:
+    from etcdmaint.storage.export import ExportSelection
+
+    if not (targets or namespace or all_namespaces or selector):
+        raise click.UsageError(
+            "say what to export: a TYPE, --namespace, --selector or --all-namespaces"
+        )
+    if namespace and all_namespaces:
+        raise click.UsageError("give either --namespace or --all-namespaces")
+    included = frozenset(flatten(*include))
+    return ExportSelection(
+        tuple(flatten(*targets)), namespace, selector or (), included, not no_dependencies
+    )
+
+
+_with_selection = grouped(
+    "selection",
+    _selection,
+    click.Argument(
+        ["targets"], nargs=-1, type=Parsed("type", _targets), metavar="[TYPE[/NAME]]..."
+    ),
+    click.Option(
+        ["-n", "--namespace"],
+        type=LABEL,
+        multiple=True,
+        help="Export from this namespace. Can be repeated. Default: all namespaces.",
+    ),
+    click.Option(
+        ["-A", "--all-namespaces"],
+        is_flag=True,
+        help="Without a TYPE or --selector: export the whole cluster.",
+    ),
+    click.Option(
+        ["-l", "--selector"],
+        type=Parsed("selector", parse_selector),
+        help="Export only objects with these labels, as in kubectl.",
+    ),
+    option(
+        "--include",
+        "Also export these, separated by commas: secrets (needs --output-dir), owned (by a controller), "
+        "generated (by the cluster), finished (Jobs and Pods).",
+        type=Parsed("list", _omissions),
+        multiple=True,
+    ),
+    option(
+        "--no-dependencies",
+        "Do not add the Namespaces and CRDs that the selected objects need.",
+        is_flag=True,
+    ),
+)
+
+
+@click.command(
+    "export", epilog=f"{CODES_OF_VALUES}\n  14  nothing to export, or a named object was not found"
+)
+@partial(with_connection, files=True)
+@grouped("scope", Scope, storage_prefix, encryption_config, limit_rate)
+@_with_selection
+@click.option(
+    "--before-deletion",
+    "deleted",
+    type=Parsed("TYPE/NAME", _one_object),
+    help="Export the state just before this object was deleted, such as namespace/shop.",
+)
+@click.option(
+    "--revision",
+    type=click.IntRange(min=1),
+    metavar="N",
+    help="Export the state at this revision of etcd. Default: the newest.",
+)
+@click.option(
+    "--output-dir",
+    "folder",
+    type=click.Path(file_okay=False, path_type=Path),
+    metavar="FOLDER",
+    help="Write one file of mode 0600 per object to this new or empty folder. Default: standard output.",
+)
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Export what can be read, even if the file is damaged or objects are incomplete.",
+)
+@output_option(console.YAML, console.JSON)
+def export(
+    connection: ConnectionOptions,
+    scope: Scope,
+    selection: ExportSelection,
+    deleted: Location | None,
+    revision: int | None,
+    folder: Path | None,
+    force: bool,
+    style: str,
+) -> int:
+    """Write objects from a snapshot or from etcd's history as manifests for `kubectl apply`.
+
+    Fields that the server sets are removed, and Namespaces and CRDs come first. No cluster is changed.
+    """
+    from etcdmaint.cli.export_output import check_folder
+    from etcdmaint.cli.export_reading import ExportReader
+    from etcdmaint.storage.export import Export
+
+    if deleted and revision:
+        raise click.UsageError("give either --before-deletion or --revision")
+    if folder is not None:
+        check_folder(folder)
+    elif Omission.SECRETS in selection.include:
+        raise InvalidInput(
+            "--include", "Secrets are written only to private files: add --output-dir"
+        )
+    if scope.chain is not None:
+        # Unlike a scan, an export decrypts only what it selects.
+        scope.chain.reads_kms_v1 = True
+    plaintext = Decoder(scope.keyspace, scope.chain, show_secrets=False).plaintext
+    found = Export(selection, scope.keyspace, plaintext)
+    reader = ExportReader(found, plaintext, revision, deleted)
+
+    async def read() -> int | None:
+        async with reading(connection, scope) as source:
+            if isinstance(source, ClusterReading):
+                return await reader.read_cluster(source)
+            damage = await asyncio.to_thread(source.file.damage)
+            return None if damage and not force else await reader.read_file(source.file)
+
+    read_at = run(read())
+    if read_at is None:
+        console.print_note(
+            "nothing was exported, because the file is damaged. --force exports what can be read; objects "
+            "may then be missing, outdated or altered"
+        )
+        return ExitCode.CORRUPT
+    found.finish()
+    return _write(found, read_at, folder, style, force=force)
+
+
+def _write(found: Export, revision: int, folder: Path | None, style: str, *, force: bool) -> int:
+    from etcdmaint.cli import export_output
+
+    code = export_output.report_gaps(found)
+    if not found.locations and not found.failures:
+        console.print_note(
+            f"nothing to export at revision {revision}; --before-deletion finds deleted objects"
+        )
+        return ExitCode.NO_SUCH_KEY
+    if not found.locations or (code and not force):
+        advice = "; --force exports what can be read" if found.locations else ""
+        console.print_note(f"nothing was exported{advice}")
+        return code
+    if folder is None:
+        export_output.print_manifests(found, style)
+    else:
+        export_output.write_folder(found, folder, style)
+    export_output.report_written(found, revision)
+    return code

@@ -1,0 +1,124 @@
+"""Writes the manifests of `storage export`, and says what was left out."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections import Counter
+from pathlib import Path
+
+from etcdmaint.cli import console
+from etcdmaint.cli.exits import ExitCode, code_for
+from etcdmaint.compression.resources import BUILT_IN, Location, named, shown
+from etcdmaint.errors import InvalidInput
+from etcdmaint.objects.paths import part
+from etcdmaint.objects.restoring import DEFINITIONS, Omission
+from etcdmaint.objects.yaml_form import to_yaml
+from etcdmaint.storage.export import Export
+
+_MOST_FAILURES = 20
+_LONGEST_NAME = 200
+_WHY = {
+    Omission.SECRETS: "they are confidential",
+    Omission.OWNED: "a controller owns them",
+    Omission.GENERATED: "the cluster creates them itself",
+    Omission.FINISHED: "they have finished, and would run again",
+}
+
+
+def check_folder(folder: Path) -> None:
+    """Raise InvalidInput unless the folder is new or empty: kubectl would also apply older files."""
+    try:
+        if folder.exists() and any(folder.iterdir()):
+            raise InvalidInput("--output-dir", f"{folder} is not empty")
+    except OSError as error:
+        raise InvalidInput("--output-dir", f"{folder} cannot be read: {error.strerror}") from error
+
+
+def write_folder(export: Export, folder: Path, style: str) -> None:
+    """Write one file of mode 0600 for each object, numbered in the order in which kubectl must apply them.
+
+    If one cannot be written, none is left. Raises InvalidInput.
+    """
+    locations = export.locations
+    written: list[Path] = []
+    try:
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        for number, at in enumerate(locations, 1):
+            path = folder / f"{number:0{len(str(len(locations)))}}_{_file_name(at)}.{style}"
+            manifest = export.manifest(at)
+            with open(path, "x", encoding="ascii", opener=_private) as file:
+                written.append(path)
+                is_yaml = style == console.YAML
+                file.write(to_yaml(manifest) if is_yaml else json.dumps(manifest, indent=2) + "\n")
+        written.clear()
+    except OSError as error:
+        raise InvalidInput(
+            "--output-dir", f"{folder} cannot be written: {error.strerror}"
+        ) from error
+    finally:
+        for path in written:
+            path.unlink()
+
+
+def _private(path: str, flags: int) -> int:
+    return os.open(path, flags, 0o600)
+
+
+def _file_name(at: Location) -> str:
+    name = "_".join(filter(None, (at.resource, at.namespace, at.name)))
+    return re.sub(r"[^A-Za-z0-9._-]", "-", name)[:_LONGEST_NAME]
+
+
+def print_manifests(export: Export, style: str) -> None:
+    """Write YAML documents, or one List in JSON, to standard output."""
+    manifests = map(export.manifest, export.locations)
+    if style == console.JSON:
+        console.print_document(
+            {"apiVersion": "v1", "kind": "List", "items": list(manifests)}, style
+        )
+        return
+    for manifest in manifests:
+        console.print_document(manifest, style)
+
+
+def report_gaps(export: Export) -> int:
+    """Say what was left out and what could not be read; return the exit code."""
+    for reason in Omission:
+        if counts := export.omitted.get(reason):
+            console.print_note(
+                f"left out {_counted(counts)}: {_WHY[reason]}; --include={reason} exports them"
+            )
+    for key in sorted(export.failures)[:_MOST_FAILURES]:
+        console.print_note(f"{shown(key)}: {export.failures[key]}")
+    if (more := len(export.failures) - _MOST_FAILURES) > 0:
+        console.print_note(f"{more} more objects cannot be exported whole")
+    for at in sorted(export.missing):
+        console.print_note(f"{named(at.group, at.resource)}/{at.name} was not found")
+    otherwise = ExitCode.NO_SUCH_KEY if export.missing else ExitCode.DONE
+    return min(map(code_for, export.failures.values()), default=otherwise)
+
+
+def report_written(export: Export, revision: int) -> None:
+    """Say what was exported, and what applying it does not restore."""
+    locations = export.locations
+    counts = Counter(named(at.group, at.resource) for at in locations)
+    console.print_note(f"exported from revision {revision}: {_counted(counts)}")
+    if any((at.group, at.resource) == DEFINITIONS and at.name in counts for at in locations):
+        console.print_note(
+            "applying also resets the CRDs to that revision; --no-dependencies leaves them out. If the "
+            "cluster lacks them, apply twice"
+        )
+    claims = (
+        at for at in locations if (at.group, at.resource) == BUILT_IN["persistentvolumeclaims"]
+    )
+    if any(part(export.manifest(at), "spec").get("volumeName") for at in claims):
+        console.print_note(
+            "the data in volumes is not exported. A PersistentVolumeClaim stays Pending until the volume in "
+            "its spec.volumeName exists and has no spec.claimRef.uid"
+        )
+
+
+def _counted(counts: Counter[str]) -> str:
+    return ", ".join(f"{resource} ({number})" for resource, number in counts.items())

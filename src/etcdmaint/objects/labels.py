@@ -1,0 +1,44 @@
+"""Parses label selectors as kubectl's --selector takes them.
+
+Text that is not a condition is refused: it must not become one that many objects fulfil.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from etcdmaint.errors import InvalidInput
+from etcdmaint.quantities import quoted
+
+LabelCondition = Callable[[dict[str, str]], bool]
+"""Whether an object's labels fulfil one part of a selector."""
+
+_WORD = r"[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?"
+_NAME = rf"([a-z0-9.-]{{1,253}}/)?{_WORD}"
+_CONDITION = re.compile(
+    rf"!\s*(?P<absent>{_NAME})|(?P<name>{_NAME})"
+    rf"(\s*(?P<is>==?|!=)\s*(?P<value>({_WORD})?)"
+    rf"|\s+(?P<in>in|notin)\s*\((?P<values>\s*{_WORD}\s*(,\s*({_WORD}\s*)?)*)\))?"
+)
+_COMMA_OUTSIDE_A_SET = re.compile(r",(?![^(]*\))")
+
+
+def parse_selector(text: str) -> tuple[LabelCondition, ...]:
+    """Return the conditions of a selector, all of which must hold. Raises InvalidInput."""
+    return tuple(map(_condition, _COMMA_OUTSIDE_A_SET.split(text)))
+
+
+def _condition(text: str) -> LabelCondition:
+    found = _CONDITION.fullmatch(text.strip())
+    if found is None:
+        raise InvalidInput(
+            "", f"{quoted(text)} is none of a=b, a!=b, a, !a, a in (b,c) and a notin (b,c)"
+        )
+    absent, name, operator = found["absent"], found["name"], found["is"] or found["in"]
+    if absent:
+        return lambda labels: absent not in labels
+    if not operator:
+        return lambda labels: name in labels
+    values = [each.strip() for each in (found["values"] or found["value"]).split(",")]
+    return lambda labels: (labels.get(name) in values) is (operator not in ("!=", "notin"))

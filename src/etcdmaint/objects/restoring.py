@@ -1,0 +1,120 @@
+"""Decides which objects a restore leaves out by default, and in which order it creates the others."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Final
+
+from etcdmaint.compression.resources import BUILT_IN, Location, named
+from etcdmaint.objects.paths import Document, part
+
+NAMESPACES: Final = ("", "namespaces")
+DEFINITIONS: Final = ("apiextensions.k8s.io", "customresourcedefinitions")
+
+
+class Omission(StrEnum):
+    """A reason to leave an object out."""
+
+    SECRETS = "secrets"
+    OWNED = "owned"
+    GENERATED = "generated"
+    FINISHED = "finished"
+
+
+def _built_in(plurals: str) -> list[tuple[str, str]]:
+    return [BUILT_IN[each] for each in plurals.split()]
+
+
+RUNTIME_STATE: Final = frozenset(
+    _built_in(
+        "events leases leasecandidates nodes csinodes csistoragecapacities volumeattachments ipaddresses "
+        "certificatesigningrequests podcertificaterequests resourceslices storageversions "
+        "storageversionmigrations evictions evictionrequests resourcepoolstatusrequests"
+    )
+)
+"""Resources that record the state of a running cluster, or ask for a single action."""
+
+# What a Pod refers to, or is restricted by, exists before any workload.
+_FIRST: Final = [
+    NAMESPACES,
+    DEFINITIONS,
+    *_built_in(
+        "priorityclasses runtimeclasses storageclasses ingressclasses networkpolicies limitranges "
+        "serviceaccounts secrets configmaps persistentvolumes persistentvolumeclaims clusterroles "
+        "clusterrolebindings roles rolebindings services"
+    ),
+]
+# These can reject other objects: a quota until its usage is computed, a webhook until its server runs.
+_LAST: Final = [
+    ("apiregistration.k8s.io", "apiservices"),
+    *_built_in(
+        "resourcequotas mutatingadmissionpolicybindings validatingadmissionpolicybindings "
+        "mutatingwebhookconfigurations validatingwebhookconfigurations"
+    ),
+]
+
+_GENERATED_LABELS: Final = (
+    "kube-aggregator.kubernetes.io/automanaged",
+    "endpoints.kubernetes.io/managed-by",
+)
+_GENERATED_OBJECTS: Final = {
+    ("configmaps", "kube-system", "extension-apiserver-authentication"),
+    ("configmaps", "kube-system", "kube-apiserver-legacy-service-account-token-tracking"),
+    ("endpoints", "default", "kubernetes"),
+    ("endpointslices.discovery.k8s.io", "default", "kubernetes"),
+    ("priorityclasses.scheduling.k8s.io", "", "system-cluster-critical"),
+    ("priorityclasses.scheduling.k8s.io", "", "system-node-critical"),
+    ("servicecidrs.networking.k8s.io", "", "kubernetes"),
+    ("services", "default", "kubernetes"),
+}
+
+
+def apply_order(at: Location) -> tuple[int, Location]:
+    """Return the key that sorts objects into the order in which they are applied."""
+    resource = at.group, at.resource
+    if resource in _FIRST:
+        return _FIRST.index(resource) - len(_FIRST), at
+    if resource in _LAST:
+        return 2 + _LAST.index(resource), at
+    return (0 if BUILT_IN.get(at.resource) == resource else 1), at
+
+
+def omissions(at: Location, document: Document) -> list[Omission]:
+    """Return every reason, other than secrecy, to leave an object out."""
+    owners = part(document, "metadata").get("ownerReferences") or ()
+    reasons = {
+        Omission.OWNED: any(owner.get("controller") for owner in owners),
+        Omission.GENERATED: _is_generated(at, document),
+        Omission.FINISHED: _is_finished(at, part(document, "status")),
+    }
+    return [reason for reason, holds in reasons.items() if holds]
+
+
+def _is_generated(at: Location, document: Document) -> bool:
+    """Whether the control plane creates this object itself, although it names no owner."""
+    resource, meta = named(at.group, at.resource), part(document, "metadata")
+    labels, annotations = part(meta, "labels"), part(meta, "annotations")
+    if (resource, at.name) == ("serviceaccounts", "default"):
+        return not (labels or annotations or document.keys() - {"apiVersion", "kind", "metadata"})
+    if labels.get("kubernetes.io/bootstrapping") == "rbac-defaults":
+        return annotations.get("rbac.authorization.kubernetes.io/autoupdate") != "false"
+    managers = [entry.get("manager") for entry in meta.get("managedFields") or ()]
+    return (
+        (resource, at.name) == ("configmaps", "kube-root-ca.crt")
+        or (resource, at.namespace, at.name) in _GENERATED_OBJECTS
+        # Older releases do not label the Endpoints of a Service with a selector.
+        or (resource == "endpoints" and "kube-controller-manager" in managers)
+        or any(label in labels for label in _GENERATED_LABELS)
+        or annotations.get("apf.kubernetes.io/autoupdate-spec") == "true"
+    )
+
+
+def _is_finished(at: Location, status: Document) -> bool:
+    """Whether this is a Job or a Pod that has ended, and would run again if it were created."""
+    if (at.group, at.resource) == BUILT_IN["jobs"]:
+        return any(
+            each.get("type") in ("Complete", "Failed") and each.get("status") == "True"
+            for each in status.get("conditions") or ()
+        )
+    is_pod = (at.group, at.resource) == BUILT_IN["pods"]
+    return is_pod and status.get("phase") in ("Succeeded", "Failed")

@@ -1,0 +1,194 @@
+"""Collects the stored objects of a selection as manifests, with the Namespaces and CRDs that they need.
+
+Every selected key ends as a manifest, as a counted omission or as a failure. Nothing is written here, so that
+the caller can refuse an incomplete export.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from etcdmaint.compression.frame import FrameError
+from etcdmaint.compression.resources import INTERNAL, Keyspace, Location, named
+from etcdmaint.compression.stored_value import Content, identify
+from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, ObjectDamaged, SchemaUnknown
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.objects import decoding, restoring, unknown_fields
+from etcdmaint.objects.labels import LabelCondition
+from etcdmaint.objects.manifest import to_manifest
+from etcdmaint.objects.paths import Document, part
+from etcdmaint.objects.restoring import DEFINITIONS, NAMESPACES, RUNTIME_STATE, Omission
+
+Plaintext = Callable[[bytes, bytes], bytes]
+"""Decrypts and decompresses a value, given its key. Raises FrameError and EncryptionError."""
+
+_UNREADABLE = (FrameError, DecryptionFailed, EncryptionKeyMissing, ObjectDamaged, SchemaUnknown)
+
+
+@dataclass(frozen=True, slots=True)
+class ExportSelection:
+    """Which objects to export. A target without a name is a whole resource, and no targets are all.
+
+    `dependencies`: also export the Namespaces and CRDs of the selected objects.
+    """
+
+    targets: tuple[Location, ...] = ()
+    namespaces: tuple[str, ...] = ()
+    labels: tuple[LabelCondition, ...] = ()
+    include: frozenset[Omission] = frozenset()
+    dependencies: bool = True
+
+    def targets_of(self, at: Location) -> list[Location]:
+        """Return the targets that name this object or its resource."""
+        return [
+            each
+            for each in self.targets
+            if (each.group, each.resource) == (at.group, at.resource) and each.name in ("", at.name)
+        ]
+
+    def covers(self, at: Location) -> bool:
+        """Whether the object is selected, as far as its key tells."""
+        if self.targets and not self.targets_of(at):
+            return False
+        if not self.namespaces or at.namespace in self.namespaces:
+            return True
+        if (at.group, at.resource) == NAMESPACES:
+            return at.name in self.namespaces
+        # As in kubectl, a namespace does not restrict a cluster-scoped resource that is named.
+        return bool(self.targets) and not at.namespace
+
+
+class Export:
+    """Takes the keys of one revision in any order; call `finish` after the last.
+
+    `omitted` counts objects by reason and resource. `failures` has the error of each key that could not be
+    exported whole. `missing` are the named objects that were not found.
+    """
+
+    def __init__(
+        self, selection: ExportSelection, keyspace: Keyspace, plaintext: Plaintext
+    ) -> None:
+        self.selection = selection
+        self.keyspace = keyspace
+        self.omitted: defaultdict[Omission, Counter[str]] = defaultdict(Counter)
+        self.failures: dict[bytes, Exception] = {}
+        self.missing = {each for each in selection.targets if each.name}
+        self._plaintext = plaintext
+        # As JSON text, which takes a fraction of the memory of the decoded objects.
+        self._manifests: dict[Location, str] = {}
+        self._dependencies: dict[Location, KeyValue] = {}
+        self._plain_status: set[tuple[str, str]] = set()
+
+    def take(self, entries: Iterable[KeyValue]) -> None:
+        """Collect the selected objects among these keys. Raises KmsUnavailable."""
+        for entry in entries:
+            at = self._locate(entry)
+            if at is None or (at.group, at.resource) in INTERNAL:
+                continue
+            if (at.group, at.resource) in (NAMESPACES, DEFINITIONS):
+                self._dependencies[at] = entry
+            if self.selection.covers(at):
+                with self._recording_failure(entry):
+                    if reason := self._consider(at, entry):
+                        self.omitted[reason][named(at.group, at.resource)] += 1
+
+    def finish(self) -> None:
+        """Read the CRDs of what was collected, and add the dependencies. Raises KmsUnavailable."""
+        needed = {Location(*DEFINITIONS, "", f"{at.resource}.{at.group}") for at in self._manifests}
+        if self.selection.dependencies:
+            needed |= {Location(*NAMESPACES, "", at.namespace) for at in self._manifests}
+        for at in needed & self._dependencies.keys():
+            entry = self._dependencies[at]
+            with self._recording_failure(entry):
+                manifest = self._manifest(entry, self._decode(entry))
+                for version in part(manifest, "spec").get("versions", ()):
+                    if "status" not in part(version, "subresources"):
+                        resource, _, group = at.name.partition(".")
+                        self._plain_status.add((resource, f"{group}/{version['name']}"))
+                if self.selection.dependencies:
+                    self._manifests[at] = json.dumps(manifest)
+
+    @property
+    def locations(self) -> list[Location]:
+        """The exported objects, in the order in which they are applied."""
+        return sorted(self._manifests, key=restoring.apply_order)
+
+    def manifest(self, at: Location) -> Document:
+        """Return the manifest of one of `locations`."""
+        manifest: Document = json.loads(self._manifests[at])
+        if (at.resource, manifest["apiVersion"]) not in self._plain_status:
+            manifest.pop("status", None)
+        return manifest
+
+    def _locate(self, entry: KeyValue) -> Location | None:
+        """Also locate an object of a resource that is not known, so that it is not skipped in silence."""
+        root = self.keyspace.root
+        if (at := self.keyspace.locate(entry.key)) or not entry.key.startswith(root):
+            return at
+        resource, *rest = entry.key[len(root) :].decode("utf-8", "surrogateescape").split("/")
+        found = identify(entry.value)
+        if rest and (found.kind or found.content in (Content.FRAME, Content.ENCRYPTED)):
+            return Location("", resource, rest[-2] if len(rest) > 1 else "", rest[-1])
+        return None
+
+    def _consider(self, at: Location, entry: KeyValue) -> Omission | None:
+        """Keep the manifest of an object if its labels match, or return why it is left out."""
+        selection, resource = self.selection, (at.group, at.resource)
+        targets = selection.targets_of(at)
+        self.missing.difference_update(targets)
+        hides_secrets = Omission.SECRETS not in selection.include
+        # These two are not decoded, so they need no encryption key.
+        if hides_secrets and resource == ("", "secrets"):
+            return Omission.SECRETS
+        if (
+            resource in RUNTIME_STATE
+            and not targets
+            and Omission.GENERATED not in selection.include
+        ):
+            return Omission.GENERATED
+        decoded = self._decode(entry)
+        document = decoded.document
+        if hides_secrets and (document["apiVersion"], document["kind"]) == ("v1", "Secret"):
+            return Omission.SECRETS
+        labels = part(document, "metadata", "labels")
+        if not all(condition(labels) for condition in selection.labels):
+            return None
+        if not any(target.name for target in targets):
+            for reason in restoring.omissions(at, document):
+                if reason not in selection.include:
+                    return reason
+        self._manifests[at] = json.dumps(self._manifest(entry, decoded))
+        return None
+
+    def _decode(self, entry: KeyValue) -> decoding.DecodedObject:
+        decoded = decoding.decode(self._plaintext(entry.value, entry.key))
+        if decoded is None or (decoded := decoded.parsed()).damaged:
+            raise ObjectDamaged("the value is not a complete Kubernetes object")
+        if decoded.unmatched:
+            raise SchemaUnknown(decoded.unmatched)
+        return decoded
+
+    def _manifest(self, entry: KeyValue, decoded: decoding.DecodedObject) -> Document:
+        is_protobuf = decoded.content is Content.PROTOBUF
+        # Whether a custom resource keeps its status is known only when its CRD has been read.
+        manifest = to_manifest(decoded.document, keep_status=not is_protobuf)
+        if not manifest["metadata"].get("name"):
+            raise ObjectDamaged("the object has no name")
+        if is_protobuf and (unknown := unknown_fields.describe(manifest)):
+            self.failures[entry.key] = SchemaUnknown(unknown)
+            unknown_fields.remove(manifest)
+        return manifest
+
+    @contextmanager
+    def _recording_failure(self, entry: KeyValue) -> Iterator[None]:
+        try:
+            yield
+        except _UNREADABLE as error:
+            self.failures[entry.key] = error.with_traceback(None)
+        except (AttributeError, LookupError, TypeError, ValueError):
+            # JSON has no schema, so any field can be missing or have the wrong type.
+            self.failures[entry.key] = ObjectDamaged("the value is not a valid Kubernetes object")
