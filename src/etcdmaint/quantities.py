@@ -88,6 +88,17 @@ def parse_bytes(value: str | int, field: str = "") -> int:
     return int(size.to_integral_value(rounding=decimal.ROUND_CEILING))
 
 
+def mistaken_unit(value: object) -> str:
+    """Explain a size such as `200m`, which is a valid quantity but not megabytes; "" for any other."""
+    match = _QUANTITY.fullmatch(value) if isinstance(value, str) else None
+    if match is None or (size := parse_quantity(match[0])) <= 0:
+        return ""
+    amount = "less than a byte" if size < 1 else f"only {size.normalize():f} bytes"
+    if match[2] == "m":
+        return f"{quoted(value)} is {amount}, because m means thousandths: write {match[1]}Mi or {match[1]}M"
+    return f"{quoted(value)} is {amount}: write a size such as 200Mi" if size < 1 else ""
+
+
 def format_bytes(size: int) -> str:
     """For people, and still a quantity: `1.2Gi`, `200Mi`, `-3.5Ki`, `512`. Off by 5 % at most."""
     sign, amount = ("-", -size) if size < 0 else ("", size)

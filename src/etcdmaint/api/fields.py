@@ -6,10 +6,12 @@ refuses with a fault only; `schema.parse` adds the path.
 
 from __future__ import annotations
 
+import logging
 import re
 from datetime import UTC, datetime
 from enum import StrEnum
 from fractions import Fraction
+from functools import lru_cache
 from typing import Annotated, Final, TypeVar
 
 from pydantic import AfterValidator, BeforeValidator, Field, PlainSerializer
@@ -19,6 +21,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import (
     format_bytes,
     kind,
+    mistaken_unit,
     parse_bytes,
     parse_duration,
     parse_percent,
@@ -98,7 +101,15 @@ def _size(value: object) -> int:
         raise InvalidInput("", f"must be greater than 0, not {quoted(value)}")
     if size > MAX_SIZE:
         raise InvalidInput("", f"must be at most {format_bytes(MAX_SIZE)}, not {quoted(value)}")
+    if mistake := mistaken_unit(value):
+        # Not refused: that would stop the maintenance that a stored object asks for.
+        _warn_once(mistake)
     return size
+
+
+@lru_cache(maxsize=64)
+def _warn_once(mistake: str) -> None:
+    logging.getLogger(__name__).warning("In a custom resource, the size %s", mistake)
 
 
 def _member_id(value: object) -> int:

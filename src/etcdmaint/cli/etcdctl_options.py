@@ -86,7 +86,11 @@ def read_address_map(path: str | None) -> AddressMap:
 
 
 def _seeds(endpoints: tuple[str, ...], *, asked_for_tls: bool) -> tuple[Endpoint, ...]:
-    texts = [text for given in endpoints or (DEFAULT_ENDPOINT,) for text in given.split(",")]
+    # etcdctl reads the list as CSV, and ignores empty entries.
+    entries = (
+        each.strip().strip('"') for each in ",".join(endpoints or (DEFAULT_ENDPOINT,)).split(",")
+    )
+    texts = [text for text in entries if text] or [""]
     parsed = [Endpoint.parse(text, secure=asked_for_tls, field="--endpoints") for text in texts]
     seeds = tuple(dict.fromkeys(parsed))
     plain = [seed for seed in seeds if not seed.secure]

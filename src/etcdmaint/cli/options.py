@@ -18,7 +18,7 @@ import click
 
 from etcdmaint.cli.console import FORMATS
 from etcdmaint.errors import InvalidInput
-from etcdmaint.quantities import parse_bytes, parse_duration, parse_percent, quoted
+from etcdmaint.quantities import mistaken_unit, parse_bytes, parse_duration, parse_percent, quoted
 
 if TYPE_CHECKING:
     from etcdmaint.compression.resources import Keyspace
@@ -66,6 +66,8 @@ class Parsed(ParamType):
 def _above(parse: Callable[[str, str], Any], least: str, *, zero: bool = False) -> Parsed:
     def read(text: str) -> Any:
         value = parse(text, "")
+        if parse is parse_bytes and (mistake := mistaken_unit(text)):
+            raise InvalidInput("", mistake)
         if value < 0 or not (value or zero):
             raise InvalidInput("", f"must be {'at least' if zero else 'more than'} {least}")
         return value

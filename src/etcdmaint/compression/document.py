@@ -10,7 +10,7 @@ This module must not know what the fields mean.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 import yaml
@@ -91,14 +91,14 @@ class Field:
         if not isinstance(self.node, yaml.MappingNode):
             problems.add(self, "must be a mapping")
             return fields
-        for key, value in self.node.value:
+        for key, value in _merged(self.node):
             line = key.start_mark.line + 1
             text = isinstance(key, yaml.ScalarNode) and key.tag == f"{_TAG}str"
             name = key.value if text else ""
             told = name if name in fields else _shown(key) if public else ""
             at = Field(self._below(told) if told else self.path, line, value)
             if key.tag == f"{_TAG}merge":
-                problems.add(at, "a merge key (<<) is not supported")
+                problems.add(at, "a merge key (<<) takes a mapping, or a list of mappings")
             elif name not in fields:
                 known_here = f"there are {', '.join(names)}" if names else "there are none here"
                 problems.add(at, f"unknown field; {known_here}")
@@ -149,14 +149,9 @@ class Field:
 
 
 def parse(data: bytes) -> Field | Problem:
-    """The root of the file, or why it cannot be read at all."""
+    """The root of the first document, which is all that an API server reads, or why it cannot be read."""
     roots = parse_all(data)
-    if isinstance(roots, Problem):
-        return roots
-    # Kubernetes reads the first document alone, so a `---` at the end does no harm.
-    if extra := [root for root in roots[1:] if not root.absent]:
-        return Problem(extra[0].line, "", "has more than one YAML document")
-    return roots[0]
+    return roots if isinstance(roots, Problem) else roots[0]
 
 
 def parse_all(data: bytes) -> tuple[Field, ...] | Problem:
@@ -195,6 +190,20 @@ def _compose(data: bytes) -> list[yaml.Node] | Problem:
     if sum(_expanded(root, {}) for root in roots) > _MAX_NODES:
         return Problem(0, "", "has too many values behind its aliases")
     return roots
+
+
+def _merged(mapping: yaml.MappingNode) -> Iterator[tuple[yaml.Node, yaml.Node]]:
+    """Yield the entries of a mapping, with those that its merge keys (<<) bring in."""
+    waiting = mapping.value[::-1]
+    while waiting:
+        key, value = waiting.pop()
+        sources = value.value if isinstance(value, yaml.SequenceNode) else [value]
+        if key.tag == f"{_TAG}merge" and all(
+            isinstance(each, yaml.MappingNode) for each in sources
+        ):
+            waiting += reversed([entry for each in sources for entry in each.value])
+        else:
+            yield key, value
 
 
 def _expanded(node: yaml.Node, known: dict[int, int]) -> int:

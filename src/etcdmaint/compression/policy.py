@@ -19,7 +19,7 @@ from etcdmaint.compression.resources import INTERNAL
 from etcdmaint.compression.rule import INERT, UNSELECTED, CompressionRule
 from etcdmaint.compression.rule import Rule as Rule
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import read_whole
+from etcdmaint.files import naming, read_whole
 
 __all__ = ["Policy", "Stage", "convert", "file_hash", "judge", "problems"]
 
@@ -80,7 +80,8 @@ class Policy:
     def read(cls, path: Path, *, stage: Stage, min_compatibility_version: str) -> Policy:
         """Read a file. Raises InvalidInput, also where the file cannot be read."""
         data = read_whole(path, field=str(path), most=MAX_BYTES)
-        return cls.load(data, stage=stage, min_compatibility_version=min_compatibility_version)
+        with naming(path):
+            return cls.load(data, stage=stage, min_compatibility_version=min_compatibility_version)
 
     @property
     def compresses(self) -> bool:

@@ -4,7 +4,7 @@ The top field decides the rules. `compressionResources` is the file of Kubernete
 draft, which no API server loads, and which custom resources and gateways use.
 
 All faults of a file are found at once. No selector may follow one that covers it, so the most specific one is
-always the first. YAML that could be read in two ways (octal numbers, merge keys) is refused.
+always the first. YAML that could be read in two ways (octal numbers) is refused.
 """
 
 from __future__ import annotations

@@ -77,7 +77,9 @@ class _TextLine(logging.Formatter):
         fields = _fields(record)
         head = [str(fields.pop(key)) for key in ("time", "level", "logger", "message")]
         tail = [f"{key}={_word(value)}" for key, value in fields.items()]
-        return " ".join((*head, *tail)).replace("\r", "\\r").replace("\n", "\\n")
+        line = " ".join((*head, *tail))
+        # A line end would forge a second line, and a terminal obeys other control characters.
+        return "".join(each if each.isprintable() else ascii(each)[1:-1] for each in line)
 
 
 def _fields(record: logging.LogRecord) -> dict[str, object]:

@@ -64,7 +64,7 @@ def test_endpoints_are_separated_by_commas_and_may_be_repeated() -> None:
     assert [seed.target for seed in target.seeds] == ["a:2379", "b:1", "[::1]:3"]
 
 
-@pytest.mark.parametrize("text", ["", "a,,b", "http://a/path", "root:pw@a", "a:0", "ftp://a"])
+@pytest.mark.parametrize("text", ["", ",,", "http://a/path", "root:pw@a", "a:0", "ftp://a"])
 def test_a_bad_endpoint_names_its_flag(text: str) -> None:
     refused("--endpoints", endpoints=(text,))
 

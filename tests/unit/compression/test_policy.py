@@ -242,7 +242,7 @@ def test_on_write_finds_nothing_stale_in_either_direction() -> None:
         ("resources: [{resources: [~], algorithm: None}]", "resources[0].resources[0]"),
         ("resources: [null]", "resources[0]"),
         ("resources: [{resources: [pods], algorithm: None, ? [a] : 1}]", "resources[0].?"),
-        ("base: &b {algorithm: None}\nresources: [{<<: *b, resources: [pods]}]", "resources[0].<<"),
+        ("base: &b None\nresources: [{<<: *b, resources: [pods]}]", "resources[0].<<"),
     ],
 )
 def test_what_a_reader_could_take_two_ways_is_refused(body: str, field: str) -> None:

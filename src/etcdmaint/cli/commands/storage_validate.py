@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
 _COMPRESSION = "StorageCompressionConfiguration"
 _ENCRYPTION = ("EncryptionConfiguration", "EncryptionConfig")
+_FIRST_ONLY = "an API server reads only the first of more than one YAML document"
 _DRAFT = (
     "an API server will not start with this field of the KEP's draft: Kubernetes 1.38 lists the entries in "
     "compressionResources. Convert the file with --render"
@@ -118,31 +119,54 @@ def validate(file: str, stage: str | None, oldest: str, render: bool, style: str
 
 def _check(data: bytes, stage: str | None, oldest: str, render: bool) -> list[_Checked]:
     """Check each custom resource of a manifest, or else the whole as one file for an API server."""
-    from etcdmaint.compression.document import Problem, parse, parse_all
-    from etcdmaint.compression.encryption import configuration
+    from etcdmaint.compression.document import Problem, parse_all
 
     roots = parse_all(data)
     if isinstance(roots, Problem):
         return [_Checked("", [roots])]
     if objects := [
         root
-        for root in roots
+        for document in roots
+        for root in _items(document)
         if _text(root, "kind") == _COMPRESSION
         and _text(root, "apiVersion").startswith("etcdmaint.io/")
     ]:
         return [_check_policy(root, stage, oldest, render) for root in objects]
-    if not any(_text(root, "kind") in (_COMPRESSION, *_ENCRYPTION) for root in roots):
+    files = [root for root in roots if _text(root, "kind") in (_COMPRESSION, *_ENCRYPTION)]
+    if not files:
         return [_Checked("", [Problem(0, "kind", f"must be {_COMPRESSION} or {_ENCRYPTION[0]}")])]
-    only = parse(data)
-    if isinstance(only, Problem):
-        return [_Checked("", [only])]
-    kind = _text(only, "kind")
+    if files[0] is not roots[0]:
+        return [
+            _Checked("", [Problem(files[0].line, "", f"{_FIRST_ONLY}: move this one to the top")])
+        ]
+    checked = _check_file(data, _text(roots[0], "kind"), stage, oldest, render)
+    ignored = [
+        f"line {root.line}: {_FIRST_ONLY}, and ignores this one"
+        for root in roots[1:]
+        if not root.absent
+    ]
+    return [replace(checked, warnings=[*checked.warnings, *ignored])]
+
+
+def _items(root: Field) -> tuple[Field, ...]:
+    """Return the items of a List, as `kubectl get -o yaml` writes it, or else the document itself."""
+    from etcdmaint.compression.document import Problems
+
+    if not _text(root, "kind").endswith("List"):
+        return (root,)
+    return root.mapping(("items",), Problems())["items"].items(Problems())
+
+
+def _check_file(data: bytes, kind: str, stage: str | None, oldest: str, render: bool) -> _Checked:
+    """Check a file that an API server loads."""
+    from etcdmaint.compression.encryption import configuration
+
     if kind == _COMPRESSION:
-        return [_check_policy(data, stage, oldest, render)]
+        return _check_policy(data, stage, oldest, render)
     if found := configuration.problems(data):
-        return [_Checked(kind, found)]
+        return _Checked(kind, found)
     encryption = configuration.EncryptionConfiguration.load(data)
-    return [_Checked(kind, warnings=list(map(str, encryption.warnings)))]
+    return _Checked(kind, warnings=list(map(str, encryption.warnings)))
 
 
 def _check_policy(source: bytes | Field, stage: str | None, oldest: str, render: bool) -> _Checked:

@@ -17,6 +17,7 @@ import click
 
 from etcdmaint.cli import console
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.exits import printable
 from etcdmaint.cli.options import DURATION, grouped, output_option
 from etcdmaint.cli.scanning import Scope, encryption_config, reading_cluster, storage_prefix
 from etcdmaint.cli.signals import run
@@ -264,7 +265,10 @@ class _Screen:
         for title in _COLUMNS[3:]:
             table.add_column(title, no_wrap=True, overflow="ellipsis", ratio=1)
         for row in report.rows[: max(self._live.console.size.height - 4, 1)]:
-            table.add_row(*map(Text, _cells(row)))
+            table.add_row(*(Text(printable(cell)) for cell in _cells(row)))
         keys = "q: quit   w: sort by writes   b: sort by bytes"
-        lines = (Text(text, no_wrap=True, overflow="ellipsis") for text in (report.summary(), keys))
+        lines = (
+            Text(printable(text), no_wrap=True, overflow="ellipsis")
+            for text in (report.summary(), keys)
+        )
         self._live.update(Group(*lines, Text(), table), refresh=True)

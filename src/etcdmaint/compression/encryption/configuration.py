@@ -20,7 +20,7 @@ from urllib.parse import unquote, urlsplit
 from etcdmaint.compression.document import MAX_BYTES, Field, Problem, Problems, parse
 from etcdmaint.compression.resources import INTERNAL
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import read_whole
+from etcdmaint.files import naming, read_whole
 from etcdmaint.quantities import parse_duration
 
 # `v1` and `EncryptionConfig` are the names from before Kubernetes 1.13.
@@ -138,7 +138,9 @@ class EncryptionConfiguration:
     @classmethod
     def read(cls, path: Path) -> EncryptionConfiguration:
         """As `load`. Raises InvalidInput also where the file cannot be read."""
-        return cls.load(read_whole(path, field=str(path), most=MAX_BYTES))
+        data = read_whole(path, field=str(path), most=MAX_BYTES)
+        with naming(path):
+            return cls.load(data)
 
 
 def problems(data: bytes) -> tuple[Problem, ...]:

@@ -324,10 +324,12 @@ HOSTILE = {
     "an alias to what is around it": b"resources: &r [*r, *r]",
     "a million items": b"- a\n" * 250_000,
     "more than a mebibyte": b"#" * (1 << 20) + b"\n",
-    "two documents": GOOD.encode() + b"---\n" + GOOD.encode(),
+    "an empty first document": b"---\n---\n" + GOOD.encode(),
     "no UTF-8": b"\xff\xfe\xfd\xfc",
     "a control character": b"a: \x07",
-    "a merge key": GOOD.replace("- identity", "- <<: {identity: {}}\n        identity").encode(),
+    "a merged field given twice": GOOD.replace(
+        "- identity", "- <<: {identity: {}}\n        identity"
+    ).encode(),
     "a list that calls itself a name": GOOD.replace("secret:", "!!str [secret]:").encode(),
     "a list that calls itself a number": GOOD.replace("key1", "!!int [1]").encode(),
     "a mapping that calls itself nothing": GOOD.replace("key1", "!!null {a: b}").encode(),

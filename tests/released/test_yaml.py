@@ -1,0 +1,44 @@
+"""YAML that an API server loads is loaded with the same meaning, and what it refuses is refused."""
+
+import pytest
+
+from etcdmaint.compression.policy import Policy, Stage, convert
+from etcdmaint.errors import InvalidInput
+from tests.cluster.test_storage_released import DRAFT
+
+from .library import Refused
+
+HEAD = convert(DRAFT.encode()).partition(b"compressionResources")[0] + b"compressionResources:\n"
+PODS = "- &pods {resources: [pods], <<: &rule {algorithm: Deflate}}\n"
+RESOURCES = [("", "pods"), ("", "nodes")]
+
+
+def load(file):
+    return Policy.load(file, stage=Stage.ALPHA, min_compatibility_version="1.38")
+
+
+@pytest.mark.parametrize(
+    "rest",
+    [
+        "---\n",
+        "---\nkind: Other\n",
+        "- {<<: *rule, resources: [nodes,],}\n",
+        "- {<<: [*rule, {<<: {resources: [nodes]}}]}\n",
+    ],
+)
+def test_merge_keys_commas_and_further_documents_are_accepted(library, rest):
+    file = HEAD + (PODS + rest).encode()
+    wanted = [size is not None for size in library.load(file, RESOURCES).min_sizes]
+    assert [load(file).rule_for(*each).compresses for each in RESOURCES] == wanted
+
+
+@pytest.mark.parametrize(
+    "rest",
+    ["- {<<: *pods, resources: [nodes]}\n", "- {<<: a, resources: [nodes], algorithm: Deflate}\n"],
+)
+def test_a_merge_may_neither_override_a_field_nor_merge_a_scalar(library, rest):
+    file = HEAD + (PODS + rest).encode()
+    with pytest.raises(Refused):
+        library.load(file)
+    with pytest.raises(InvalidInput):
+        load(file)
