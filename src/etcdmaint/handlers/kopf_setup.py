@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import random
-import ssl
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 
@@ -17,6 +16,7 @@ import kopf
 
 from etcdmaint.kube.access import ApiAccess
 from etcdmaint.kube.resources import FIELD_MANAGER
+from etcdmaint.kube.session import open_session
 
 _CREDENTIALS_KEEP = timedelta(minutes=10)
 
@@ -56,15 +56,6 @@ def make_settings(*, instance: str, namespaces: Sequence[str]) -> kopf.OperatorS
     return settings
 
 
-class _Connection(kopf.ConnectionInfo):
-    """What kopf connects with; on Python 3.13 and later it verifies as our own requests do."""
-
-    def as_ssl_context(self) -> ssl.SSLContext:
-        context = super().as_ssl_context()
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-        return context
-
-
 async def whole_answer(
     request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
@@ -89,8 +80,7 @@ async def whole_answer(
 def register_login(registry: kopf.OperatorRegistry, access: ApiAccess) -> None:
     """Log in with the very credentials that our own requests use.
 
-    They expire after ten minutes: a projected token is rotated, and a 401 that was a mistake must not
-    end the operator.
+    The session expires after ten minutes: a 401 that was a mistake must not end the operator.
     """
     again = False
 
@@ -100,27 +90,9 @@ def register_login(registry: kopf.OperatorRegistry, access: ApiAccess) -> None:
         if again:  # otherwise a server that refuses is asked as fast as it answers
             await asyncio.sleep(random.uniform(0.5, 1.5))  # noqa: S311  # to spread the load
         again = True
-        scheme, _space, token = (await access.authorization()).partition(" ")
-        connection = _Connection(
-            server=access.server,
-            ca_path=access.configuration.ssl_ca_cert or None,
-            insecure=access.insecure or None,
-            scheme=scheme.capitalize() if token else None,
-            token=token or None,
-            certificate_path=access.configuration.cert_file or None,
-            private_key_path=access.configuration.key_file or None,
-        )
-        connector = aiohttp.TCPConnector(limit=0, ssl=connection.as_ssl_context())
         return kopf.AiohttpSession(
             server=access.server,
             default_namespace=access.namespace,
             expiration=datetime.now(UTC) + _CREDENTIALS_KEEP,
-            aiohttp_session=aiohttp.ClientSession(
-                connector=connector,
-                headers=connection.as_http_headers(),
-                # The one that the kubeconfig names; those of the environment are not used.
-                proxy=access.configuration.proxy or None,
-                trust_env=False,
-                middlewares=(whole_answer,),
-            ),
+            aiohttp_session=open_session(access, whole_answer),
         )

@@ -8,17 +8,18 @@ from __future__ import annotations
 
 import logging
 import os
-from dataclasses import dataclass, replace
+import ssl
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-import yaml
 from kubernetes.aio.client.configuration import Configuration
 from kubernetes.aio.config.config_exception import ConfigException
 from kubernetes.aio.config.incluster_config import load_incluster_config
-from kubernetes.aio.config.kube_config import load_kube_config
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.files import read_whole
+from etcdmaint.kube.login import KubeconfigLogin
+from etcdmaint.kube.proxy import proxy_for
+from etcdmaint.kube.tls import TlsContextCache
 
 log = logging.getLogger(__name__)
 
@@ -28,18 +29,6 @@ wait would open as many as they may; more of them make none faster."""
 
 _NAMESPACE_FILE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
-# The loader takes what it finds for the mappings and texts that should be there.
-_UNREADABLE = (
-    ConfigException,
-    yaml.YAMLError,
-    OSError,
-    LookupError,
-    TypeError,
-    AttributeError,
-    ValueError,
-    RecursionError,
-)
-
 
 @dataclass(frozen=True, slots=True, repr=False)
 class ApiAccess:
@@ -48,6 +37,8 @@ class ApiAccess:
     configuration: Configuration
     namespace: str
     url: str = ""
+    login: KubeconfigLogin | None = None
+    tls: TlsContextCache = field(default_factory=TlsContextCache, compare=False)
 
     @property
     def server(self) -> str:
@@ -64,8 +55,14 @@ class ApiAccess:
         """Whether the kubeconfig says not to verify the server."""
         return not self.configuration.verify_ssl
 
+    def ssl_context(self) -> ssl.SSLContext:
+        """The TLS context with the present certificates."""
+        return self.tls.get(self.configuration)
+
     async def authorization(self) -> str:
         """The header's value, read again from the token's file when it is a minute old; or ""."""
+        if self.login:
+            await self.login.refresh()
         try:
             value = await self.configuration.get_api_key_with_prefix("BearerToken")
         except (ConfigException, OSError) as error:
@@ -85,53 +82,44 @@ async def load_access(kubeconfig: str = "", context: str = "", *, otherwise: str
     """
     chosen = kubeconfig or os.environ.get("KUBECONFIG", "")
     configuration = Configuration()
-    # No retries behind our back: who asks knows better what to do than a generic back-off.
-    configuration.retries = None
     configuration.connection_pool_maxsize = AT_ONCE
-    configuration.client_session_kwargs = {"trust_env": False}
-    # On from Python 3.13, it refuses certificates that every other client of Kubernetes takes.
-    configuration.disable_strict_ssl_verification = True
     if not (chosen or context) and os.environ.get("KUBERNETES_SERVICE_HOST"):
         try:
             load_incluster_config(configuration)  # type: ignore[no-untyped-call]  # the library has no types
         except ConfigException as error:
             raise InvalidInput("", f"no in-cluster access to the Kubernetes API: {error}") from None
-        return ApiAccess(configuration, _own_namespace())
+        configuration.proxy = None
+        return _checked(ApiAccess(configuration, _own_namespace()))
     path = chosen or otherwise or str(Path.home() / ".kube" / "config")
-    field = "--kubeconfig" if kubeconfig else "KUBECONFIG"
-    _look_at(path, field)
+    source = "--kubeconfig" if kubeconfig else "KUBECONFIG"
+    files = _existing(path, source)
     try:
-        loader = await load_kube_config(  # type: ignore[no-untyped-call]  # the library has no types
-            path, context=context or None, client_configuration=configuration, persist_config=False
-        )
-        found = loader.current_context["context"]
-        user = loader._user  # noqa: SLF001  # the loader itself swallows what goes wrong with these
-    except _UNREADABLE as error:
-        raise InvalidInput(field, f"cannot be read: {_first_line(error)}") from None
-    if not configuration.host:
-        raise InvalidInput(field, "its current context leads to a cluster without a server")
-    if user is not None and not configuration.api_key and not configuration.cert_file:
-        for unsupported in ("exec", "auth-provider"):
-            if unsupported in user:
-                raise InvalidInput(
-                    field, f"the user's {unsupported} is not supported: give a token or certificate"
-                )
-    if configuration.tls_server_name:
+        login = KubeconfigLogin(files, context, configuration)
+        await login.load()
+        return _checked(ApiAccess(configuration, login.context.namespace, login=login))
+    except InvalidInput as error:
+        raise InvalidInput(source, str(error)) from None
+
+
+def _existing(path: str, source: str) -> list[Path]:
+    """The files of a list, as $KUBECONFIG may be one, that exist."""
+    named = [Path(part).expanduser() for part in path.split(os.pathsep) if part]
+    try:
+        files = [file for file in named if file.is_file() or file.is_fifo()]
+    except OSError as error:
+        raise InvalidInput(source, f"{path} cannot be read: {error.strerror}") from None
+    if not files:
         raise InvalidInput(
-            field, "tls-server-name is not supported: the server's own name is verified"
+            source, f"{path} is not there, and this is no Pod with a service account"
         )
-    return ApiAccess(configuration, found.get("namespace") or "default")
+    return files
 
 
-def _look_at(path: str, field: str) -> None:
-    """Refuse a file, or a list of them as $KUBECONFIG may be one, that the loader must not meet."""
-    files = [Path(part).expanduser() for part in path.split(os.pathsep) if part]
-    there = [file for file in files if file.is_file()]
-    if not there:
-        raise InvalidInput(field, f"{path} is not there, and this is no Pod with a service account")
-    for file in there:
-        # It would read on for as long as there is something.
-        read_whole(file, field=field, name=str(file))
+def _checked(access: ApiAccess) -> ApiAccess:
+    """Refuse unusable certificates and proxy variables now, not at the first request."""
+    access.ssl_context()
+    proxy_for(access.server, access.configuration.proxy)
+    return access
 
 
 def _own_namespace() -> str:
@@ -139,15 +127,3 @@ def _own_namespace() -> str:
         return _NAMESPACE_FILE.read_text().strip() or "default"
     except OSError:
         return os.environ.get("POD_NAMESPACE", "default")
-
-
-def _first_line(error: Exception) -> str:
-    # A YAML error quotes the file, which may hold a token: only its kind is told.
-    if isinstance(error, yaml.YAMLError | UnicodeDecodeError | RecursionError):
-        return "it is no YAML"
-    if isinstance(error, TypeError | AttributeError):
-        return "it is no kubeconfig"
-    if isinstance(error, ConfigException):
-        # The loader's words may end with the very entry that it cannot use, token and all.
-        return str(error).partition("{")[0].splitlines()[0].rstrip("/ ")
-    return (str(error) or type(error).__name__).splitlines()[0]

@@ -1,6 +1,6 @@
 """The few requests that the operator makes of the Kubernetes API, over plain dictionaries.
 
-It stands on the official client's connection and credentials, but not on its generated API classes:
+It does not use the official client's generated API classes:
 each of those costs 9 MiB resident and its first use a second. An answer is a plain JSON object; what
 goes wrong is one of five classes. This module must not know what the objects mean.
 """
@@ -16,7 +16,6 @@ from typing import Any
 from urllib.parse import urlencode
 
 import aiohttp
-from kubernetes.aio.client.rest import RESTClientObject
 
 from etcdmaint.api.fields import parse_time
 from etcdmaint.api.names import Resource
@@ -25,12 +24,15 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.errors import KubeError as KubeError
 from etcdmaint.kube.access import ApiAccess
 from etcdmaint.kube.resources import FIELD_MANAGER, ObjectRef
+from etcdmaint.kube.session import open_session, retry_after
 
 Json = dict[str, Any]
 """An object of the API, as it came. The caller takes it apart at once."""
 
 _PAGE = 100
 """Objects; a page at a time is in memory as a whole."""
+_RETRIES = 10
+"""How often Retry-After is followed for one request, as in client-go."""
 _MERGE_PATCH = "application/merge-patch+json"
 _APPLY_PATCH = "application/apply-patch+yaml"
 
@@ -74,8 +76,8 @@ Observe = Callable[[str, str, int | None, float], None]
 class KubeApi:
     """Get, list, create, replace, apply, patch and delete; every call raises only KubeError subclasses.
 
-    `timeout` is in seconds and covers a whole request. `reachable` says whether the latest request was
-    answered, and not by an excuse; None before the first.
+    `timeout` is in seconds and covers a whole request, with any wait for Retry-After.
+    `reachable` says whether the latest request was answered, and not by an excuse; None before the first.
     """
 
     def __init__(
@@ -87,7 +89,7 @@ class KubeApi:
         timeout: float = 10.0,
     ) -> None:
         self._access = access
-        self._rest = RESTClientObject(access.configuration)
+        self._session: aiohttp.ClientSession | None = None
         self._observe = observe
         self._clock = clock or SystemClock()
         self._timeout = timeout
@@ -107,7 +109,8 @@ class KubeApi:
 
     async def close(self) -> None:
         """Close the connections."""
-        await self._rest.close()
+        if self._session:
+            await self._session.close()
 
     def server_now(self) -> datetime:
         """The API server's time, from the Date of its last answer (D4); to the second."""
@@ -261,27 +264,51 @@ class KubeApi:
         content_type: str = "application/json",
         timeout: float | None = None,
     ) -> bytes:
+        if (login := self._access.login) and login.interactive:
+            await login.refresh()  # a person who logs in needs more than the timeout
+        headers = {"Accept": accept, "Content-Type": content_type}
+        deadline = self._clock.monotonic() + (timeout or self._timeout)
+        for retries in range(_RETRIES + 1):
+            response, data = await self._exchange(
+                verb, resource, path, body, headers=headers, deadline=deadline
+            )
+            if response.status < 400:
+                return data
+            wait = retry_after(response)
+            # The next attempt needs some time too.
+            if wait is None or retries == _RETRIES or self._clock.monotonic() + wait + 1 > deadline:
+                break
+            await self._clock.sleep(wait)
+        raise _error(response.status, _decode(data) or {}, f"{verb} {path.partition('?')[0]}")
+
+    async def _exchange(
+        self,
+        verb: str,
+        resource: str,
+        path: str,
+        body: Json | None,
+        *,
+        headers: dict[str, str],
+        deadline: float,
+    ) -> tuple[aiohttp.ClientResponse, bytes]:
         method = {"list": "GET", "create": "POST", "update": "PUT"}.get(verb, verb.upper())
         started = self._clock.monotonic()
         status: int | None = None
         try:
-            headers = {"Accept": accept, "Content-Type": content_type}
-            if authorization := await self._access.authorization():
-                headers["Authorization"] = authorization
-            if self._leave:
-                headers["Connection"] = "close"
-            seconds = timeout or self._timeout
-            async with asyncio.timeout(seconds):
-                response = await self._rest.request(  # type: ignore[no-untyped-call]  # the library has no types
+            if self._session is None:
+                limit = self._access.configuration.connection_pool_maxsize
+                self._session = open_session(self._access, limit=limit)
+            async with asyncio.timeout(deadline - started):
+                response = await self._session.request(
                     method,
                     self._access.server + path,
-                    headers=headers,
-                    body=body,
-                    _request_timeout=aiohttp.ClientTimeout(total=seconds),
+                    headers=headers | ({"Connection": "close"} if self._leave else {}),
+                    json=body,
+                    timeout=aiohttp.ClientTimeout(),
                 )
                 status = response.status
-                data: bytes = await response.read()
-        except (aiohttp.ClientError, TimeoutError, OSError) as error:
+                data = await response.read()
+        except (aiohttp.ClientError, TimeoutError, OSError, InvalidInput) as error:
             status, self.reachable = None, False
             kind = str(error) or type(error).__name__
             raise Unavailable(f"the Kubernetes API did not answer: {kind}") from error
@@ -292,9 +319,7 @@ class KubeApi:
         # answer came in time is closed anyway.)
         self._leave = not (self.reachable or self._leave)
         self._note_date(response.headers)
-        if status >= 400:
-            raise _error(status, _decode(data) or {}, f"{verb} {path.partition('?')[0]}")
-        return data
+        return response, data
 
     def _note_date(self, headers: Mapping[str, str]) -> None:
         try:

@@ -6,14 +6,15 @@ import asyncio
 import itertools
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime
-from types import SimpleNamespace
 
 import aiohttp
 import kopf
 import pytest
 from aiohttp import web
+from kubernetes.aio.client.configuration import Configuration
 
 from etcdmaint.handlers import kopf_setup
+from etcdmaint.kube.access import ApiAccess
 
 
 def test_patience_with_the_api_server_has_no_end_and_begins_anew_each_time() -> None:
@@ -30,38 +31,21 @@ def test_with_namespaces_neither_kinds_nor_namespaces_are_listed() -> None:
     assert kopf_setup.make_settings(instance="x", namespaces=["a"]).scanning.disabled is True
 
 
-class Access:
-    server = "https://10.0.0.1"
-    configuration = SimpleNamespace(ssl_ca_cert=None, cert_file=None, key_file=None, proxy=None)
-    insecure = False
-    namespace = "ns"
-
-    def __init__(self, header: str) -> None:
-        self.header = header
-
-    async def authorization(self) -> str:
-        return self.header
-
-
-async def logged_in(header: str = "") -> kopf.AiohttpSession:
+async def logged_in(server: str) -> kopf.AiohttpSession:
+    configuration = Configuration(host=server, api_key={"BearerToken": "Bearer x.y"})
+    configuration.proxy = None
     registry = kopf.OperatorRegistry()
-    kopf_setup.register_login(registry, Access(header))
+    kopf_setup.register_login(registry, ApiAccess(configuration, "ns"))
     (handler,) = registry._activities.get_all_handlers()
     info = await handler.fn()
     assert isinstance(info, kopf.AiohttpSession)
     return info
 
 
-@pytest.mark.parametrize(
-    ("header", "sent"),
-    [("bearer x.y", "Bearer x.y"), ("Bearer x.y", "Bearer x.y"), ("", None)],
-)
-async def test_kopf_logs_in_as_we_do_and_again_after_ten_minutes(
-    header: str, sent: str | None
-) -> None:
-    info = await logged_in(header)
-    async with info.aiohttp_session as session:
-        assert session.headers.get("Authorization") == sent
+async def test_kopf_logs_in_as_we_do_and_again_after_ten_minutes(half_an_answer: str) -> None:
+    info = await logged_in(half_an_answer)
+    async with info.aiohttp_session as session, session.get(f"{half_an_answer}/none") as response:
+        assert response.request_info.headers["Authorization"] == "Bearer x.y"
     assert info.expiration is not None
     left = info.expiration - datetime.now(UTC)
     assert 500 < left.total_seconds() <= 600
@@ -98,7 +82,7 @@ async def half_an_answer() -> AsyncIterator[str]:
 
 async def test_an_answer_that_is_cut_short_fails_where_kopf_asks_again(half_an_answer: str) -> None:
     """D38: read later, as kopf does, it would end the operator."""
-    async with (await logged_in()).aiohttp_session as session:
+    async with (await logged_in(half_an_answer)).aiohttp_session as session:
         with pytest.raises(aiohttp.ClientConnectionError):
             await session.request(method="get", url=half_an_answer)
 
@@ -106,13 +90,13 @@ async def test_an_answer_that_is_cut_short_fails_where_kopf_asks_again(half_an_a
 @pytest.mark.parametrize("query", ["", "?watch=true"])
 async def test_a_gateways_page_fails_where_kopf_asks_again(half_an_answer: str, query: str) -> None:
     """D38: it is no list and no event."""
-    async with (await logged_in()).aiohttp_session as session:
+    async with (await logged_in(half_an_answer)).aiohttp_session as session:
         with pytest.raises(aiohttp.ClientConnectionError, match="text/html"):
             await session.request(method="get", url=f"{half_an_answer}/page{query}")
 
 
 async def test_a_watch_is_begun_without_waiting_for_its_end(half_an_answer: str) -> None:
-    async with (await logged_in()).aiohttp_session as session, asyncio.timeout(60):
+    async with (await logged_in(half_an_answer)).aiohttp_session as session, asyncio.timeout(60):
         response = await session.request(method="get", url=f"{half_an_answer}?watch=true")
         assert await response.content.readany() == b'{"kind": '
         response.close()

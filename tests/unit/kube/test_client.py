@@ -359,3 +359,46 @@ async def test_behind_one_address_an_api_server_that_fails_is_left_for_another(
 def test_names_are_quoted_in_paths() -> None:
     roles = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole", False)
     assert roles.path("", "system:a?b#c").endswith("/clusterroles/system:a%3Fb%23c")
+
+
+@pytest.mark.parametrize(
+    ("status", "header", "write", "waits"),
+    [
+        (429, "2", True, [2] * 10),
+        (503, "25", False, [25, 25]),
+        (504, "1", True, []),
+        (429, "600", False, []),
+        (429, "soon", False, []),
+        (403, "1", False, []),
+    ],
+)
+async def test_retry_after_is_followed_within_the_timeout(
+    server, api, status, header, write, waits
+):
+    server.status, server.headers = status, {"Retry-After": header}
+    with pytest.raises(KubeError) as failed:
+        await (api.delete(REF) if write else api.server_version())
+    assert (failed.value.status, api._clock.slept) == (status, waits)
+    assert server.asked == server.asked[:1] * (len(waits) + 1)
+
+
+async def test_a_throttled_request_succeeds_after_the_wait(server, api):
+    async def sleep(_):
+        server.status = 200
+
+    api._clock.sleep = sleep
+    server.status, server.headers, server.bodies = 429, {"Retry-After": "1"}, [{}, {"major": "1"}]
+    assert await api.server_version() == {"major": "1"}
+
+
+async def test_credentials_do_not_follow_a_redirect_to_another_host(server, api):
+    server.status, server.headers = 307, {"Location": api.address.replace("127.0.0.1", "localhost")}
+    with pytest.raises(Unavailable, match="redirect"):
+        await api.server_version()
+    assert len(server.asked) == 1
+
+
+async def test_the_token_of_an_oidc_provider_is_used(tmp_path):
+    user = {"auth-provider": {"name": "oidc", "config": {"id-token": "e30.e30.c2ln"}}}
+    found = await load_access(write_config(tmp_path / "config", "https://api.invalid", user))
+    assert await found.authorization() == "Bearer e30.e30.c2ln"
