@@ -20,7 +20,7 @@ COPY requirements/run.txt /build/run.txt
 RUN --mount=type=secret,id=ca-certificates,target=/etc/ssl/certs/ca-certificates.crt \
     PIP_CERT=/etc/ssl/certs/ca-certificates.crt /opt/etcdmaint/bin/pip install \
         --quiet --no-cache-dir --disable-pip-version-check --no-compile \
-        --only-binary=:all: --require-hashes --requirement /build/run.txt \
+        --only-binary=:all: --no-deps --require-hashes --requirement /build/run.txt \
     && /opt/etcdmaint/bin/pip uninstall --quiet --yes pip setuptools
 COPY src/etcdmaint /opt/etcdmaint/lib/python3.11/site-packages/etcdmaint
 COPY deploy/etcdmaint /opt/etcdmaint/bin/etcdmaint

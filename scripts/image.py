@@ -10,24 +10,21 @@ from __future__ import annotations
 import argparse
 import contextlib
 import hashlib
-import io
-import json
 import os
 import platform
 import re
 import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT))
 
+from scripts import image_archive  # noqa: E402  # the path is needed first
 from tests.controlplane import cache  # noqa: E402  # the path is needed first
 
 REPOSITORY = "ghcr.io/etcdmaint/etcdmaint"
@@ -39,6 +36,7 @@ SOURCES = (
     "LICENSE",
     "requirements/run.txt",
     "scripts/image.py",
+    "scripts/image_archive.py",
     "scripts/slim_image.py",
     "src/etcdmaint",
 )
@@ -177,39 +175,10 @@ def _save_command(tool: str, path: Path) -> list[str]:
 
 
 def _make_universal(saved: Path, fresh: Path) -> None:
-    """Add to an OCI archive what `docker load` and containerd read, and leave out when it was made.
-
-    Containerd 1.6 would import it under a name with the day's date, and docker before 25 not at all.
-    """
-    with tarfile.open(saved) as source, tarfile.open(fresh, "w") as target:
-
-        def read(name: str) -> Any:
-            return json.load(source.extractfile(name) or io.BytesIO())
-
-        def write(name: str, size: int, content: io.IOBase | Any) -> None:
-            entry = tarfile.TarInfo(name)
-            entry.size = size
-            target.addfile(entry, content)
-
-        index = read("index.json")
-        described = index["manifests"][0]
-        described["annotations"] = {
-            "io.containerd.image.name": name(),
-            "org.opencontainers.image.ref.name": version(),
-        }
-        blob = "blobs/sha256/{}".format
-        manifest = read(blob(described["digest"].partition(":")[2]))
-        docker = {
-            "Config": blob(manifest["config"]["digest"].partition(":")[2]),
-            "RepoTags": [name()],
-            "Layers": [blob(layer["digest"].partition(":")[2]) for layer in manifest["layers"]],
-        }
-        for path, value in (("index.json", index), ("manifest.json", [docker])):
-            text = json.dumps(value).encode()
-            write(path, len(text), io.BytesIO(text))
-        for member in sorted(source.getmembers(), key=lambda each: each.name):
-            if member.isfile() and member.name not in {"index.json", "manifest.json"}:
-                write(member.name, member.size, source.extractfile(member))
+    try:
+        image_archive.rewrite(saved, fresh, name())
+    except ValueError as error:
+        raise CannotBuild(f"the saved archive holds no image in a known format: {error}") from None
 
 
 def _base(tool: str, log: Path) -> str:
