@@ -5,11 +5,12 @@ import os
 import socket
 import subprocess
 import sys
+from functools import partial
 
 import yaml
 
 from tests.cluster import objects
-from tests.compat import outputs, surface
+from tests.compat import kubernetes_outputs, outputs, surface
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.processes import wait_until
@@ -21,14 +22,7 @@ def record(root, folder, scratch):
     os.environ.update(PYTHONPATH=str(root / "src"), ETCDCTL_DIAL_TIMEOUT="20s")
     fields, values = {}, {}
     with outputs.scene(scratch) as places:
-
-        def run(command):
-            words = [sys.executable, "-m", "etcdmaint", *outputs.words(command, places)]
-            done = subprocess.run(words, capture_output=True, check=False)
-            if not done.stdout:
-                print(f"not recorded: {command}: {done.stderr.decode().strip()}")
-            return done.stdout
-
+        run = partial(_run, places)
         (folder / "scan.json").write_bytes(run("storage scan -o json {etcd}"))
         for command in outputs.COMMANDS:
             if output := run(f"{command} -o json"):
@@ -41,11 +35,30 @@ def record(root, folder, scratch):
             values[provider] = (
                 run(f"storage encode {flags}") or run(f"storage encrypt {flags}")
             ).hex()
-    surface.save(folder / "json.txt", fields)
+    surface.save(folder / "json.txt", fields | kubernetes_fields(scratch))
     with ControlPlane(scratch / "plane") as plane:
         stored = {"values": values, **_operated(root, plane)}
     text = yaml.safe_dump(stored, default_flow_style=None, width=120)
     (folder / "stored.yaml").write_text(text.replace(socket.gethostname(), "host"))
+
+
+def kubernetes_fields(scratch):
+    fields = {}
+    with ControlPlane(scratch / "outputs") as plane:
+        objects.install_crds(plane)
+        with kubernetes_outputs.scene(plane, "default") as places:
+            for command in kubernetes_outputs.COMMANDS:
+                if output := _run(places, f"{command} -o json"):
+                    fields |= outputs.fields(command, output)
+    return fields
+
+
+def _run(places, command):
+    words = [sys.executable, "-m", "etcdmaint", *outputs.words(command, places)]
+    done = subprocess.run(words, capture_output=True, check=False)
+    if not done.stdout:
+        print(f"not recorded: {command}: {done.stderr.decode().strip()}")
+    return done.stdout
 
 
 def _operated(root, plane):

@@ -6,7 +6,8 @@ import os
 import pytest
 
 from etcdmaint.cli import aliases
-from tests.compat import outputs, surface
+from tests.cluster.objects import install_crds
+from tests.compat import kubernetes_outputs, outputs, surface
 from tests.compat.outputs import VALUE
 from tests.kms_plugin import KmsPlugin
 from tests.unit.compression.encryption.files import document, entry, kms
@@ -31,14 +32,20 @@ def run(etcdmaint, places):
     return run
 
 
-def test_json_has_every_field_of_every_release(etcdmaint, tmp_path):
+@pytest.mark.cluster
+def test_json_has_every_field_of_every_release(etcdmaint, tmp_path, control_plane, namespace):
+    install_crds(control_plane)
     now = {}
-    with outputs.scene(tmp_path) as places:
-        for command in outputs.COMMANDS:
-            said = etcdmaint(*outputs.words(f"{command} -o json", places))
-            assert said.out, f"{command}: {said.err}"
-            for subject, facts in outputs.fields(command, said.out).items():
-                now[subject] = [*facts, *(fact.partition(":")[0] for fact in facts)]
+    for scene, commands in (
+        (outputs.scene(tmp_path), outputs.COMMANDS),
+        (kubernetes_outputs.scene(control_plane, namespace), kubernetes_outputs.COMMANDS),
+    ):
+        with scene as places:
+            for command in commands:
+                said = etcdmaint(*outputs.words(f"{command} -o json", places))
+                assert said.out, f"{command}: {said.err}"
+                for subject, facts in outputs.fields(command, said.out).items():
+                    now[subject] = [*facts, *(fact.partition(":")[0] for fact in facts)]
     for release in reversed(surface.releases()):
         then = surface.load(surface.RELEASES / release / "json.txt")
         surface.assert_explained(release, "json", surface.vanished(then, now))
