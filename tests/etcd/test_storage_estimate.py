@@ -73,7 +73,9 @@ def test_every_figure_on_the_way_there_comes_true(
     rewritten = {key: frame.encode(value) for key, value in values.items() if len(value) >= 1024}
     (at,) = [each for each in found["minSizes"] if each["minSize"] == 1024]
     assert at["framed"] == len(rewritten)
-    assert at["savedBytes"] == sum(len(values[key]) - len(new) for key, new in rewritten.items())
+    saved = sum(len(values[key]) - len(new) for key, new in rewritten.items())
+    # In another thread, ISA-L now and then compresses a value to a few bytes more or less.
+    assert at["savedBytes"] == pytest.approx(saved, abs=100)
     plant(cluster, rewritten.items())
     wait_until(lambda: member.status().db_size >= file["peak"] * 0.97, "the peak", 60.0)
     assert member.status().db_size == pytest.approx(file["peak"], rel=0.03)

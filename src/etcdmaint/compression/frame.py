@@ -140,6 +140,8 @@ def encode(plaintext: bytes) -> bytes:
 
     Empty plaintexts and those that begin with a zero byte are always verbatim. The result is at
     most nine bytes longer than the plaintext. Raises PlaintextTooLarge above MAX_PLAINTEXT_BYTES.
+
+    Compare plaintexts, not frames: in rare cases, another thread gets another stream from ISA-L.
     """
     size = len(plaintext)
     if size > MAX_PLAINTEXT_BYTES:

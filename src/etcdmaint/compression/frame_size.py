@@ -24,7 +24,7 @@ _MOST_LOST: Final = 40
 
 
 def gateway_frame_size(plaintext: bytes) -> int:
-    """The exact size of the frame that a gateway writes."""
+    """The size of the frame that a gateway writes."""
     return len(encode(plaintext))
 
 
