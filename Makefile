@@ -10,7 +10,7 @@ export NODE
 PROGRAMS := etcd etcdctl kube-apiserver-1.38 kubectl helm
 TEST_PROGRAMS := --all
 MINUTES ?= 5
-WORKERS ?= 2
+WORKERS ?= 3
 
 .PHONY: help install doctor programs node test unit check format demo image release bench fuzz docs clean
 
@@ -32,13 +32,16 @@ $(STAMP): requirements/dev.txt pyproject.toml
 
 programs: install ## Find or build etcd, kube-apiserver and the other servers
 	@$(BIN)/python -m tests.controlplane.build $(TEST_PROGRAMS)
+	@$(BIN)/python -m tests.controlplane.gosource
 
 # As root in CI, or with NODE=1, it installs the Debian packages that are missing.
 node: install
 	@$(BIN)/python -m tests.node --prepare
 
+# Tests mostly wait for servers, so there are more workers than two cores. They start hundreds of Python
+# processes, which need byte code.
 test: programs node ## Install and run every test; NODE=1 installs what a real node needs, NODE=0 leaves it out
-	@$(BIN)/python -m pytest -n $(WORKERS) --dist loadfile --no-loadscope-reorder tests
+	@PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile --no-loadscope-reorder --durations=30 tests
 
 # What pytest makes of the assertions is kept: making it anew takes an eighth of a run.
 unit: install ## Run only the quick tests that need no server

@@ -101,7 +101,7 @@ def servers() -> Finding:
     there = len(wanted) - len(missing)
     state = f"{there} of {len(wanted)} programs are there; {folder} has {free:.0f} GB free"
     if missing:
-        state += "; to build: " + " ".join(missing) + " (10 to 15 min once, on two cores)"
+        state += "; to build: " + " ".join(missing) + " (about 30 min once for all, on two cores)"
     if free < needed:
         return Finding(
             "servers",

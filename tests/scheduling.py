@@ -6,9 +6,9 @@ import pytest
 from xdist.scheduler import LoadFileScheduling
 
 _NODE = "tests/node/"
-# The longest first, so that the workers end together. The node keeps a core busy: beside it run the
-# tests that mostly wait. Those that only compute come last, where they delay no server.
-_ORDER = (_NODE, "tests/etcd/", "tests/cluster/", "tests/release/", "")
+# The longest first, so that the workers end together. The short timeouts of tests/etcd come after
+# the node has ended. Tests that only compute come last, where they delay no server.
+_ORDER = (_NODE, "tests/cluster/", "tests/etcd/", "tests/release/", "")
 
 
 class _OneNode(LoadFileScheduling):

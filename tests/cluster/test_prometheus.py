@@ -130,9 +130,7 @@ def operator(
 
 @pytest.fixture
 def prometheus(operator: OperatorProcess, tmp_path: Path) -> Iterator[Prometheus]:
-    program = build.find("prometheus")
-    if program is None:
-        pytest.skip("no prometheus: python -m tests.controlplane.build prometheus")
+    program = build.program("prometheus")
     with Ports() as ports:
         running = Prometheus(program, ports.take(), tmp_path, operator)
         running.server.start()

@@ -21,6 +21,7 @@ import time
 from pathlib import Path
 
 from . import cache, golang
+from .debian import NoPackage
 from .golang import NoGo, Say
 from .programs import PROGRAMS, Program
 
@@ -113,6 +114,12 @@ def _built(wanted: Program, say: Say) -> Path:
     path, go, flags = _place(wanted)
     with cache.exclusive(path.parent, say):
         # The one who held the lock before may have built just this.
+        if wanted.debian and not path.exists():
+            say(f"{wanted.name}: taking it from Debian's package {wanted.debian.version}")
+            try:
+                wanted.debian.extract(path)
+            except NoPackage as error:
+                say(f"{wanted.name}: {error}")
         if not path.exists():
             _build(wanted, go, flags, path, say)
     return path

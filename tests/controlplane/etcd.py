@@ -151,8 +151,10 @@ class EtcdCluster(Startable):
         stdin: str | None = None,
     ) -> subprocess.CompletedProcess[str]:
         """Run etcdctl against one member, or against all of them."""
+        # Its own 2 s and 5 s are too short on a busy machine. A later flag wins.
+        patience = ("--dial-timeout=20s", "--command-timeout=30s") if check else ()
         return subprocess.run(
-            self.etcdctl_command(*arguments, member=member),
+            self.etcdctl_command(*patience, *arguments, member=member),
             check=check,
             timeout=timeout,
             input=stdin,

@@ -12,6 +12,16 @@ import sys
 from pathlib import Path
 
 from tests.controlplane import cache, golang
+from tests.controlplane.programs import MODULES
+
+# What `make test` builds first, and with which pins: a compiler beside the tests delays their servers.
+_OF_THE_TESTS = {
+    "cluster/encryption_oracle.go": "kubernetes",
+    "controlplane/go/crdcheck/main.go": "crdcheck",
+    "etcd/steady_writer.go": "etcd37",
+    "node/pause.go": "etcd37",
+    "released/library.go": "kubernetes138",
+}
 
 
 def go_program(source: Path, module: Path) -> Path:
@@ -42,3 +52,8 @@ def go_program(source: Path, module: Path) -> Path:
 
 def _say(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
+
+
+if __name__ == "__main__":
+    for _source, _module in _OF_THE_TESTS.items():
+        go_program(Path(__file__).parents[1] / _source, MODULES / _module)

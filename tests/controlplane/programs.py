@@ -9,10 +9,18 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
+from .debian import Package
+
 MODULES = Path(__file__).parent / "go"
 
 _KUBERNETES_VERSION = "1.37.2"
 _KUBERNETES_STAMP = "k8s.io/component-base/version"
+# Debian 12, amd64.
+_PROMETHEUS = Package(
+    "prometheus",
+    "2.42.0+ds-5+deb12u1",
+    "81d59a24fce84f7fbe97a45a4f2914b6a5881b5cd1db2a6a0e129e515e1a5f55",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +41,8 @@ class Program:
     tags: str = ""
     # True where any version will do and a distribution's own copy is as good as ours.
     from_path: bool = False
+    # Taken instead of a build, where the machine's apt sources have it.
+    debian: Package | None = None
     # What `--all` leaves out: only some tests ask for it, and not every machine can run them.
     on_demand: bool = False
     # The commit of a release whose tag is no module version.
@@ -123,7 +133,7 @@ PROGRAMS: dict[str, Program] = {
             240,
             "-X github.com/prometheus/common/version.Version=3.13.3",
             from_path=True,
-            on_demand=True,
+            debian=_PROMETHEUS,
         ),
         Program(
             "prometheus",
@@ -136,7 +146,7 @@ PROGRAMS: dict[str, Program] = {
             # Without the clients of every cloud: the tests name their targets.
             tags="remove_all_sd",
             from_path=True,
-            on_demand=True,
+            debian=_PROMETHEUS,
         ),
     )
 }

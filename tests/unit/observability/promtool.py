@@ -5,24 +5,16 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from tests.controlplane import build
 
 
 def promtool() -> Path:
-    """The program; skips the test where there is none."""
-    found = build.find("promtool")
-    if found is None:
-        pytest.skip(
-            "no promtool: it is neither on the PATH (Debian's package prometheus has it) nor built "
-            "(python -m tests.controlplane.build promtool)"
-        )
-    return found
+    """The program."""
+    return build.program("promtool")
 
 
 def complaints(scrape: str) -> str:
-    """Everything that `promtool check metrics` says; skips the test where there is no promtool."""
+    """Everything that `promtool check metrics` says."""
     done = subprocess.run(
         [str(promtool()), "check", "metrics"],
         input=scrape,
