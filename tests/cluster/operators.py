@@ -23,6 +23,8 @@ from tests.nameless import NAMELESS
 
 ROOT = Path(__file__).parents[2]
 LEASE = "etcdmaint"
+CROWD = int(os.environ.get("ETCDMAINT_CROWD", "20"))
+"""More objects than the eight that the operator works on at once. `make bench` takes 100."""
 # What tests need not wait for; what each of them is about it sets itself.
 QUICK: dict[str, Any] = {
     "gate_interval": 0.5,

@@ -257,7 +257,7 @@ def test_with_nothing_but_the_charts_crds_the_first_minute_has_no_warning(
     assert [line["kind"] for line in absent] == ["EtcdCluster"]
 
 
-def test_the_names_of_a_live_scrape_are_those_of_the_reference(
+def test_a_live_scrape_has_the_names_of_the_reference_and_passes_promtool(
     replicas: tuple[Replica, Replica],
 ) -> None:
     known = documented().keys()
@@ -267,10 +267,6 @@ def test_the_names_of_a_live_scrape_are_those_of_the_reference(
         ours = {name for name in served if not name.startswith(("process_", "python_"))}
         assert ours <= known
         assert len(ours) > 15
-
-
-def test_promtool_has_nothing_to_say_of_a_live_scrape(replicas: tuple[Replica, Replica]) -> None:
-    for replica in replicas:
         assert complaints(replica.get("/metrics")[1]) == ""
 
 

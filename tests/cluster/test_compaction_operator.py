@@ -83,7 +83,7 @@ def test_two_connections_to_one_etcd_share_one_compactor_from_first_to_last(
         "spec": {"replicas": 1, "version": "3.7.3", "storage": {"size": "8Gi"}},
     }
     plane.api.request("POST", scope, wrong)
-    operator = start_operator()
+    operator = start_operator(connection_intervals={"interval": 2.0})
 
     until(lambda: compacting(plane, namespace) == "Starting", "held")
     until(lambda: "InvalidCompactionInterval" in events_of(plane, namespace, "foreign"), "told")
@@ -188,7 +188,7 @@ def test_a_cluster_full_of_history_is_healed_by_the_operator_alone(
 ) -> None:
     """C8, C14, D40, P21, P22: NOSPACE by history; compacted without the election, defragmented, disarmed."""
     etcd = etcd_cluster_factory(quota_backend_bytes=16 * MIB)
-    operator = start_operator()
+    operator = start_operator(connection_intervals={"interval": 2.0, "retry": 2.0})
     connect(plane, namespace, etcd, compaction={"interval": "10s"})
     until(lambda: rounds(operator, "bootstrap"), "takes part")
     fill_with_history(etcd)

@@ -26,7 +26,7 @@ from tests.cluster.objects import (
     status_of,
 )
 from tests.cluster.operator_proxy import ApiProxy, Write
-from tests.cluster.operators import OperatorProcess, grant_everywhere, until
+from tests.cluster.operators import CROWD, OperatorProcess, grant_everywhere, until
 from tests.cluster.turns import filled, first_turn_stalled, in_flight
 from tests.cluster.version_proxy import VersionProxy
 from tests.controlplane.apiserver import ControlPlane
@@ -80,7 +80,7 @@ def _at(field: str) -> Any:
 
 
 @pytest.mark.timeout(900)
-def test_a_hundred_runs_at_once_are_all_carried_out_one_after_another(
+def test_many_runs_at_once_are_all_carried_out_one_after_another(
     plane: ControlPlane,
     namespace: str,
     start_operator: OperatorFactory,
@@ -93,7 +93,7 @@ def test_a_hundred_runs_at_once_are_all_carried_out_one_after_another(
     operator = start_operator(timing={"queue_interval": 0.3, "commit_interval": 0.05})
     threads = [
         threading.Thread(target=ask, args=(plane, namespace), kwargs={"name": f"run-{n:03}"})
-        for n in range(100)
+        for n in range(CROWD)
     ]
     for thread in threads:
         thread.start()
@@ -103,10 +103,10 @@ def test_a_hundred_runs_at_once_are_all_carried_out_one_after_another(
     def over() -> bool:
         phases = [run.get("status", {}).get("phase", "") for run in runs(plane, namespace)]
         assert phases.count("Running") <= 1, phases
-        return len(phases) == 100 and set(phases) == {"Complete"}
+        return len(phases) == CROWD and set(phases) == {"Complete"}
 
     until(over, "all are over", 800)
-    assert defragmentations(etcd) == [100]
+    assert defragmentations(etcd) == [CROWD]
     until(lambda: operator.probe("healthz") == 200, "well")
     assert operator.complaints() == []
 

@@ -36,11 +36,6 @@ COPIES = 300
 FAST = "--limit-rate=0"
 
 
-@pytest.fixture
-def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> CommandLine:
-    return CommandLine(capsys, monkeypatch)
-
-
 @pytest.fixture(scope="module", params=["3.7", "3.6"])
 def stored(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory

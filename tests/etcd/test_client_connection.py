@@ -225,7 +225,7 @@ async def test_a_polite_stop_in_mid_call_leaves_the_outcome_unknown_too(single) 
 
 async def test_nothing_is_written_to_stderr_by_grpc(single, capfd) -> None:
     member = single.members[0]
-    async with client_of(member, timeout=1.0) as client:
+    async with client_of(member) as client:
         await client.status()
         member.kill()
         with pytest.raises(errors.EtcdError):

@@ -359,7 +359,7 @@ def test_when_etcd_goes_away_in_the_middle_the_scan_fails_with_the_reason(
     planted = {b"/registry/pods/b/%03d" % number: objects.DEFLATED for number in range(40)}
     planted |= {b"/registry/pods/a/%d" % number: b"x" * 1_000_000 for number in range(20)}
     plant(cluster, planted.items())
-    scanning = running(cluster, "--limit-rate=1Mi")
+    scanning = running(cluster, "--limit-rate=1Mi", "--patience=2s")
     first_line(scanning)
     cluster.members[0].kill()
     out, err = scanning.communicate(timeout=60)
