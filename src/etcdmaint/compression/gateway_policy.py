@@ -46,6 +46,11 @@ def records_prefix(prefix: str) -> bytes:
     return f"{_root(prefix)}gateways/".encode()
 
 
+def markers_prefix(prefix: str) -> bytes:
+    """The prefix of one key for each resource that may hold compressed values. They outlast the policy."""
+    return f"{_root(prefix)}compressed/".encode()
+
+
 def _root(prefix: str) -> str:
     return f"/etcdmaint.io/gateway/{prefix.strip('/')}".rstrip("/") + "/"
 
@@ -54,13 +59,15 @@ def _root(prefix: str) -> str:
 class GatewayRecord:
     """What a gateway reports. The operator shows it, and no safety depends on it.
 
-    `probes` counts how often API servers have asked this gateway for PROBE, by key.
+    `probes` counts how often API servers have asked this gateway for PROBE, by key. `damaged_at` has, by
+    resource, the Unix time at which a value last did not survive compression.
     """
 
     name: str
     version: str
     policy_revision: int = 0
     probes: Mapping[str, int] = field(default_factory=dict)
+    damaged_at: Mapping[str, int] = field(default_factory=dict)
 
     @classmethod
     def parse(cls, data: bytes) -> Self | None:
@@ -69,7 +76,10 @@ class GatewayRecord:
             found = json.loads(data)
             probes = {str(key): int(number) for key, number in found["probes"].items()}
             name, version = str(found["name"]), str(found["version"])
-            return cls(name, version, int(found["policyRevision"]), probes) if name else None
+            damaged = {str(key): int(at) for key, at in found.get("damagedAt", {}).items()}
+            return (
+                cls(name, version, int(found["policyRevision"]), probes, damaged) if name else None
+            )
         except _UNREADABLE:
             return None
 
@@ -80,6 +90,7 @@ class GatewayRecord:
             "version": self.version,
             "policyRevision": self.policy_revision,
             "probes": self.probes,
+            **({"damagedAt": self.damaged_at} if self.damaged_at else {}),
         }
         return json.dumps(found).encode()
 
@@ -89,7 +100,8 @@ class GatewayPolicy:
     """Which values gateways verify, by a policy file, and of which resources they store them compressed.
 
     `owner` is the UID of Namespace kube-system of the cluster that writes it. `largest_value` is the longest
-    value, in bytes, that etcd still takes when it is written back as it was.
+    value, in bytes, that etcd still takes when it is written back as it was. `paused` is for the operator:
+    the resources that were compressed until an API server read past the gateways.
     """
 
     file: bytes = field(repr=False)
@@ -97,6 +109,7 @@ class GatewayPolicy:
     owner: str = ""
     largest_value: int = MAX_PLAINTEXT_BYTES
     policy: Policy = field(default_factory=Policy.absent, repr=False)
+    paused: tuple[str, ...] = ()
 
     @classmethod
     def parse(cls, data: bytes) -> Self:
@@ -106,6 +119,7 @@ class GatewayPolicy:
             known, compress = found["frameFormat"], tuple(map(str, found["compress"]))
             owner, largest = str(found["owner"]), int(found["largestValue"])
             file = found["file"].encode()
+            paused = tuple(map(str, found.get("paused", ())))
         except _UNREADABLE:
             raise InvalidInput("policy", "this release cannot read the policy in etcd") from None
         if known != FRAME_FORMAT:
@@ -118,13 +132,14 @@ class GatewayPolicy:
             selector: replace(rule, ceiling=min(rule.ceiling, largest))
             for selector, rule in policy.selected.items()
         }
-        return cls(file, compress, owner, largest, replace(policy, selected=selected))
+        return cls(file, compress, owner, largest, replace(policy, selected=selected), paused)
 
     def render(self) -> bytes:
         """What `parse` reads."""
         found = {
             "frameFormat": FRAME_FORMAT,
             "compress": self.compress,
+            **({"paused": self.paused} if self.paused else {}),
             "owner": self.owner,
             "largestValue": self.largest_value,
             # Gateways of earlier releases know only the draft's name for the list of entries.

@@ -4,8 +4,7 @@ A gateway changes the size of what it passes on, so flow control, SETTINGS, PING
 headers end at each connection. What is to be sent on a stream waits there as a queue of outputs, and an output
 makes its bytes only when the peer takes them: memory follows from the peer's windows, not from what is stored.
 
-hpack reads and writes header blocks. h2 would do the rest, but takes longer for one call than all of the
-gateway.
+h2 would do this, but takes longer for one call than all of the gateway.
 This module knows nothing of gRPC, nor of the other connection.
 """
 
@@ -18,12 +17,13 @@ from collections import deque
 from collections.abc import Collection, Generator
 from dataclasses import dataclass, field
 from enum import IntEnum
-from functools import lru_cache
 from typing import Any, Final, cast
 
 import hpack
 
-Headers = tuple[tuple[bytes, bytes], ...]
+from etcdmaint.gateway.headers import MOST_HEADER_BYTES, BlockDecoder, encode_header
+from etcdmaint.gateway.headers import Headers as Headers
+
 Piece = tuple["bytes | bytearray | memoryview | Headers", bool]
 """Data or headers to send, and whether the stream ends with them."""
 Output = Piece | Generator[Piece, None, None]
@@ -48,9 +48,11 @@ _CONNECTION_WINDOW: Final = 1 << 30
 # Of one stream before another one's turn, and of all before the event loop's.
 _TURN: Final = 1 << 16
 _ROUND: Final = 1 << 18
-_MOST_HEADER_BYTES: Final = 1 << 16
-_MOST_BLOCKS_KNOWN: Final = 256
 _PING_BODY: Final = b"etcdmain"
+# grpc-go sizes its windows by this ping, and sends the next one with the first data after the answer. Answered
+# at once, it doubles the reads and writes of a call.
+_BANDWIDTH_PING: Final = bytes((2, 4, 16, 16, 9, 14, 7, 7))
+_BANDWIDTH_PING_DELAY: Final = 0.05
 
 
 class ErrorCode(IntEnum):
@@ -93,42 +95,17 @@ class Stream:
     """What the connection's user keeps here."""
 
 
-_ENCODER: Final = hpack.Encoder()
-
-
-@lru_cache(maxsize=4096)
-def _encoded(name: bytes, value: bytes) -> bytes:
-    """A header that touches no table of the peer's, and so has the same bytes on every connection."""
-    return _ENCODER.encode([hpack.NeverIndexedHeaderTuple(name, value)], huffman=False)
-
-
-class HeaderReader:
-    """Follows the peer's table of headers. Blocks that change nothing there are read once."""
-
-    def __init__(self) -> None:
-        self._decoder = hpack.Decoder(max_header_list_size=_MOST_HEADER_BYTES)
-        self._known: dict[bytes, Headers] = {}
+class HeaderReader(BlockDecoder):
+    """Reads the header blocks of a connection."""
 
     def read(self, block: bytes) -> Headers:
         """Raises ProtocolError."""
-        known = self._known.get(block)
-        if known is not None:
-            return known
-        entries = self._decoder.header_table.dynamic_entries
-        newest, count = (entries[0] if entries else None), len(entries)
         try:
-            found = cast("Headers", tuple(self._decoder.decode(block, raw=True)))
+            return self.decode(block)
         except hpack.HPACKError:
             raise ProtocolError(
                 ErrorCode.COMPRESSION_ERROR, "a header block cannot be read"
             ) from None
-        entries = self._decoder.header_table.dynamic_entries
-        if (entries[0] if entries else None) is not newest or len(entries) != count:
-            # What a block means follows from the table.
-            self._known.clear()
-        elif len(self._known) < _MOST_BLOCKS_KNOWN:
-            self._known[block] = found
-        return found
 
 
 class Http2Connection(asyncio.Protocol):
@@ -362,7 +339,7 @@ class Http2Connection(asyncio.Protocol):
                 raise ProtocolError(ErrorCode.PROTOCOL_ERROR, "a continuation of nothing")
             _, began, before = self._block
             block = before + block
-            if len(block) > _MOST_HEADER_BYTES:
+            if len(block) > MOST_HEADER_BYTES:
                 raise ProtocolError(ErrorCode.PROTOCOL_ERROR, "a header block is too long")
         else:
             if flags & _PADDED:
@@ -402,7 +379,9 @@ class Http2Connection(asyncio.Protocol):
             if not flags & _ACK:
                 self._take_settings(body)
         elif kind == _PING and len(body) == 8:
-            if not flags & _ACK:
+            if not flags & _ACK and body == _BANDWIDTH_PING:
+                self._loop.call_later(_BANDWIDTH_PING_DELAY, self._write, _PING, _ACK, 0, body)
+            elif not flags & _ACK:
                 self._write(_PING, _ACK, 0, body)
             elif self._ping is not None and not self._ping.done():
                 self._ping.set_result(None)
@@ -524,7 +503,7 @@ class Http2Connection(asyncio.Protocol):
         self.on_closed(stream)
 
     def _write_headers(self, stream: Stream, headers: Headers, end: bool) -> None:
-        block = b"".join([_encoded(name, value) for name, value in headers])
+        block = b"".join(map(encode_header, headers))
         kind, flags = _HEADERS, _END_STREAM if end else 0
         while len(block) > _LARGEST_FRAME:
             self._write(kind, flags, stream.id, block[:_LARGEST_FRAME])

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
-from grpc import StatusCode
+from grpc import StatusCode as StatusCode
 
 from etcdmaint.compression.frame import ChecksumMismatch, plaintext_length, varint
 from etcdmaint.compression.protobuf import spans

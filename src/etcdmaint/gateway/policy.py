@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import logging
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
@@ -56,6 +57,7 @@ class ValueTransformer:
         """The prefix of the gateways' records."""
         self.probes: dict[str, int] = {}
         """As `GatewayRecord` has them."""
+        self.damaged_at: dict[str, int] = {}
         self.record_changed = asyncio.Event()
         """Set when the record of this gateway has to be written again."""
         self._prefix = prefix.encode()
@@ -114,6 +116,8 @@ class ValueTransformer:
             frame = framed(transformer, put.value, put.key)
         except FrameError:
             self._metrics.verified(transformer.resource, intact=False)
+            self.damaged_at[transformer.resource] = int(time.time())
+            self.record_changed.set()
             log.error(
                 "a value does not survive compression", extra={"resource": transformer.resource}
             )
@@ -191,7 +195,9 @@ class PolicyFollower:
         lease, seconds = await member.lease_grant(_RECORD_SECONDS)
         while True:
             values.record_changed.clear()
-            record = GatewayRecord(self._name, __version__, values.revision, values.probes)
+            record = GatewayRecord(
+                self._name, __version__, values.revision, values.probes, values.damaged_at
+            )
             await member.put(key, record.render(), lease=lease)
             # An API server could be made to ask for the probe all the time.
             await asyncio.sleep(_LEAST_PAUSE)

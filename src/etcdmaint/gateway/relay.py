@@ -3,9 +3,6 @@
 Everything else passes by its meaning: streams, metadata, trailers, resets. The member is the client's choice,
 so nothing is retried, cached or answered for etcd, and where the member cannot be reached the connection ends,
 which a client of etcd understands.
-
-What is held of messages is bounded for each connection: what fits into the streams' own windows, 4 MiB of
-messages that do not, and one that is larger still.
 """
 
 from __future__ import annotations
@@ -19,10 +16,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 from urllib.parse import quote
 
+from etcdmaint.gateway.buffering import HELD as HELD
+from etcdmaint.gateway.buffering import Budget as Budget
+from etcdmaint.gateway.buffering import MessageReader as MessageReader
+from etcdmaint.gateway.buffering import Reservation as Reservation
 from etcdmaint.gateway.http2 import ErrorCode, Headers, Http2Connection, Piece, Stream
+from etcdmaint.gateway.identity import refusal, without_rights
 from etcdmaint.gateway.messages import (
     ANSWERS,
-    PREFIX,
     REQUESTS,
     STATUS_NAMES,
     CallFailed,
@@ -34,139 +35,11 @@ if TYPE_CHECKING:
     from etcdmaint.gateway.policy import ValueTransformer
     from etcdmaint.observability.gateway import GatewayMetrics
 
-HELD: Final = 4 << 20
-"""Bytes of messages larger than a stream's window that a connection holds beside one larger still."""
 PING_INTERVAL: Final = 30.0
 PING_TIMEOUT: Final = 10.0
 
 _ANY_STREAM: Final = (1 << 31) - 1
 _COMPRESSION: Final = b"grpc-accept-encoding"
-
-
-@dataclass(slots=True, eq=False)
-class Reservation:
-    """What a message takes beyond the window of its stream; `allow` lets the peer send so many bytes."""
-
-    size: int
-    allow: Callable[[int], None]
-    allowed: bool = False
-
-
-class Budget:
-    """Bounds the messages of a connection that do not fit into the window of their stream."""
-
-    def __init__(self) -> None:
-        self._small = self._large = 0
-        self._waiting: list[Reservation] = []
-
-    @property
-    def held(self) -> int:
-        """Bytes."""
-        return self._small + self._large
-
-    def reserve(self, size: int, allow: Callable[[int], None]) -> Reservation:
-        """Call `allow` once there is room for so many bytes, which may be now."""
-        room = Reservation(size, allow)
-        self._waiting.append(room)
-        self._share_out()
-        return room
-
-    def release(self, room: Reservation) -> int:
-        """Give room back; how many bytes were allowed for it."""
-        if not room.allowed:
-            self._waiting.remove(room)
-            return 0
-        if room.size > HELD:
-            self._large = 0
-        else:
-            self._small -= room.size
-        self._share_out()
-        return room.size
-
-    def _share_out(self) -> None:
-        full = False
-        for room in tuple(self._waiting):
-            if room.size > HELD:
-                if self._large:
-                    continue
-                self._large = room.size
-            elif full or self._small + room.size > HELD:
-                # None overtakes it, or it would wait for ever.
-                full = True
-                continue
-            else:
-                self._small += room.size
-            self._waiting.remove(room)
-            room.allowed = True
-            room.allow(room.size)
-
-
-class MessageReader:
-    """Gathers the messages that arrive on a stream, and has the peer send as much more as they need."""
-
-    __slots__ = ("_budget", "_buffer", "_connection", "_held", "_need", "_room", "_stream")
-
-    def __init__(self, connection: Http2Connection, stream: Stream, budget: Budget) -> None:
-        self._connection = connection
-        self._stream = stream
-        self._budget = budget
-        self._buffer = bytearray()
-        self._need = PREFIX
-        self._room: Reservation | None = None
-        # Of the messages that are whole and have not left, in their order.
-        self._held: list[tuple[int, Reservation | None]] = []
-
-    def add(self, data: bytes) -> list[bytes | bytearray]:
-        """The messages that are whole now."""
-        size = len(data)
-        if (
-            not self._buffer
-            and size >= PREFIX
-            and size == PREFIX + int.from_bytes(data[1:5], "big")
-        ):
-            self._held.append((size, None))
-            return [data]
-        buffer = self._buffer
-        buffer += data
-        found: list[bytes | bytearray] = []
-        while len(buffer) >= self._need:
-            need = PREFIX + int.from_bytes(buffer[1:5], "big")
-            if len(buffer) < need:
-                self._need = need
-                missing = need - len(buffer) - self._stream.receive_window
-                if missing > 0:
-                    grant = partial(self._connection.grant, self._stream)
-                    self._room = self._budget.reserve(missing, grant)
-                break
-            # Most often nothing follows: a large message is not copied.
-            rest = buffer[need:]
-            del buffer[need:]
-            found.append(buffer)
-            self._held.append((need, self._room))
-            buffer, self._need, self._room = rest, PREFIX, None
-        self._buffer = buffer
-        return found
-
-    def taken(self) -> None:
-        """The oldest message has left: the peer may send as much again."""
-        if self._held:
-            size, room = self._held.pop(0)
-            if room is not None:
-                size -= self._budget.release(room)
-            self._connection.taken(self._stream, size)
-
-    def rest(self) -> bytes:
-        """What there is of a message that is not whole."""
-        return bytes(self._buffer)
-
-    def close(self) -> None:
-        """Nothing of this stream is wanted any more."""
-        rooms = [self._room, *(room for _, room in self._held)]
-        self._held.clear()
-        self._room = None
-        for room in rooms:
-            if room is not None:
-                self._budget.release(room)
 
 
 @dataclass(slots=True, eq=False)
@@ -191,7 +64,7 @@ class _Client(Http2Connection):
 
     def __init__(self, relay: Relay) -> None:
         super().__init__(client=False)
-        self.budget = Budget()
+        self.budget = Budget(self._loop)
         self._relay = relay
 
     def on_headers(self, stream: Stream, headers: Headers, end: bool) -> None:
@@ -264,7 +137,7 @@ class _Member(Http2Connection):
 
     def __init__(self, relay: Relay, scheme: bytes) -> None:
         super().__init__(client=True)
-        self.budget = Budget()
+        self.budget = Budget(self._loop)
         self.got_settings = asyncio.Event()
         self._relay = relay
         self._scheme = scheme
@@ -273,11 +146,16 @@ class _Member(Http2Connection):
     def begin(self, call: Call) -> None:
         """Send the headers of a call."""
         # A compressed answer could not be looked into; etcd's own scheme decides whose certificate it sees.
+        scheme = b":scheme", self._scheme
         headers = tuple(
-            (name, self._scheme if name == b":scheme" else value)
-            for name, value in call.headers
-            if name != _COMPRESSION
+            [
+                scheme if each[0] == b":scheme" else each
+                for each in call.headers
+                if each[0] != _COMPRESSION
+            ]
         )
+        if self._relay.unlisted_name is not None:
+            headers = without_rights(headers)
         call.member = self.open(headers)
         call.member.call = call
         if call.path in ANSWERS:
@@ -291,6 +169,11 @@ class _Member(Http2Connection):
             return
         self._release_headers(call)
         if end:
+            name = self._relay.unlisted_name
+            if name is not None and (refused := refusal(name, headers)):
+                start = tuple(each for each in headers if not each[0].startswith(b"grpc-"))
+                client.send(call.client, (start + self.give_up(call, refused), True))
+                return
             if call.answers is not None and (rest := call.answers.rest()):
                 # Half a message: the client sees that it is cut off, whatever the trailers say.
                 client.send(call.client, (rest, False))
@@ -395,6 +278,8 @@ class Relay:
         self.draining = False
         self.closed = asyncio.Event()
         self.why = ""
+        self.unlisted_name: str | None = None
+        """The name in the client's certificate, if it may not use the gateway's rights."""
 
     async def run(self) -> None:
         """Begin to take calls, and watch over the member's connection until one of the two ends."""

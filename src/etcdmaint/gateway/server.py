@@ -1,7 +1,7 @@
 """`etcdmaint gateway run`: listens for each etcd member, and ends without cutting off a call.
 
-Each incoming connection gets one of its own to the member. Certificates are read anew for every connection, so
-that renewed ones count without a restart.
+Each incoming connection gets one of its own to the member. Certificates are read again when their files
+change, so that renewed ones count without a restart.
 """
 
 from __future__ import annotations
@@ -20,12 +20,14 @@ from pathlib import Path
 from typing import Final
 
 from etcdmaint.errors import EtcdmaintError, InvalidInput
-from etcdmaint.etcd.access import Access
+from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.file_limit import raise_file_limit
+from etcdmaint.gateway.identity import certificate_name, peer_name
 from etcdmaint.gateway.policy import PolicyFollower, ValueTransformer
-from etcdmaint.gateway.relay import Relay
+from etcdmaint.gateway.relay import PING_TIMEOUT, Relay
+from etcdmaint.gateway.tls import TlsTransport, handshake
 from etcdmaint.observability import gateway as metrics
 from etcdmaint.observability.http import application, serving
 from etcdmaint.observability.logging import LogFormat, configure
@@ -53,7 +55,7 @@ class Listener:
 class GatewayOptions:
     """Every flag of `etcdmaint gateway run`.
 
-    `access` and `server_tls` read the certificates anew at each call, and raise InvalidInput.
+    `access` and `server_tls` return the current certificates, and raise InvalidInput.
     """
 
     listeners: Sequence[Listener]
@@ -62,6 +64,7 @@ class GatewayOptions:
     prefix: str
     listen_address: str
     log_format: str
+    allowed_client_names: Sequence[str] = ()
 
 
 class Gateway:
@@ -159,44 +162,65 @@ class Gateway:
 
     async def _let_in(self, relay: Relay, listener: Listener, sock: socket.socket) -> None:
         """Take the client's connection over."""
-        loop = asyncio.get_running_loop()
-        context = None
-        try:
-            address = listener.address
-            if self._options.server_tls and isinstance(address, Endpoint) and address.secure:
-                context = self._options.server_tls()
-        except InvalidInput:
-            sock.close()
-            raise
-        # From here on the socket is asyncio's, and so is its end.
-        transport, _ = await loop.connect_accepted_socket(lambda: relay.client, sock, ssl=context)
-        _check_protocol(transport)
+        options, address = self._options, listener.address
+        if not (options.server_tls and isinstance(address, Endpoint) and address.secure):
+            await asyncio.get_running_loop().connect_accepted_socket(lambda: relay.client, sock)
+            return
+        with sock:
+            tls = options.access().tls
+            own = certificate_name(tls.certificate) if tls and tls.certificate else ""
+            secured = await handshake(sock, options.server_tls())
+        name = peer_name(secured)
+        if name not in (own, *options.allowed_client_names):
+            relay.unlisted_name = name
+        TlsTransport(secured, relay.client)
 
     async def _reach(self, relay: Relay, listener: Listener) -> None:
         """Connect to the member, unless the client has gone."""
         if relay.closed.is_set():
             raise ConnectionError(relay.why)
-        loop = asyncio.get_running_loop()
         access, member = self._options.access(), listener.member
-        dialled = access.address_map.resolve(member)
-        context = name = None
-        if access.tls is not None:
-            context, name = access.tls.context(), access.tls.server_name or member.host
-            context.set_alpn_protocols(["h2"])
-        transport, _ = await loop.create_connection(
-            lambda: relay.member, dialled.host, dialled.port, ssl=context, server_hostname=name
-        )
-        _check_protocol(transport)
+        sock = await dial(access.address_map.resolve(member))
+        if access.tls is None:
+            await asyncio.get_running_loop().create_connection(lambda: relay.member, sock=sock)
+        else:
+            with sock:
+                name = access.tls.server_name or member.host
+                TlsTransport(await handshake(sock, _client_tls(access.tls), name), relay.member)
         await relay.member.got_settings.wait()
         if relay.closed.is_set():
             raise ConnectionError(relay.why)
 
 
-def _check_protocol(transport: asyncio.BaseTransport) -> None:
-    """Without TLS there is nothing to agree on."""
-    tls = transport.get_extra_info("ssl_object")
-    if tls is not None and (chosen := tls.selected_alpn_protocol()) != "h2":
-        raise ConnectionError(f"the peer speaks {chosen or 'no protocol by ALPN'}, not h2")
+async def dial(member: Endpoint) -> socket.socket:
+    """Connect to the first address of a member that answers. Raises OSError."""
+    loop = asyncio.get_running_loop()
+    fault = OSError(f"{member.host} has no address")
+    for family, *_, address in await loop.getaddrinfo(
+        member.host, member.port, type=socket.SOCK_STREAM
+    ):
+        try:
+            with contextlib.ExitStack() as cleanup:
+                sock = cleanup.enter_context(socket.socket(family))
+                sock.setblocking(False)
+                if hasattr(socket, "TCP_USER_TIMEOUT"):
+                    # As kube-apiserver's client does: a host that has lost power sends no reset.
+                    sock.setsockopt(
+                        socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(PING_TIMEOUT * 1000)
+                    )
+                await loop.sock_connect(sock, address)
+                cleanup.pop_all()
+                return sock
+        except OSError as error:
+            fault = error
+    raise fault
+
+
+@functools.lru_cache(maxsize=1)
+def _client_tls(tls: Tls) -> ssl.SSLContext:
+    context = tls.context()
+    context.set_alpn_protocols(["h2"])
+    return context
 
 
 def _listening(listener: Listener) -> socket.socket:
@@ -231,16 +255,22 @@ def server_tls(certificate: Path, key: Path, client_ca: Path) -> ssl.SSLContext:
     The files are read again when they have changed.
     """
     files = (certificate, key, client_ca)
+    return _server_tls(*files, file_versions(*files))
+
+
+def file_versions(*files: Path) -> object:
+    """Return a value that changes when one of these files does."""
     with contextlib.suppress(OSError):
-        stats = [file.stat() for file in files]
-        return _server_tls(*files, tuple((s.st_ino, s.st_size, s.st_mtime_ns) for s in stats))
-    return _server_tls(*files, ())
+        return tuple((s.st_ino, s.st_size, s.st_mtime_ns) for s in map(os.stat, files))
+    return ()
 
 
 @functools.lru_cache(maxsize=1)
 def _server_tls(certificate: Path, key: Path, client_ca: Path, _: object) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.verify_mode = ssl.CERT_REQUIRED
+    # etcd's client resumes no session, and a ticket costs a copy of its certificate.
+    context.num_tickets = 0
     context.set_alpn_protocols(["h2"])
     option = "--trusted-ca-file"
     try:

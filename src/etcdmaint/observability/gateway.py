@@ -6,7 +6,8 @@ None tells how many bytes compression saves, or a ratio: either tells what store
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
+from functools import lru_cache
+from typing import Any, Final
 
 from prometheus_client import Counter, Gauge, Histogram, disable_created_metrics
 
@@ -66,16 +67,22 @@ DECLARED: Final = (
 )
 
 
+@lru_cache(maxsize=4096)
+def _series(metric: Counter | Histogram, *labels: str) -> Any:
+    """Looking a series up takes longer than counting."""
+    return metric.labels(*labels) if labels else metric
+
+
 class GatewayMetrics:
     """Counts what a gateway does; also the `Metrics` that compression asks for."""
 
     def passed(self, method: str, seconds: float) -> None:
         """A message was looked into, and left so many seconds after it was there."""
-        MESSAGE_SECONDS.labels(method).observe(seconds)
+        _series(MESSAGE_SECONDS, method).observe(seconds)
 
     def answered(self, method: str, code: str) -> None:
         """A call has ended with this status."""
-        CALLS.labels(method, code).inc()
+        _series(CALLS, method, code).inc()
 
     def begin(self, resources: Iterable[str]) -> None:
         """Show the series of these resources from the start, as `increase()` needs it."""
@@ -84,13 +91,12 @@ class GatewayMetrics:
 
     def verified(self, resource: str, *, intact: bool) -> None:
         """A value was compressed, read again and compared."""
-        VERIFIED.labels(resource, "intact" if intact else "damaged").inc()
+        _series(VERIFIED, resource, "intact" if intact else "damaged").inc()
 
     def count(self, family: Family, *labels: str) -> None:
         """Implements `compression.metrics.Metrics`."""
-        _COUNTERS[family].labels(*labels).inc()
+        _series(_COUNTERS[family], *labels).inc()
 
     def observe(self, family: Family, seconds: float, *labels: str) -> None:
         """Implements `compression.metrics.Metrics`."""
-        histogram = _HISTOGRAMS[family]
-        (histogram.labels(*labels) if labels else histogram).observe(seconds)
+        _series(_HISTOGRAMS[family], *labels).observe(seconds)

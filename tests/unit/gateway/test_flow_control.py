@@ -10,7 +10,7 @@ import h2.settings
 import pytest
 
 from etcdmaint.etcd.proto import etcd_pb2 as pb
-from etcdmaint.gateway import relay
+from etcdmaint.gateway import buffering, relay
 from tests.unit.gateway.fakes import Transport
 from tests.unit.gateway.wire import ANSWERED, Peer, Wire, message
 
@@ -67,7 +67,7 @@ async def test_everything_arrives_and_nothing_stays_held(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Watches and writes of all sizes, a client that takes little and gives up some calls."""
-    monkeypatch.setattr(relay, "HELD", 400_000)
+    monkeypatch.setattr(buffering, "HELD", 400_000)
     choose = random.Random(seed)
     wire = await Wire().start()
     wire.client.auto_window = False

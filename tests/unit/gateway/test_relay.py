@@ -162,8 +162,9 @@ async def test_messages_larger_than_a_window_pass_both_ways() -> None:
     assert wire.client.data(many) == message(ranged(*[TEXT] * 400))
 
 
-async def test_what_a_slow_client_does_not_take_is_not_taken_from_etcd() -> None:
+async def test_what_a_slow_client_does_not_take_is_not_taken_from_etcd(monkeypatch) -> None:
     """G27: one large message at a time; small ones go past it."""
+    monkeypatch.setattr("etcdmaint.gateway.buffering.STALLED_SECONDS", 3600)
     wire = await Wire().start()
     wire.client.auto_window = False
     # Of the connection; each stream has 64 KiB.

@@ -41,6 +41,14 @@ _OPTIONS = (
         type=FILE,
     ),
     option(
+        "--allow-client-name",
+        "Where etcd has authentication on, also accept client certificates with this common name, beside that "
+        "of --cert. Such a client gets the gateway's rights. Can be repeated.",
+        name="client_names",
+        multiple=True,
+        metavar="NAME",
+    ),
+    option(
         "--allow-http",
         "Allow http:// in --listen. Anyone who reaches that address can read and write everything in etcd.",
         is_flag=True,
@@ -69,6 +77,7 @@ def _run(
     cert_file: Path | None,
     key_file: Path | None,
     trusted_ca_file: Path | None,
+    client_names: tuple[str, ...],
     allow_http: bool,
     prefix: str,
     listen_address: str,
@@ -82,7 +91,13 @@ def _run(
     """
     from etcdmaint.cli.etcdctl_options import target_from
     from etcdmaint.etcd.endpoint import Endpoint
-    from etcdmaint.gateway.server import Gateway, GatewayOptions, Listener, server_tls
+    from etcdmaint.gateway.server import (
+        Gateway,
+        GatewayOptions,
+        Listener,
+        file_versions,
+        server_tls,
+    )
 
     members = target_from(**etcd).seeds
     addresses = listen.split(",")
@@ -111,9 +126,12 @@ def _run(
             if file is None:
                 raise InvalidInput(name, "is needed to listen at https://")
         tls = functools.partial(server_tls, *(file for file in files.values() if file))
+    credentials = [etcd[name] for name in ("cacert", "cert", "key") if etcd[name]]
+    access = functools.lru_cache(maxsize=1)(lambda _: target_from(**etcd).access)
     options = GatewayOptions(
         listeners=listeners,
-        access=lambda: target_from(**etcd).access,
+        access=lambda: access(file_versions(*credentials)),
+        allowed_client_names=client_names,
         server_tls=tls,
         prefix=prefix,
         listen_address=listen_address,
