@@ -471,6 +471,12 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
+                    proven:
+                      description: The selected resources that every API server is proven to read through a gateway.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     apiServers:
                       description: How many API servers there are.
                       type: integer

@@ -2,7 +2,7 @@
 # /etc/kubernetes/manifests on each of these hosts, then run `etcdmaint gateway enable`.
 #
 # It connects to etcd with the API server's client certificate, and presents etcd's server certificate to its
-# clients. It listens on 127.0.0.1 only, and accepts the client certificates that etcd accepts.
+# clients. It listens on 127.0.0.1 only. If etcd has authentication on, it accepts only the API server's name.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -17,7 +17,9 @@ spec:
   terminationGracePeriodSeconds: 15
   containers:
     - name: gateway
+      # No image is published under this name: import the one that `make image` builds, or name your own.
       image: ghcr.io/etcdmaint/etcdmaint:0.2.0
+      imagePullPolicy: Never
       args:
         - gateway
         - run
@@ -41,7 +43,8 @@ spec:
         httpGet: { host: 127.0.0.1, port: 2388, path: /healthz }
         failureThreshold: 8
       resources:
-        requests: { cpu: 100m, memory: 100Mi }
+        # For 600 connections; kube-apiserver opens one for each resource. No limit: it depends on this Pod.
+        requests: { cpu: 100m, memory: 200Mi }
       securityContext:
         runAsUser: 0 # the keys belong to root, and only root may read them
         runAsGroup: 0
@@ -50,11 +53,21 @@ spec:
         capabilities:
           drop: [ALL]
       volumeMounts:
-        - name: certificates
-          mountPath: /etc/kubernetes/pki
-          readOnly: true
+        - { name: ca, mountPath: /etc/kubernetes/pki/etcd/ca.crt, readOnly: true }
+        - { name: client-cert, mountPath: /etc/kubernetes/pki/apiserver-etcd-client.crt, readOnly: true }
+        - { name: client-key, mountPath: /etc/kubernetes/pki/apiserver-etcd-client.key, readOnly: true }
+        - { name: server-cert, mountPath: /etc/kubernetes/pki/etcd/server.crt, readOnly: true }
+        - { name: server-key, mountPath: /etc/kubernetes/pki/etcd/server.key, readOnly: true }
+  # Single files, because their folders hold the keys of the CAs. kubeadm renews a certificate in place, which the
+  # gateway notices. After a tool has replaced the file, restart the gateway.
   volumes:
-    - name: certificates
-      hostPath:
-        path: /etc/kubernetes/pki
-        type: Directory
+    - name: ca
+      hostPath: { path: /etc/kubernetes/pki/etcd/ca.crt, type: File }
+    - name: client-cert
+      hostPath: { path: /etc/kubernetes/pki/apiserver-etcd-client.crt, type: File }
+    - name: client-key
+      hostPath: { path: /etc/kubernetes/pki/apiserver-etcd-client.key, type: File }
+    - name: server-cert
+      hostPath: { path: /etc/kubernetes/pki/etcd/server.crt, type: File }
+    - name: server-key
+      hostPath: { path: /etc/kubernetes/pki/etcd/server.key, type: File }

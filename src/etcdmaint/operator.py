@@ -32,6 +32,7 @@ from etcdmaint.handlers.compression import (
     CompressionController,
     CompressionIntervals,
 )
+from etcdmaint.handlers.compression_frames import FrameController
 from etcdmaint.handlers.connection import ConnectionController
 from etcdmaint.handlers.controller import Controller
 from etcdmaint.handlers.defrag import DefragController
@@ -187,11 +188,15 @@ class Operator:
         measured = (deps, self._compactors, policies, options.connection_intervals)
         clusters = ConnectionController(*measured), ClusterController(*measured)
         policies.know_clusters(*clusters)
+        compression = CompressionController(
+            deps, options.compression_intervals, options.migration_object
+        )
         self._controllers: tuple[Controller[Any], ...] = (
             self._defrags,
             policies,
             *clusters,
-            CompressionController(deps, options.compression_intervals, options.migration_object),
+            compression,
+            FrameController(deps, options.compression_intervals, compression),
         )
         metrics.StateCollector(self._show_state)
 

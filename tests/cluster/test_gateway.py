@@ -16,7 +16,8 @@ from urllib.parse import quote
 import pytest
 import yaml
 
-from etcdmaint.compression.frame import is_framed
+from etcdmaint.compression.encryption.chain import EncryptionChain
+from etcdmaint.compression.frame import encode, is_framed
 from etcdmaint.compression.gateway_policy import policy_key
 from tests.cluster.chart import rendered, wait_bound
 from tests.cluster.objects import condition, connect, install_crds, path_of
@@ -28,7 +29,7 @@ from tests.controlplane.gateway import text
 from tests.controlplane.kubeapi import ApiError
 from tests.etcd.gateways import GatewayProcess, policy, publish
 from tests.nameless import NAMELESS
-from tests.unit.compression.encryption.files import document, entry, keyed
+from tests.unit.compression.encryption.files import configured, document, entry, keyed
 
 pytestmark = [pytest.mark.cluster, pytest.mark.etcd]
 
@@ -168,7 +169,7 @@ def test_the_way_in_and_back_by_the_commands_of_the_guide(behind: Behind) -> Non
     assert behind.read(7) == f"{TEXT}7"
 
 
-def test_nothing_new_is_compressed_while_an_api_server_may_read_past_the_gateways(
+def test_an_absent_api_server_is_reported_and_compression_goes_on(
     behind: Behind,
 ) -> None:
     """G20: one whose identity Lease is there and that does not answer counts."""
@@ -183,7 +184,7 @@ def test_nothing_new_is_compressed_while_an_api_server_may_read_past_the_gateway
     )
     behind.wait("NotThroughGateways", "(b, ")
     behind.fill(range(1, 2))
-    assert not is_framed(behind.stored(1))
+    assert is_framed(behind.stored(1))
     assert behind.read(0) == f"{TEXT}0"
     behind.plane.api.request("DELETE", f"{leases}/b")
     behind.wait("Converged")
@@ -269,6 +270,11 @@ def test_gateways_stop_compressing_when_the_object_is_deleted(behind: Behind) ->
     assert not is_framed(behind.stored(1))
     assert is_framed(behind.stored(0))
     assert [behind.read(number) for number in range(2)] == [f"{TEXT}0", f"{TEXT}1"]
+    events = "/api/v1/namespaces/default/events?fieldSelector=reason=CompressionStopped"
+    until(lambda: behind.plane.api.request("GET", events)["items"], "the operator warns")
+    stored = json.loads(behind.run("gateway", "status", "-o", "json").stdout)["stored"]
+    assert stored["values"]["configmaps"] >= 1
+    assert len(TEXT) / 2 < stored["growth"] < stored["uncompressed"] < stored["quota"] == 2 << 30
 
 
 def test_what_the_api_server_encrypts_is_refused_and_passes_untouched(
@@ -289,6 +295,21 @@ def test_what_the_api_server_encrypts_is_refused_and_passes_untouched(
         behind.fill(range(1, 2))
         assert behind.stored(1).startswith(b"k8s:enc:secretbox:v1:box:")
         assert behind.read(1) == f"{TEXT}1"
+
+        # G23: as an API server of 1.38 would have stored it.
+        key = b"/registry/configmaps/default/m1"
+        chain = EncryptionChain(configured(keyed("secretbox", "box"))).for_resource("", "secrets")
+        plain = chain.decrypt(behind.stored(1), key).plaintext
+        cluster.leader().gateway.delete(policy_key("/registry"))
+        cluster.leader().gateway.put(key, chain.to_storage(encode(plain), key))
+        disable = ("gateway", "disable", "configmaps", "--yes", "--history=0.2s")
+        said = behind.etcdmaint(*disable)
+        assert "encrypted values were not checked" in said
+        assert "No value in etcd is compressed by a gateway." in said
+        said = behind.etcdmaint(*disable, f"--encryption-config={file}")
+        assert "1 values of configmaps are compressed" in said
+        assert "No value in etcd is compressed." in said
+        assert chain.decrypt(behind.stored(1), key).plaintext == plain
 
 
 def test_two_clusters_with_two_prefixes_in_one_etcd_do_not_disturb_each_other(

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import resource
 import socket
+import time
 from pathlib import Path
 
 import grpc
@@ -11,17 +13,22 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from etcdmaint.compression.frame import is_framed
-from etcdmaint.errors import FutureRevision, MemberUnreachable
-from etcdmaint.etcd.access import Access
+from etcdmaint.errors import EtcdError, FutureRevision, MemberUnreachable
+from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.types import PutOp
+from etcdmaint.gateway.policy import PolicyFollower, ValueTransformer
+from etcdmaint.storage.gateway_keys import read_from
 from tests.controlplane.certificates import LOOPBACK
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.dialling import tls_of
 from tests.etcd.gateways import GatewayProcess, policy, publish
+from tests.unit.gateway.fakes import Recorder
+from tests.unit.gateway.wire import message
 
 pytestmark = pytest.mark.etcd
 
@@ -140,3 +147,62 @@ async def test_a_scrape_tells_what_the_gateway_does_and_nothing_of_what_is_store
         sizes = {"bytes", "ratio", "saved", "size"}
         own = {family.name for family in families if not family.name.startswith("process_")}
         assert {each for each in own if sizes & set(each.split("_"))} == {f"{name}buffered_bytes"}
+
+
+@pytest.mark.parametrize("version", ["3.5", "3.7"])
+async def test_with_authentication_only_the_own_and_the_listed_names_are_served(
+    etcd_cluster_factory, tmp_path, version
+):
+    """G26: from the moment it is enabled, also on a connection that is open."""
+    tls = ClusterTls(tmp_path / "tls")
+    cluster = etcd_cluster_factory(size=1, tls=tls, version=version)
+
+    def client_of(name):
+        files = (tls.ca_file, *tls.authority.issue(name, names=()).write(tmp_path, name))
+        access = Access(tls=Tls(*(file.read_bytes() for file in files)))
+        return MemberClient(Endpoint.parse(gateway.urls[0]), access)
+
+    with GatewayProcess(tmp_path, cluster, arguments=["--allow-client-name=listed"]) as gateway:
+        async with client_of("monitor") as early, client_of("monitor") as late:
+            await early.put(KEY, VALUE)
+            cluster.enable_auth(users={"monitor": ("unused", [])})
+            for client, told in ((early, "'monitor' is neither"), (late, "PERMISSION_DENIED")):
+                with pytest.raises(EtcdError, match=told):
+                    await client.put(KEY, b"refused")
+                with pytest.raises(EtcdError, match=told):
+                    await client.range(KEY)
+                with pytest.raises(EtcdError):
+                    async with client.watch(KEY, start_revision=1) as batches:
+                        await anext(aiter(batches))
+        for name in ("root", "listed"):
+            async with client_of(name) as client:
+                assert (await client.range(KEY)).kvs[0].value == VALUE
+
+
+async def test_a_value_that_does_not_survive_compression_is_reported_in_etcd(
+    etcd_cluster_factory, monkeypatch
+):
+    """G13, G19: the operator turns the record into a metric."""
+    cluster = etcd_cluster_factory(size=1)
+    revision, at = publish(cluster, policy("configmaps")), Endpoint.parse(cluster.client_urls[0])
+    monkeypatch.setattr("etcdmaint.compression.gateway_policy.decode", lambda _: b"other")
+    values, begun = ValueTransformer("/registry", Recorder()), int(time.time())
+    follower = PolicyFollower(values, "a", [at], lambda _: MemberClient(at, Access()))
+    put = pb.RequestOp(request_put=pb.PutRequest(key=KEY, value=VALUE))
+    write = message(pb.TxnRequest(success=[put]).SerializeToString())
+
+    async def record(holds):
+        while True:
+            for each in filter(holds, (await read_from(client, "/registry")).records):
+                return each
+
+    async with (
+        asyncio.timeout(30),
+        MemberClient(at, Access()) as client,
+        asyncio.TaskGroup() as group,
+    ):
+        task = group.create_task(follower.run())
+        await record(lambda each: each.policy_revision == revision)
+        assert values.request(b"/etcdserverpb.KV/Txn", write) == (write, 0)
+        assert (await record(lambda each: each.damaged_at)).damaged_at["configmaps"] >= begun
+        task.cancel()

@@ -10,7 +10,7 @@ import pytest
 
 from etcdmaint.api.compression import GatewaysStatus, StorageCompressionSpec
 from etcdmaint.api.conditions import Condition
-from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
+from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, encode
 from etcdmaint.compression.gateway_policy import (
     GatewayPolicy,
     GatewayRecord,
@@ -18,13 +18,15 @@ from etcdmaint.compression.gateway_policy import (
     records_prefix,
 )
 from etcdmaint.compression.policy_file import REQUEST_HEADROOM_BYTES
+from etcdmaint.errors import LeaseNotFound
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
-from etcdmaint.handlers import compression_gateway
-from etcdmaint.handlers.compression_gateway import POLICY_SECONDS, GatewayPublisher
+from etcdmaint.handlers import compression_routes
+from etcdmaint.handlers.compression_gateway import GatewayPublisher
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.kube.client import Forbidden, KubeApi
 from etcdmaint.kube.resources import LEASES, NAMESPACES
+from etcdmaint.storage.gateway_keys import read_keys
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.etcd.compacting import connect
@@ -64,7 +66,7 @@ class Publisher(GatewayPublisher):
         async def check(_: object, __: str, plural: str, *___: object) -> Routes:
             return self.routes.get(plural, Routes(1, 1))
 
-        monkeypatch.setattr(compression_gateway, "check_routes", check)
+        monkeypatch.setattr(compression_routes, "check_routes", check)
         super().__init__(cast("KubeApi", self.api), self.clock, self.prefix, CHECK_EVERY)
 
     async def publish(
@@ -162,19 +164,63 @@ async def test_what_another_client_writes_meanwhile_is_not_overwritten(
     assert said.reason == "PolicyOwned"
 
 
-async def test_a_policy_that_no_operator_renews_expires(
-    etcd: EtcdCluster, client: ClusterClient, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """G17, G20: an object that is deleted while no operator runs leaves nothing behind."""
+async def test_each_policy_has_a_fresh_lease_that_does_not_expire_and_none_is_left(
+    etcd, client, monkeypatch
+):
+    """G17: also one that an earlier release wrote with a lease of an hour."""
     publisher = Publisher(monkeypatch)
-    _, first = await publisher.publish(client, "configmaps")
-    (member,) = voters_of(client).values()
-    lease = (await member.range(policy_key(publisher.prefix))).kvs[0].lease
-    assert POLICY_SECONDS - 60 < await member.lease_keep_alive(lease) <= POLICY_SECONDS
-    await member.lease_revoke(lease)
-    assert publisher.stored(etcd) is None
-    _, again = await publisher.publish(client, "configmaps")
-    assert (again.policy_revision or 0) > (first.policy_revision or 0)
+    (member,), key = voters_of(client).values(), policy_key(publisher.prefix)
+    await publisher.publish(client, "configmaps")
+    leases = [(await member.lease_grant(3600))[0]]
+    await member.put(key, publisher.stored(etcd), lease=leases[0])
+    for compress in (["configmaps"], []):
+        await publisher.publish(client, *compress)
+        leases.append((await member.range(key)).kvs[0].lease)
+        left = etcd.leader().gateway.post("/v3/lease/timetolive", {"ID": str(leases[-1])})["TTL"]
+        assert int(left) > 280 * 365 * 86400
+    await publisher.withdraw(client)
+    assert len(set(leases)) == 3
+    for lease in leases:
+        with pytest.raises(LeaseNotFound):
+            await member.lease_keep_alive(lease)
+    assert (await read_keys(client, publisher.prefix)).resources == ["configmaps"]
+
+
+async def test_with_frames_only_a_bypass_or_a_person_stops_compression(etcd, client, monkeypatch):
+    """G20: each step is taken by a new operator process."""
+    prefix, door = Publisher(monkeypatch).prefix, etcd.leader().gateway
+    proven, absent, bypass = Routes(2, 2), Routes(2, 1, "away"), Routes(2, 1, "past", bypassed=True)
+
+    async def compresses(*steps):
+        found = []
+        for routes in steps:
+            publisher = Publisher(monkeypatch, prefix)
+            publisher.routes["configmaps"] = routes
+            await publisher.publish(client, "configmaps")
+            found.append(bool(GatewayPolicy.parse(publisher.stored(etcd)).compress))
+        return found
+
+    assert await compresses(absent, proven, absent, proven) == [False, True, False, True]
+    door.put(f"{prefix}/configmaps/d/a".encode(), b"small")
+    door.put(f"{prefix}/configmaps/d/b".encode(), encode(b"x" * 4000))
+    assert await compresses(absent, bypass, bypass, absent) == [True, False, False, True]
+    door.delete(policy_key(prefix))
+    assert await compresses(absent, absent, proven) == [False, False, True]
+
+
+async def test_a_gateway_that_reports_late_once_is_no_bypass(client, monkeypatch):
+    """G20."""
+    publisher = Publisher(monkeypatch)
+    await publisher.publish(client, "configmaps")
+    answers = [Routes(1, 1), Routes(1, 0, "past", bypassed=True)]
+
+    async def check(*_):
+        return answers.pop()
+
+    monkeypatch.setattr(compression_routes, "check_routes", check)
+    publisher.clock.time += CHECK_EVERY
+    assert (await publisher.publish(client, "configmaps"))[1].compressed == ("configmaps",)
+    assert not answers
 
 
 async def test_a_gateway_that_is_behind_is_named(
@@ -255,7 +301,7 @@ async def test_what_an_api_server_reads_past_the_gateways_is_verified_and_not_co
     """G20: the others are compressed all the same, and it is as soon as the way is right."""
     publisher = Publisher(monkeypatch)
     names = ("configmaps", "pods")
-    publisher.routes["pods"] = Routes(2, 1, "API server b reads past")
+    publisher.routes["pods"] = Routes(2, 1, "API server b reads past", bypassed=True)
     _, status = await publisher.publish(client, *names, select=names)
     publisher.record(etcd, "a", status.policy_revision or 0)
     said, status = await publisher.publish(client, *names, select=names)
@@ -266,7 +312,7 @@ async def test_what_an_api_server_reads_past_the_gateways_is_verified_and_not_co
     _, status = await publisher.publish(client, *names, select=names)
     assert status.compressed == names
     # A way that was right is looked at again, later.
-    publisher.routes["pods"] = Routes(2, 1, "API server b reads past")
+    publisher.routes["pods"] = Routes(2, 1, "API server b reads past", bypassed=True)
     assert (await publisher.publish(client, *names, select=names))[1].compressed == names
     publisher.clock.time += CHECK_EVERY
     assert (await publisher.publish(client, *names, select=names))[1].compressed == ("configmaps",)
@@ -296,7 +342,7 @@ async def test_an_api_server_that_has_started_is_looked_at_at_once(
 
     start("b_1")
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ("configmaps",)
-    publisher.routes["configmaps"] = Routes(2, 1, "API server b reads past")
+    publisher.routes["configmaps"] = Routes(2, 1, "API server b reads past", bypassed=True)
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ("configmaps",)
     start("b_2")
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ()
@@ -312,7 +358,7 @@ async def test_nothing_is_compressed_while_it_is_not_known_what_an_upgrade_would
     async def refuse(_: object) -> str:
         raise Forbidden("get configmaps: no")
 
-    monkeypatch.setattr(compression_gateway, "dropped_by_upgrade", refuse)
+    monkeypatch.setattr(compression_routes, "dropped_by_upgrade", refuse)
     publisher.clock.time += CHECK_EVERY
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ()
 

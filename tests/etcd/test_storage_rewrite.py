@@ -11,10 +11,12 @@ import pytest
 from etcdmaint.cli import rewriting
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import encode, is_framed
+from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
 from etcdmaint.storage import rewrite
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import text
+from tests.controlplane.processes import wait_until
 from tests.unit.cli.commandline import CommandLine, Said
 from tests.unit.compression.encryption import files
 
@@ -45,10 +47,10 @@ def interfering(
     """Have something happen once, after values were read and before the first of them is written."""
     real, pending = getattr(rewrite, name), [interfere]
 
-    def changed(*arguments: object) -> object:
+    def changed(*arguments: object, **options: object) -> object:
         if pending:
             pending.pop()()
-        return real(*arguments)
+        return real(*arguments, **options)
 
     monkeypatch.setattr(rewrite, name, changed)
 
@@ -89,11 +91,21 @@ def test_a_rewrite_goes_on_when_the_leader_goes(
     """G23: it may take hours, and members are restarted."""
     cluster = etcd_cluster_factory(size=3)
     plant(cluster, [(key(number), encode(value(number))) for number in range(100)])
-    interfering(monkeypatch, "unframe", cluster.leader().kill)
+    leader = cluster.leader()
+    interfering(monkeypatch, "PutOp", lambda: (leader.kill(), leader.server.start()))
     said = rewritten(etcdmaint, cluster, "bare")
     assert said.code == 0, said.everything
     door = cluster.leader().gateway
     assert all(door.get_value(key(number)) == value(number) for number in range(100))
+
+    # What a silent member has left of its quota is not known.
+    door.put(key(0), encode(value(0)))
+    wait_until(lambda: len(cluster.followers()) == 2, "the member is back")
+    interfering(monkeypatch, "unframe", cluster.followers()[0].kill)
+    monkeypatch.setattr(rewrite, "_RESTART_SECONDS", 1.0)
+    said = rewritten(etcdmaint, cluster, "bare")
+    assert "does not answer, so its free space is not known" in said.err
+    assert (said.code, door.get_value(key(0))) == (3, encode(value(0)))
 
 
 def test_a_damaged_frame_is_named_and_left(
@@ -183,3 +195,31 @@ def test_a_rewrite_never_fills_etcd(
     else:
         assert said.code == 3
         assert "of its quota: raise it first" in said.err
+
+
+def test_a_file_without_space_for_what_a_compaction_copies_is_not_written_to(
+    etcd_cluster_factory, etcdmaint, monkeypatch
+):
+    """G24: 2.5 MiB are left for 1 MiB of values, their copy, and a twentieth of the quota."""
+    monkeypatch.setattr(rewriting, "HISTORY_SECONDS", 0.1)
+    cluster = etcd_cluster_factory(size=1)
+    plant(cluster, [(key(0), encode(value(0, 1 << 20)))])
+
+    async def measured(*_):
+        return rewrite.QuotaUsage(in_use=QUOTA // 4, quota=QUOTA, spare=5 << 19)
+
+    monkeypatch.setattr(rewrite, "measured_usage", measured)
+    assert "defragment the members first" in rewritten(etcdmaint, cluster, "bare").err
+    assert is_framed(cluster.leader().gateway.get_value(key(0)))
+
+
+def test_only_the_named_resources_leave_the_policy(etcd_cluster_factory, etcdmaint):
+    """G24."""
+    cluster = etcd_cluster_factory(size=1)
+    publish(cluster, policy("configmaps", "pods", "nodes"))
+    named = ("--resource=nodes", "--resource=/registry/pods/default/")
+    assert rewritten(etcdmaint, cluster, "bare", *named).code == 0
+    stored = partial(cluster.leader().gateway.get_value, policy_key("/registry"))
+    assert GatewayPolicy.parse(stored()).compress == ("configmaps",)
+    assert rewritten(etcdmaint, cluster, "bare").code == 0
+    assert stored() is None

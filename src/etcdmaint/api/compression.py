@@ -164,12 +164,14 @@ class GatewaysStatus(Status):
     """What gateways have been told, and by which ways API servers reach etcd.
 
     `verified` and `compressed` are the resources in the policy that lies in etcd. `api_servers` counts all that
-    run, `through_gateways` those of them that read every selected resource through a gateway.
+    run, `through_gateways` those of them that read every selected resource through a gateway. `proven` are the
+    resources that all of them do.
     """
 
     policy_revision: Int64 | None = None
     verified: Annotated[tuple[str, ...], AS_TUPLE] = ()
     compressed: Annotated[tuple[str, ...], AS_TUPLE] = ()
+    proven: Annotated[tuple[str, ...], AS_TUPLE] = ()
     api_servers: Count | None = None
     through_gateways: Count | None = None
     checked_at: Time | None = None

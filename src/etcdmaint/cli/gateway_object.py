@@ -6,41 +6,47 @@ Only the operator writes the policy to etcd, after it has checked the object.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from etcdmaint.cli import console
 from etcdmaint.cli.compression_object import CONNECTION as CONNECTION
 from etcdmaint.cli.compression_object import CompressionObject
-from etcdmaint.compression.policy_edit import with_entry, without
-from etcdmaint.compression.resources import BUILT_IN, named
-from etcdmaint.host.static_pods import MANIFESTS, read_pods
+from etcdmaint.cli.gateway_flags import GATEWAY_URL as GATEWAY_URL
+from etcdmaint.cli.gateway_flags import api_server_flags as api_server_flags
+from etcdmaint.cli.gateway_flags import print_flags as print_flags
+from etcdmaint.compression.policy_edit import Entry, without
 
 if TYPE_CHECKING:
     from etcdmaint.api.compression import StorageCompressionStatus
     from etcdmaint.kube.client import Json
-
-GATEWAY_URL: Final = "https://127.0.0.1:2389"
-"""As examples/gateway.yaml has it."""
-
-_BUSY: Final = ("/events", "coordination.k8s.io/leases", "/pods", "/nodes")
-"""Built-in resources that are written often and gain little: they stay connected to etcd directly."""
 
 
 class GatewayObject(CompressionObject):
     """The StorageCompressionConfiguration, as far as it controls gateways."""
 
     async def select(self, resource: str, min_size: str | None, *, compress: bool) -> Json:
-        """Have gateways verify this resource too, and store it compressed or not; the object."""
+        """Have gateways verify this resource too, and store it compressed or not; the object.
+
+        Its other settings stay, and so does its minSize unless a new one is given.
+        """
 
         def change(spec: Json) -> None:
-            _remove(spec, resource)
-            spec["resources"] = with_entry(spec["resources"], resource, "Deflate", min_size)
-            if compress:
-                spec["gateway"]["compress"].append(resource)
+            entry = _entry_of(spec, resource) or {}
+            if entry.get("algorithm") != "Deflate":
+                entry = {"algorithm": "Deflate"}
+            if min_size is not None:
+                entry = {**entry, "minSize": min_size}
+            _set(spec, resource, entry, compress=compress)
 
         return await self._change(change)
+
+    async def restore(self, resource: str, before: Json | None) -> Json:
+        """Undo `select`: give this resource the settings that it had in the object `before`."""
+        entry = _entry_of(before["spec"], resource) if before else None
+        compress = resource in compressed(before)
+        return await self._change(lambda spec: _set(spec, resource, entry, compress=compress))
 
     async def deselect(self, resource: str) -> Json:
         """Have gateways leave this resource as it is; the object."""
@@ -72,7 +78,7 @@ class GatewayObject(CompressionObject):
             if message != told:
                 told = message
                 console.print_note(f"waiting: {message}")
-            if tell_flags and reason in ("NoGateway", "NotThroughGateways"):
+            if tell_flags and reason in ("NoGateway", "NotThroughGateways", "Encrypted"):
                 tell_flags()
                 tell_flags = None
 
@@ -91,6 +97,37 @@ def is_converged(status: StorageCompressionStatus) -> bool:
     return condition.get("type") == "Converged" and condition.get("status") == "True"
 
 
+def selected(obj: Json | None) -> list[str]:
+    """The resources that an object has gateways verify or compress."""
+    entries = obj["spec"].get("resources") or () if obj and "gateway" in obj["spec"] else ()
+    names = (name for each in entries if each["algorithm"] != "None" for name in each["resources"])
+    return [name for name in names if "*" not in name]
+
+
+def compressed(obj: Json | None) -> list[str]:
+    """The resources that an object has gateways compress."""
+    return list((obj["spec"].get("gateway") or {}).get("compress") or ()) if obj else []
+
+
+def _entry_of(spec: Json, resource: str) -> Entry | None:
+    entries = spec.get("resources") or ()
+    return next((each for each in entries if without([each], resource) != [each]), None)
+
+
+def _set(spec: Json, resource: str, entry: Entry | None, *, compress: bool) -> None:
+    """Give a resource the settings of this entry. What it has already keeps its place."""
+    before = dict(spec)
+    _remove(spec, resource)
+    if entry is not None:
+        own = [{**entry, "resources": [resource]}, *spec["resources"]]
+        same = _entry_of(before, resource) == entry and resource in entry["resources"]
+        spec["resources"] = before["resources"] if same else own
+    if compress and resource in compressed({"spec": before}):
+        spec["gateway"] = before["gateway"]
+    elif compress:
+        spec["gateway"]["compress"].append(resource)
+
+
 def _remove(spec: Json, resource: str) -> None:
     """Take a resource out of every entry, and entries that are empty then; gateways stay in use."""
     if (
@@ -101,63 +138,8 @@ def _remove(spec: Json, resource: str) -> None:
         raise click.ClickException(
             "the API servers of this cluster compress by themselves: use `etcdmaint compression`"
         )
-    spec.pop("migration", None)
+    if "gateway" not in spec:
+        spec.pop("migration", None)
     spec["resources"] = without(spec.get("resources") or (), resource)
     compress = (spec.get("gateway") or {}).get("compress") or []
     spec["gateway"] = {"compress": [name for name in compress if name != resource]}
-
-
-def api_server_flags(
-    resource: tuple[str, str], gateway: str, present: Mapping[str, str]
-) -> list[str]:
-    """The flags by which an API server reads this resource through the gateway, merged with its `present` ones.
-
-    --etcd-servers-overrides takes built-in resources only. A custom resource therefore needs --etcd-servers,
-    which connects every resource but _BUSY to the gateway.
-    """
-    servers = present.get("--etcd-servers", "https://127.0.0.1:2379")
-    overrides = dict(
-        each.split("#", 1)
-        for each in present.get("--etcd-servers-overrides", "").split(",")
-        if "#" in each
-    )
-    group, plural = resource
-    if BUILT_IN.get(plural) == resource:
-        overrides[f"{group}/{plural}"] = gateway
-    else:
-        if servers != gateway:
-            overrides = {**dict.fromkeys(_BUSY, servers.replace(",", ";")), **overrides}
-        servers = gateway
-    joined = ",".join(f"{name}#{url}" for name, url in overrides.items())
-    return [f"--etcd-servers={servers}", f"--etcd-servers-overrides={joined}"]
-
-
-def print_flags(resource: tuple[str, str], gateway: str) -> None:
-    """Say what to set on each API server, by what the one of this host has now."""
-    present: dict[str, str] = {}
-    for pod in read_pods(MANIFESTS):
-        for container in (pod.get("spec") or {}).get("containers") or ():
-            words = [*(container.get("command") or ()), *(container.get("args") or ())]
-            if words and str(words[0]).endswith("kube-apiserver"):
-                present = dict(str(word).split("=", 1) for word in words if "=" in str(word))
-    if not present:
-        # Wrong flags would lead API servers past the gateways.
-        console.print_line(
-            f"The flags of kube-apiserver cannot be read in {MANIFESTS}: run this as root on a control-plane "
-            "host, and it prints those that API servers need."
-        )
-        return
-    console.print_line(
-        f"Every API server has to read {named(*resource)} through a gateway. On each of their hosts:"
-    )
-    console.print_line(f"1. start the gateway: examples/gateway.yaml, in {MANIFESTS}")
-    console.print_line(
-        f"2. in {MANIFESTS / 'kube-apiserver.yaml'}, replace --etcd-servers and --etcd-servers-overrides by "
-        "these, and wait until the API server is ready before you go on to the next host:"
-    )
-    for flag in api_server_flags(resource, gateway, present):
-        console.print_line(f"- {flag}")
-    console.print_line(
-        "3. set them in the ConfigMap kube-system/kubeadm-config too, under apiServer.extraArgs: otherwise the "
-        "next `kubeadm upgrade` removes them"
-    )

@@ -13,7 +13,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.compacting import compact_until_now
 from etcdmaint.cli.connection import ConnectionOptions
 from etcdmaint.cli.options import DURATION
-from etcdmaint.cli.scanning import Scope, reading_cluster, watched
+from etcdmaint.cli.scanning import ClusterReading, Scope, reading_cluster, watched
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EncryptionKeyMissing, InvalidInput
 
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from etcdmaint.compression.gateway_policy import GatewayPolicy
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.types import Compare
+    from etcdmaint.storage.frame_count import FrameCount
     from etcdmaint.storage.rewrite import Goal, UnopenedKey
 
 
@@ -109,6 +110,18 @@ async def rewrite_all(
         report.unopened,
         report.unopened_keys,
     )
+
+
+async def count_frames(scope: Scope, etcd: ClusterReading) -> FrameCount:
+    """Count the compressed values, also inside the encryption if `scope` has keys. Raises EtcdError."""
+    from etcdmaint.storage.frame_count import FrameCount
+    from etcdmaint.storage.scan import ScanProgress
+
+    count = FrameCount(scope.keyspace, partial(_chain_for, scope) if scope.chain else None)
+    progress = ScanProgress(scope.below_prefix.spans)
+    async with watched(progress):
+        await etcd.feed(progress, count.add)
+    return count
 
 
 def _chain_for(scope: Scope, key: bytes) -> ResourceChain:

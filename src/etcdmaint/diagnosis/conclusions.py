@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdmaint.diagnosis import fragmentation, members, space
+from etcdmaint.diagnosis import fragmentation, gateways, members, space
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.health.configuration import MANY_REVISIONS, judge_compaction
 from etcdmaint.health.result import OPTIONAL, Check, CheckName, CheckResult
@@ -70,6 +70,7 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
         space.full,
         _failed_checks,
         _uncompacted,
+        gateways.at_risk,
         _busy,
         fragmentation.fragmented,
     )
@@ -77,7 +78,8 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
     if damaged := list(members.damaged(facts)):
         # Nothing else may be done first.
         found = [*damaged, *(replace(finding, steps=()) for finding in found)]
-    return tuple(sorted(found or [_healthy(facts)], key=lambda each: list(State).index(each.state)))
+    found = [*(found or [_healthy(facts)]), *gateways.in_use(facts)]
+    return tuple(sorted(found, key=lambda each: list(State).index(each.state)))
 
 
 def unknown_of(facts: Facts) -> Iterator[str]:

@@ -14,6 +14,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.diagnosis.gateways import with_gateways
 from etcdmaint.diagnosis.space import LEASES, METADATA, USERS
 from etcdmaint.diagnosis.summary import ClusterSummary, MemberReport
 from etcdmaint.diagnosis.time_left import time_left
@@ -70,6 +71,10 @@ class Examination:
         facts = replace(evidence.of_summary(self.report), majority=self.survey.has_quorum)
         if (member_id := self._reader()) is not None:
             facts = await self._stored(facts, member_id)
+            if facts.kubernetes:
+                async with self._trying("What gateways have compressed", self.counting_seconds / 2):
+                    prefix = self.keyspace.root.decode("utf-8", "replace")
+                    facts = await with_gateways(facts, self.cluster.client(member_id), prefix)
             facts = await self._written(facts, member_id)
         if compare_hashes is not None:
             # Last, so that the members' latencies do not include it.

@@ -137,6 +137,9 @@ class Facts:
     deep: bool = False
     run_flags: tuple[str, ...] = ()
     """What the user had to tell about the members, and a defragmentation needs too."""
+    compressed: Mapping[str, bool] = field(default_factory=dict)
+    """The resources with values that gateways have compressed, and whether they still do."""
+    gateways: int = 0
 
     @property
     def voters(self) -> list[MemberReport]:

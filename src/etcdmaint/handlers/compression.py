@@ -111,7 +111,7 @@ class CompressionController(Controller[ConfigurationState]):
             async with await self._deps.dial(target, timeout=timeout) as cluster:
                 await publisher.withdraw(cluster)
         except EtcdmaintError as error:
-            # It expires, since no operator renews it.
+            # FrameController tries again.
             log.info("the policy of gateways stays for a while", extra={"why": str(error)})
 
     async def reconcile(self, it: ConfigurationState) -> float:
@@ -278,7 +278,7 @@ class CompressionController(Controller[ConfigurationState]):
         known = it.gateways or StorageCompressionStatus.of(it.obj).gateways
         it.converged, it.gateways = None, known
         if spec is None or not it.file.valid.status:
-            # Gateways go by the last policy that was valid, until it expires.
+            # Gateways go by the last policy that was valid.
             return
         if spec.gateway is None and known is None:
             return

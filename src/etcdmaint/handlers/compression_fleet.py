@@ -14,7 +14,7 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace, named
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.handlers.compression_gateway import count_probes, read_records
+from etcdmaint.handlers.compression_routes import count_probes, read_records
 from etcdmaint.kube.api_servers import api_server_processes, probes_seen, served_resource
 from etcdmaint.kube.client import Forbidden, KubeApi
 from etcdmaint.kube.fleet import Fleet, FleetServer, read_fleet

@@ -1,15 +1,14 @@
 """Writes the policy of the gateways to etcd, and reports how far they apply it.
 
-Gateways compress a resource only while every API server is proven to read it through a gateway: an API server
-that reads etcd directly cannot read compressed values. To verify changes nothing in etcd, and needs no proof.
+Gateways begin to compress a resource when every API server is proven to read it through a gateway: one that
+reads etcd directly cannot read compressed values. Once they exist, stopping protects no reader and may fill
+etcd. So from then on a missing proof is only reported, and compression stops only for a bypass that was seen.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import replace
-from datetime import datetime
 from functools import partial
 from typing import Final
 
@@ -21,33 +20,31 @@ from etcdmaint.compression.gateway_policy import (
     GatewayPolicy,
     GatewayRecord,
     owner_of,
-    policy_key,
-    records_prefix,
 )
 from etcdmaint.compression.policy_file import REQUEST_HEADROOM_BYTES, PolicyEntry, render
-from etcdmaint.compression.resources import Keyspace, named, stored_as
+from etcdmaint.compression.resources import named
 from etcdmaint.compression.rule import CompressionAlgorithm
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.errors import InvalidInput, LeaseNotFound, MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
-from etcdmaint.etcd.types import Compare, DeleteOp, KeyValue, PutOp, RangeResult, prefix_end
-from etcdmaint.kube.api_servers import (
-    Routes,
-    api_server_processes,
-    check_routes,
-    dropped_by_upgrade,
-)
-from etcdmaint.kube.client import Forbidden, KubeApi
+from etcdmaint.etcd.types import Compare, DeleteOp, prefix_end
+from etcdmaint.handlers.compression_routes import RouteChecker, read_records
+from etcdmaint.kube.client import KubeApi
 from etcdmaint.kube.resources import NAMESPACES
+from etcdmaint.storage.frame_count import has_frames
+from etcdmaint.storage.gateway_keys import POLICY_SECONDS as POLICY_SECONDS
+from etcdmaint.storage.gateway_keys import (
+    GatewayKeys,
+    mark,
+    read_keys,
+    replace_policy,
+    stored_resource,
+)
 
-POLICY_SECONDS: Final = 3600
-"""When a policy expires that no operator renews: without one, no API server is checked any more."""
 # Gateways that run apply a new policy within this time.
 _LOOKS: Final = 20
 _LOOK_EVERY: Final = 0.1
-
-_ENCRYPTED: Final = Routes(fault="the API server encrypts it")
 
 
 class GatewayPublisher:
@@ -61,12 +58,9 @@ class GatewayPublisher:
         self._api = api
         self._clock = clock
         self.prefix = prefix
-        self._check_every = check_every
-        self._keys = Keyspace(prefix.encode())
-        self._routes: dict[str, Routes] = {}
+        self._checker = RouteChecker(api, clock, prefix, check_every)
         self._wanted = frozenset[str]()
-        self._checked: tuple[float, datetime] | None = None
-        self._processes = frozenset[str]()
+        self._encrypted: list[str] = []
         self._largest = 0
 
     async def converge(
@@ -82,28 +76,35 @@ class GatewayPublisher:
         wanted = frozenset(spec.gateway.compress)
         if not wanted <= self._wanted:
             # An older proof is good enough to go on, and not to begin.
-            self._checked = None
-        await self._check(cluster, names)
+            self._checker.checked_at = None
+        keys = await read_keys(cluster, self.prefix)
+        if await self._checker.refresh(cluster, names, keys.policy.compress):
+            self._largest = 0
+        if not self._largest or self._encrypted:
+            self._encrypted = [name for name in names if await _is_encrypted(cluster, keys, name)]
+            self._largest = await _largest_value(cluster)
         self._wanted = wanted
-        # An API server may read the others directly from etcd.
-        compress = [name for name in names if name in wanted and not self._routes[name].fault]
-        owner = await self._owner()
-        stored = tuple(named(*_stored(name)) for name in compress)
-        policy = GatewayPolicy(_file(spec, names), stored, owner, self._largest)
-        data = policy.render()
+        usable = [name for name in names if name not in self._encrypted]
+        compress, paused = await self._choose(cluster, keys, [n for n in usable if n in wanted])
+        owner, stored = await self._owner(), tuple(map(_stored_name, compress))
+        policy = GatewayPolicy(_file(spec, names), stored, owner, self._largest, paused=paused)
         # Raises InvalidInput for a policy that gateways could not apply.
-        GatewayPolicy.parse(data)
-        written = await self._replace(cluster, owner, data)
+        GatewayPolicy.parse(policy.render())
+        written = await self._replace(cluster, keys, owner, policy)
         if isinstance(written, Condition):
             return written, GatewaysStatus()
-        routes = self._routes.values()
+        routes = self._checker.routes.values()
+        proven = tuple(name for name in usable if not self._checker.routes[name].fault)
         status = GatewaysStatus(
             policy_revision=written,
             verified=tuple(names),
             compressed=tuple(compress),
+            proven=proven,
             api_servers=max((each.api_servers for each in routes), default=None),
-            through_gateways=min((each.through_gateways for each in routes), default=None),
-            checked_at=self._checked[1] if self._checked else None,
+            through_gateways=min(
+                (each.through_gateways for each in routes if each.served), default=None
+            ),
+            checked_at=self._checker.checked_at,
             gateways=tuple(
                 GatewayRow(
                     name=each.name, version=each.version, policy_revision=each.policy_revision
@@ -111,11 +112,19 @@ class GatewayPublisher:
                 for each in await self._followers(cluster, written)
             ),
         )
-        if encrypted := [name for name, each in self._routes.items() if each is _ENCRYPTED]:
+        faults = [each.fault for each in routes if each.fault]
+        if unproven := [name for name in compress if name not in proven]:
+            faults.append(f"gateways go on compressing {', '.join(unproven)}")
+        if paused:
+            faults.append(
+                f"gateways have stopped compressing {', '.join(paused)}, so etcd may grow"
+            )
+        if encrypted := self._encrypted:
             # No gateway and no flag changes this.
             message = f"the API server encrypts {', '.join(encrypted)}, and encrypted values do not compress"
-            return Condition(False, "Encrypted", message), status
-        faults = [each.fault for each in routes if each.fault]
+            return Condition(
+                False, "Encrypted", "; ".join(dict.fromkeys([message, *faults]))
+            ), status
         if selected and not names:
             faults.append(
                 f"gateways ignore wildcards, and the policy has only {', '.join(selected)}"
@@ -126,47 +135,24 @@ class GatewayPublisher:
             )
         return _converged(status, faults), status
 
-    async def _check(self, cluster: ClusterClient, names: list[str]) -> None:
-        """Find out how API servers reach etcd and how much it takes, where that is not known or too old."""
-        now, processes = self._clock.monotonic(), frozenset[str]()
-        # `check_routes` says so where they may not be read.
-        with suppress(Forbidden):
-            processes = await api_server_processes(self._api)
-        fresh = (
-            self._checked is not None
-            and now - self._checked[0] < self._check_every
-            and processes == self._processes
-        )
-        settled = all(name in self._routes and not self._routes[name].fault for name in names)
-        if fresh and settled and len(names) == len(self._routes):
-            return
+    async def _choose(
+        self, cluster: ClusterClient, keys: GatewayKeys, wanted: list[str]
+    ) -> tuple[list[str], tuple[str, ...]]:
+        """Return the resources to compress, and those that are paused because of a bypass.
 
-        probes = partial(count_probes, cluster, self.prefix)
-        routes = {}
-        for name in names:
-            try:
-                prefix = self._keys.prefix(*_stored(name))
-                found = await _read(cluster, prefix, limit=1)
-                if found.kvs and found.kvs[0].value.startswith(ENCRYPTED_MAGIC):
-                    routes[name] = _ENCRYPTED
-                    continue
-                plural, _, group = name.partition(".")
-                routes[name] = await check_routes(self._api, group, plural, prefix, probes)
-            except (InvalidInput, Forbidden) as error:
-                # Without the check there is no proof.
-                routes[name] = Routes(fault=str(error))
-        try:
-            dropped = await dropped_by_upgrade(self._api)
-        except Forbidden as error:
-            dropped = str(error)
-        if dropped:
-            routes = {
-                name: each if each.fault else replace(each, fault=dropped)
-                for name, each in routes.items()
-            }
-        self._largest = await _largest_value(cluster)
-        self._routes, self._processes = routes, processes
-        self._checked = now, self._clock.now()
+        What has begun is known from the policy in etcd: whoever removes it there has asked to stop.
+        """
+        compress, paused = [], []
+        for name in wanted:
+            route = self._checker.routes[name]
+            if not route.fault:
+                compress.append(name)
+            elif _stored_name(name) in (*keys.policy.compress, *keys.policy.paused):
+                if route.bypassed:
+                    paused.append(_stored_name(name))
+                elif (await ask_any(cluster, partial(has_frames, prefix=keys.prefix_of(name))))[1]:
+                    compress.append(name)
+        return compress, tuple(paused)
 
     async def _followers(self, cluster: ClusterClient, revision: int) -> list[GatewayRecord]:
         """The gateways, once all apply the policy of this revision, or after a while."""
@@ -179,17 +165,16 @@ class GatewayPublisher:
 
     async def withdraw(self, cluster: ClusterClient) -> None:
         """Remove the policy from etcd, if this cluster owns it: gateways then compress nothing."""
-        await self._replace(cluster, await self._owner(), None)
+        await self._replace(
+            cluster, await read_keys(cluster, self.prefix), await self._owner(), None
+        )
 
     async def _replace(
-        self, cluster: ClusterClient, owner: str, data: bytes | None
+        self, cluster: ClusterClient, keys: GatewayKeys, owner: str, policy: GatewayPolicy | None
     ) -> int | Condition:
         """Write the policy, or remove it; the revision that it has then, or why it is not touched."""
-        key = policy_key(self.prefix)
-        member, found = await ask_any(cluster, lambda member: member.range(key))
-        known: KeyValue | None = found.kvs[0] if found.kvs else None
-        revision = known.mod_revision if known else 0
-        if known is None and data is None:
+        known = keys.stored
+        if known is None and policy is None:
             return 0
         # What cannot be read is nobody's, and gateways go by none until it is replaced.
         if known and (other := owner_of(known.value)) not in (owner, None):
@@ -197,37 +182,26 @@ class GatewayPublisher:
                 f"the policy in etcd belongs to the cluster whose kube-system has the UID {other}"
             )
             return Condition(False, "PolicyOwned", message)
-        change: DeleteOp | PutOp = DeleteOp(key)
-        if data is not None:
-            if known and known.value == data and await _renewed(member, known.lease):
-                return revision
-            # A new one each time: gateways tell policies apart by it, where etcd was restored.
-            lease, _ = await member.lease_grant(POLICY_SECONDS)
-            change = PutOp(key, data, lease=lease)
-        answer = await member.txn([Compare.mod_revision(key, revision)], [change])
-        if not answer.succeeded:
-            return Condition(None, "PolicyChanged", "another client has just written the policy")
-        return answer.header.revision
+        if known and policy and known.value == policy.render():
+            await mark(cluster, keys, policy.compress)
+            if (await ask_any(cluster, partial(_lasts, lease=known.lease)))[1]:
+                return known.mod_revision
+        changed = Condition(None, "PolicyChanged", "another client has just written the policy")
+        return await replace_policy(cluster, keys, policy) or changed
 
     async def _owner(self) -> str:
         return str((await self._api.get(NAMESPACES, "", "kube-system"))["metadata"]["uid"])
 
 
-async def _read(cluster: ClusterClient, prefix: bytes, limit: int = 0) -> RangeResult:
-    end = prefix_end(prefix)
-    return (await ask_any(cluster, lambda member: member.range(prefix, end, limit=limit)))[1]
-
-
-async def read_records(cluster: ClusterClient, prefix: str) -> list[GatewayRecord]:
-    """Read the records of the gateways that run for this storage prefix."""
-    found = await _read(cluster, records_prefix(prefix))
-    records = (GatewayRecord.parse(kv.value) for kv in found.kvs)
-    return [record for record in records if record is not None]
-
-
-async def count_probes(cluster: ClusterClient, prefix: str, key: str) -> int:
-    """Count the requests for a key that all gateways have seen."""
-    return sum(record.probes.get(key, 0) for record in await read_records(cluster, prefix))
+async def _is_encrypted(cluster: ClusterClient, keys: GatewayKeys, name: str) -> bool:
+    try:
+        start = keys.prefix_of(name)
+    except InvalidInput:
+        return False
+    _, found = await ask_any(
+        cluster, lambda member: member.range(start, prefix_end(start), limit=1)
+    )
+    return any(kv.value.startswith(ENCRYPTED_MAGIC) for kv in found.kvs)
 
 
 def _converged(status: GatewaysStatus, faults: list[str]) -> Condition:
@@ -250,12 +224,11 @@ def _converged(status: GatewaysStatus, faults: list[str]) -> Condition:
     return Condition(True, "Converged", message)
 
 
-async def _renewed(member: MemberClient, lease: int) -> bool:
-    """Renew the lease of the policy; False where there is none any more."""
+async def _lasts(member: MemberClient, lease: int) -> bool:
+    """Whether the lease of the policy is a lasting one. Earlier releases granted an hour."""
     if lease:
         with suppress(LeaseNotFound):
-            await member.lease_keep_alive(lease)
-            return True
+            return await member.lease_keep_alive(lease) >= POLICY_SECONDS
     return False
 
 
@@ -280,10 +253,8 @@ async def _takes(cluster: ClusterClient, size: int) -> bool:
     return True
 
 
-def _stored(name: str) -> tuple[str, str]:
-    """Group and resource as keys have them."""
-    plural, _, group = name.partition(".")
-    return stored_as(group, plural) or (group, plural)
+def _stored_name(name: str) -> str:
+    return named(*stored_resource(name))
 
 
 def _compressed(spec: StorageCompressionSpec) -> Iterable[str]:

@@ -50,12 +50,15 @@ Probes = Callable[[str], Awaitable[int]]
 class Routes:
     """How many API servers there are, and how many of them read through a gateway.
 
-    `fault` says what is missing to all of them, "" where nothing is.
+    `fault` says what is missing to all of them, "" where nothing is. `bypassed`: one has answered without a
+    gateway seeing it, as opposed to being absent. A resource whose CRD is deleted is not `served`.
     """
 
     api_servers: int = 0
     through_gateways: int = 0
     fault: str = ""
+    bypassed: bool = False
+    served: bool = True
 
 
 async def check_routes(
@@ -71,19 +74,20 @@ async def check_routes(
     resource = await served_resource(api, group, plural)
     name = named(group, plural)
     if resource is None:
-        return Routes(len(hosts), 0, f"the API server serves no {name}")
+        return Routes(len(hosts), 0, f"the API server serves no {name}", served=False)
     faults = []
     if not hosts:
         faults.append(
             "no API server has an identity Lease in kube-system, so nothing tells how many there are"
         )
-    passed = 0
+    passed, bypassed = 0, False
     for address in addresses:
         server, told = api.at(address), f"API server {address}".rstrip()
         try:
             if await probes_seen(server, resource, prefix.decode(), probes) >= _QUESTIONS:
                 passed += 1
             else:
+                bypassed = True
                 faults.append(f"{told} does not read {name} through a gateway each time")
         except Forbidden:
             faults.append(f"the operator may not get and list {name} named {PROBE}")
@@ -94,7 +98,7 @@ async def check_routes(
     if not faults and passed < len(hosts):
         names = ", ".join(sorted(hosts))
         faults.append(f"{len(hosts)} API servers have an identity Lease ({names}), {passed} answer")
-    return Routes(max(len(hosts), len(addresses)), passed, "; ".join(faults))
+    return Routes(max(len(hosts), len(addresses)), passed, "; ".join(faults), bypassed)
 
 
 async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: Probes) -> int:

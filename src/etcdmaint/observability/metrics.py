@@ -346,6 +346,23 @@ COMPRESSION_PUBLISHES = Counter(
     ["result"],
 )
 _begin_at_zero(COMPRESSION_PUBLISHES, "created updated restored failed")
+GATEWAY_RESOURCES = StateGauge(
+    "etcdmaint_storage_gateway_resources",
+    "Resources that gateways compress, or that still hold their compressed values, by EtcdConnection; "
+    "absent while the operator cannot watch them.",
+    _CONFIGURATION,
+)
+GATEWAY_CONDITION = StateGauge(
+    "etcdmaint_storage_gateway_condition",
+    "Compressing, Readable and Reversible, while etcd holds compressed values of a resource that gateways no "
+    "longer compress; always 1.",
+    [*_CONFIGURATION, "condition", "status", "reason"],
+)
+GATEWAY_LAST_DAMAGE = StateGauge(
+    "etcdmaint_storage_gateway_last_damage_timestamp_seconds",
+    "When a running gateway last found that a value did not survive compression, as Unix time.",
+    [*_CONFIGURATION, "gateway", "resource"],
+)
 STORAGE_AUDITS = Counter(
     "etcdmaint_storage_audits_total",
     "Audits of what is stored that are over, by result; inconsistent ones read more than one revision.",

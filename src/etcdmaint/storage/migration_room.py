@@ -16,7 +16,7 @@ from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.storage.estimate import Packer
 from etcdmaint.storage.migration_plan import PendingValue, ResourcePlan
-from etcdmaint.storage.rewrite import QuotaUsage, usage_of
+from etcdmaint.storage.quota_usage import QuotaUsage, usage_of
 
 FITS: Final = Condition(True, "Fits", "etcd has room for the current objects under this policy")
 
@@ -39,7 +39,12 @@ async def measured_usage(cluster: ClusterClient, quota: int | None) -> QuotaUsag
 
 def has_room(usage: QuotaUsage, size: int, values: int) -> bool:
     """Whether so many values, of `size` bytes together, can be written and then compacted."""
-    return size <= _room(usage, _copied(size, values))
+    return size <= room_after(usage, size, values)
+
+
+def room_after(usage: QuotaUsage, size: int, values: int) -> int:
+    """Return the bytes that can be written, if so many values of `size` bytes are still to be compacted."""
+    return _room(usage, _copied(size, values))
 
 
 def _copied(size: int, values: int) -> int:
@@ -108,7 +113,7 @@ async def migrate_in_portions(values: Iterable[PendingValue], writer: PortionWri
         usage = await writer.usage()
     tried = written = grown = 0
     while left:
-        if portion := _portion(left, _room(usage, _copied(grown, written))):
+        if portion := _portion(left, room_after(usage, grown, written)):
             await writer.write(portion)
             before, usage = usage, await writer.usage()
             # Measured: without the keys, sizes are only upper bounds.

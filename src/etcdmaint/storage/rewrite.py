@@ -7,10 +7,9 @@ and be interrupted at any time. For compressed values, etcd also checks that the
 from __future__ import annotations
 
 import asyncio
-import sys
-from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
-from contextlib import aclosing
-from dataclasses import dataclass, field, replace
+from collections.abc import Awaitable, Callable, Collection, Iterator
+from contextlib import aclosing, suppress
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from etcdmaint.clock import Clock
@@ -23,14 +22,17 @@ from etcdmaint.errors import (
     ClusterNotHealthy,
     DecryptionFailed,
     EncryptionKeyMissing,
-    EtcdError,
     FrameError,
     LeaseNotFound,
 )
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
-from etcdmaint.etcd.types import Compare, KeyValue, MemberStatus, PutOp
+from etcdmaint.etcd.types import Compare, KeyValue, PutOp
 from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.storage.estimate import Packer
+from etcdmaint.storage.migration_room import measured_usage, room_after
+from etcdmaint.storage.quota_usage import QuotaUsage as QuotaUsage
+from etcdmaint.storage.quota_usage import quota_usage as quota_usage
 from etcdmaint.storage.scan import MOST_FAILURES, PASSING, Scanner, ScanProgress
 
 if TYPE_CHECKING:
@@ -43,13 +45,12 @@ FULL: Final = 0.7
 ROOM: Final = float(HEADROOM_LIMIT)
 """Of the quota: so much may be in use when everything is stored as it was."""
 
+_RESTART_SECONDS: Final = 120.0
 _ROOM_SECONDS: Final = 2.0
 # A member counts what was written when it commits it, every 0.1 s.
 _COMMIT_SECONDS: Final = 0.2
 _MOST_NAMED: Final = 20
 _BATCH_BYTES: Final = 1 << 20
-# Bytes by which a file must be below its quota.
-_LARGEST_REQUEST: Final = 2 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,6 +124,8 @@ class Rewriter:
         self._full = FULL
         self._room = 0.0
         self._room_until = 0.0
+        # Since the last compaction: bytes of etcd's file, and values.
+        self._grown = self._written = 0
         self._limit = asyncio.Semaphore(AT_ONCE)
 
     async def run(self, progress: ScanProgress, goal: Goal) -> RewriteReport:
@@ -133,34 +136,60 @@ class Rewriter:
                 entries = iter(chunk.entries)
                 # A few frames may hold more than etcd has room for.
                 while changes := await asyncio.to_thread(_changes, entries, goal, report):
-                    size = sum(len(value) for _, value in changes)
-                    await self._scanner.spend(size)
-                    await self._wait_for_room(progress, size)
+                    await self._scanner.spend(sum(len(value) for _, value in changes))
+                    pages = Packer()
+                    for kv, value in changes:
+                        pages.add(len(kv.key) + len(value))
+                    await self._wait_for_room(progress, pages.bytes, len(changes))
                     await self._write_all(changes, goal, report)
         return report
 
-    async def _wait_for_room(self, progress: ScanProgress, size: int) -> None:
-        """Return when every member has room for so many bytes. Raises ClusterNotHealthy where there is none."""
+    async def _wait_for_room(self, progress: ScanProgress, size: int, values: int) -> None:
+        """Return when every member has room to write and compact these values. Raises ClusterNotHealthy."""
         self._room -= size
+        self._grown, self._written = self._grown + size, self._written + values
         if self._room >= 0 and self._clock.monotonic() < self._room_until:
             return
         await self._clock.sleep(_COMMIT_SECONDS)
-        while (usage := await quota_usage(self._cluster, self._quota)).share(size) > self._full:
+        usage = await self._measure(progress)
+        if size > self._free(usage):
             progress.waiting = f"a compaction: etcd uses {usage.share():.0%} of its quota"
             await self._compact()
-            usage = await quota_usage(self._cluster, self._quota)
-            if usage.share(size) > ROOM:
-                raise ClusterNotHealthy(
-                    "NoRoom", f"etcd uses {usage.share():.0%} of its quota: raise it first"
-                )
+            usage = await self._measure(progress)
+            self._grown, self._written = size, values
             # What is not old alone may take more.
             self._full = min(max(self._full, usage.share(size) + 0.05), ROOM)
-        if usage.spare < _LARGEST_REQUEST:
-            fault = "the file of a member has reached its quota: defragment the members first"
-            raise ClusterNotHealthy("NoRoom", fault)
+            if size > self._free(usage):
+                fault = f"etcd uses {usage.share():.0%} of its quota: raise it first"
+                if usage.quota - usage.spare - usage.in_use > usage.quota / 10:
+                    fault = "the file of a member has almost reached its quota: defragment the members first"
+                raise ClusterNotHealthy("NoRoom", fault)
         progress.waiting = ""
-        self._room = self._full * usage.quota - usage.in_use - size
+        # A compaction may copy what is written until the next measurement, and other clients write too.
+        self._room = (self._free(usage) - size) / 3
         self._room_until = self._clock.monotonic() + _ROOM_SECONDS
+
+    def _free(self, usage: QuotaUsage) -> float:
+        return min(
+            self._full * usage.quota - usage.in_use, room_after(usage, self._grown, self._written)
+        )
+
+    async def _measure(self, progress: ScanProgress) -> QuotaUsage:
+        """Measure every member, and wait for one that restarts: it will have to store the same."""
+        deadline = self._clock.monotonic() + _RESTART_SECONDS
+        while True:
+            try:
+                return await measured_usage(self._cluster, self._quota)
+            except ClusterNotHealthy as error:
+                if error.reason != "MemberUnreachable":
+                    raise
+                if self._clock.monotonic() >= deadline:
+                    fault = f"{error}, so its free space is not known: start it, or remove it from the cluster"
+                    raise ClusterNotHealthy(error.reason, fault) from None
+                progress.waiting = f"all members: {error}"
+            await self._clock.sleep(1.0)
+            with suppress(*PASSING):
+                await self._cluster.refresh()
 
     async def _write_all(
         self, changes: list[tuple[KeyValue, bytes]], goal: Goal, report: RewriteReport
@@ -203,52 +232,6 @@ class Rewriter:
             report.written += 1
         else:
             report.changed += 1
-
-
-@dataclass(frozen=True, slots=True)
-class QuotaUsage:
-    """What the fullest member has in use, and its quota, in bytes.
-
-    `spare` is by how much the largest file is below its quota: etcd arms NOSPACE by the file.
-    """
-
-    in_use: int = 0
-    quota: int = sys.maxsize
-    spare: int = sys.maxsize
-
-    def share(self, growth: int = 0) -> float:
-        """How much of its quota is in use, were there `growth` bytes more."""
-        return (self.in_use + growth) / self.quota
-
-
-async def quota_usage(cluster: ClusterClient, quota: int | None) -> QuotaUsage:
-    """Ask the members for it. Raises ClusterNotHealthy where no quota is known.
-
-    `quota`, in bytes, is for members that do not tell theirs.
-    """
-    return await usage_of(cluster, await cluster.statuses(), quota)
-
-
-async def usage_of(
-    cluster: ClusterClient, statuses: Mapping[int, MemberStatus | EtcdError], quota: int | None
-) -> QuotaUsage:
-    """As `quota_usage`, from statuses that the members have given already."""
-    found = []
-    for member_id, status in statuses.items():
-        if not isinstance(status, MemberStatus):
-            continue
-        limit = status.db_size_quota
-        if not limit:
-            metrics = await cluster.metrics(member_id)
-            limit = (metrics.quota if metrics else None) or quota or 0
-        if not limit:
-            fault = "no member tells its quota: set spec.quotaBackendBytes of the EtcdConnection"
-            raise ClusterNotHealthy("UnknownQuota", fault)
-        # Negative is none.
-        if limit > 0:
-            found.append(QuotaUsage(status.db_size_in_use, limit, limit - status.db_size))
-    fullest = max(found, key=QuotaUsage.share, default=QuotaUsage())
-    return replace(fullest, spare=min((each.spare for each in found), default=fullest.spare))
 
 
 def _changes(

@@ -125,6 +125,7 @@ def test_lists_in_a_status_are_keyed(crd: str) -> None:
             "lastAudit.resources": None,
             "gateways.verified": None,
             "gateways.compressed": None,
+            "gateways.proven": None,
             "gateways.gateways": None,
         },
     }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 from pathlib import Path
 from typing import cast
 
@@ -9,7 +10,9 @@ import click
 import pytest
 import yaml
 
-from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionStatus
+from etcdmaint.cli.commands.gateway_enable import _is_enabled
+from etcdmaint.cli.gateway_flags import policy_flags
 from etcdmaint.cli.gateway_object import GATEWAY_URL, GatewayObject, api_server_flags
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.kube.client import KubeApi
@@ -96,3 +99,71 @@ def test_the_kubelet_restarts_a_gateway_only_when_the_process_hangs() -> None:
     (container,) = yaml.safe_load(example.read_text())["spec"]["containers"]
     for probe in ("startupProbe", "livenessProbe"):
         assert container[probe]["httpGet"]["path"] == "/healthz"
+
+
+def test_the_example_mounts_only_the_files_that_it_names_and_pulls_nothing():
+    """G26."""
+    spec = yaml.safe_load((Path(__file__).parents[3] / "examples" / "gateway.yaml").read_text())[
+        "spec"
+    ]
+    (container,) = spec["containers"]
+    named = {each.partition("=")[2] for each in container["args"] if "=/" in each}
+    assert {each["hostPath"]["path"] for each in spec["volumes"]} == named
+    assert container["imagePullPolicy"] == "Never"
+
+
+@pytest.mark.parametrize("custom", ["apples.example.com", "widgets.example.com"])
+def test_the_flags_lead_no_resource_of_the_policy_past_the_gateway(custom):
+    """G21: Pods are otherwise led to etcd."""
+    both = f"{GATEWAY_URL},https://127.0.0.1:2390"
+    assert policy_flags([custom, "pods"], both, {"--etcd-servers": ETCD}) == [
+        f"--etcd-servers={both}",
+        "--etcd-servers-overrides="
+        + BUSY.replace(f"/pods#{ETCD}", f"/pods#{both.replace(',', ';')}"),
+    ]
+
+
+async def test_enable_keeps_what_it_does_not_name_and_a_failure_restores_the_rest():
+    """G17."""
+    entry = {"resources": ["pods", "nodes"], "algorithm": "Deflate", "minSize": "8Ki"}
+    spec = {
+        "clusterRef": {"kind": "EtcdConnection", "name": "etcd"},
+        "resources": [entry],
+        "gateway": {"compress": ["pods", "nodes"]},
+    }
+    api = Api()
+    metadata = {"name": "etcd", "namespace": "ns", "creationTimestamp": "2026-01-01T00:00:00Z"}
+    api.put(COMPRESSIONS, {"metadata": metadata, "spec": copy.deepcopy(spec)})
+    switch = GatewayObject(api, ObjectName("ns", "etcd"))
+    assert (await switch.select("pods", None, compress=True))["spec"] == spec
+    pods, nodes = ({**entry, "resources": [name]} for name in ("pods", "nodes"))
+    changed = (await switch.select("pods", "2Ki", compress=False))["spec"]
+    assert changed["resources"] == [{**pods, "minSize": "2Ki"}, nodes]
+    restored = (await switch.restore("pods", {"spec": spec}))["spec"]
+    assert restored["resources"] == [pods, nodes]
+    assert sorted(restored["gateway"]["compress"]) == ["nodes", "pods"]
+
+
+@pytest.mark.parametrize(
+    ("reason", "message"),
+    [
+        ("NotThroughGateways", "the API server serves no widgets.example.com"),
+        (
+            "Encrypted",
+            "the API server encrypts pods.example.com, and encrypted values do not compress",
+        ),
+    ],
+)
+def test_enable_waits_for_its_own_resource_only(reason, message):
+    """G20."""
+    condition = {"type": "Converged", "status": "False", "reason": reason, "message": message}
+    for revision, name, enabled in ((7, "pods", True), (6, "pods", False), (7, "nodes", False)):
+        gateways = {
+            "policyRevision": 7,
+            "proven": ["pods"],
+            "gateways": [{"name": "a", "policyRevision": revision}],
+        }
+        status = StorageCompressionStatus.of(
+            {"status": {"conditions": [condition], "gateways": gateways}}
+        )
+        assert _is_enabled(name, status) is enabled

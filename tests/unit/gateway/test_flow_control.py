@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
 
 import h2.events
@@ -178,3 +179,34 @@ def test_no_message_waits_for_ever_while_smaller_ones_overtake() -> None:
         held.append(budget.reserve(1 << 20, lambda _: None))
         budget.release(held.pop(0))
     assert allowed == [3 << 20]
+
+
+async def test_an_unread_stream_holds_up_no_other_and_takes_no_more(monkeypatch):
+    """G27, G28."""
+    monkeypatch.setattr(buffering, "HELD", 100_000)
+    monkeypatch.setattr(buffering, "STALLED_SECONDS", 0)
+    wire, large = await Wire().start(), event(500_000)
+    wire.client.auto_window = False
+    wire.client.h2.increment_flow_control_window(1 << 30)
+    unread, read = [await wire.ask("Watch/Watch", b"", end=False) for _ in range(2)]
+    wire.client.h2.increment_flow_control_window(1 << 30, read)
+    for stream in (1, 3):
+        wire.member.h2.send_headers(stream, ANSWERED)
+        await wire.upload(wire.member, stream, large)
+    assert wire.client.data(read) == large
+    assert wire.member.h2.local_flow_control_window(1) == 0
+    assert wire.relay.buffered == len(large) - 65_535
+    wire.client.h2.reset_stream(unread, 8)
+    await wire.settle()
+    assert wire.relay.buffered == 0
+
+
+async def test_the_bandwidth_ping_of_grpc_go_is_answered_after_a_keepalive():
+    """G2."""
+    wire, pings = await Wire().start(), [bytes((2, 4, 16, 16, 9, 14, 7, 7)), bytes(8)]
+    for ping in pings:
+        wire.client.h2.ping(ping)
+    async with asyncio.timeout(10):
+        while len(answers := wire.client.has(h2.events.PingAckReceived)) < 2:
+            await wire.settle()
+    assert [each.ping_data for each in answers] == pings[::-1]

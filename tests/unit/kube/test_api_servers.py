@@ -128,13 +128,23 @@ def _gateways_report_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
             {"a": ALWAYS, "b": NEVER},
             "ab",
             "ab",
-            Routes(2, 1, "API server b:6443 does not read configmaps through a gateway each time"),
+            Routes(
+                2,
+                1,
+                "API server b:6443 does not read configmaps through a gateway each time",
+                bypassed=True,
+            ),
         ),
         (
             {"a": itertools.cycle([True, True, False])},
             "a",
             "a",
-            Routes(1, 0, "API server a:6443 does not read configmaps through a gateway each time"),
+            Routes(
+                1,
+                0,
+                "API server a:6443 does not read configmaps through a gateway each time",
+                bypassed=True,
+            ),
         ),
         (
             {"a": ALWAYS},
@@ -208,7 +218,9 @@ async def test_a_resource_that_the_api_does_not_serve_is_told(
     """G20: nobody could be asked for an object of it."""
     monkeypatch.setattr(Keyspace, "prefix", lambda *_: b"/registry/of/no/matter/")
     servers = ApiServers({"a": ALWAYS})
-    assert await servers.check(plural, group) == Routes(1, 0, f"the API server serves no {name}")
+    assert await servers.check(plural, group) == Routes(
+        1, 0, f"the API server serves no {name}", served=False
+    )
 
 
 async def test_an_operator_that_may_not_ask_says_so() -> None:

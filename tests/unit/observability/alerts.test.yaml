@@ -274,6 +274,94 @@ tests:
           be full: run `etcdmaint status` on a control-plane host.
         runbook: docs/runbooks/OperatorDoesNotLead.md
 
+- name: Only the operator is scraped, and a gateway reports a damaged value and restarts
+  interval: 1m
+  input_series:
+  - series: etcdmaint_storage_gateway_last_damage_timestamp_seconds{gateway="a", resource="pods"}
+    values: _x30 1800x5
+  alert_rule_test:
+  - {alertname: EtcdGatewayValueDamaged, eval_time: 20m}
+  - alertname: EtcdGatewayValueDamaged
+    eval_time: 60m
+    exp_alerts:
+    - exp_labels: {severity: critical, resource: pods}
+      exp_annotations:
+        summary: A gateway found that compression would damage pods.
+        description: >-
+          Nothing is lost: the gateway stored those values uncompressed. Stop compressing this resource with
+          `etcdmaint gateway disable pods`, and report it.
+        runbook: docs/runbooks/Compression.md
+  - {alertname: EtcdGatewayValueDamaged, eval_time: 92m}
+
+- name: Compressed values outlast their StorageCompressionConfiguration
+  interval: 1m
+  input_series:
+  - series: etcdmaint_storage_gateway_condition{namespace="ns", name="etcd", condition="Compressing", status="False"}
+    values: 1x90
+  - series: etcdmaint_storage_gateway_condition{namespace="ns", name="etcd", condition="Readable", status="False"}
+    values: 1x90
+  - series: etcdmaint_storage_gateway_condition{namespace="ns", name="etcd", condition="Reversible", status="False"}
+    values: 1x90
+  alert_rule_test:
+  - {alertname: EtcdCompressionStopped, eval_time: 10m}
+  - {alertname: EtcdCompressedValuesUnreadable, eval_time: 2m}
+  - alertname: EtcdCompressionStopped
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: ns, name: etcd}
+      exp_annotations:
+        summary: Gateways have stopped compressing a resource that has compressed values.
+        description: >-
+          etcd grows with each update. `etcdmaint gateway status` shows why, and whether the values fit.
+        runbook: docs/runbooks/Compression.md
+  - alertname: EtcdCompressedValuesUnreadable
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: ns, name: etcd}
+      exp_annotations:
+        summary: An API server may be unable to read the compressed values in etcd.
+        description: >-
+          Do not delete objects that it calls corrupt. `etcdmaint gateway status` prints the flags that it needs.
+        runbook: docs/runbooks/Compression.md
+  - alertname: EtcdCompressionNotReversible
+    eval_time: 70m
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: etcd has no room to store its compressed values uncompressed.
+        description: >-
+          Turning compression off would fill the quota. Raise --quota-backend-bytes on every member, or delete
+          objects.
+        runbook: docs/runbooks/Compression.md
+
+- name: The operator goes while values are compressed
+  interval: 1m
+  input_series:
+  - series: etcdmaint_storage_gateway_resources{instance="a"}
+    values: 1x30
+  alert_rule_test:
+  - {alertname: EtcdCompressedValuesUnwatched, eval_time: 40m}
+  - alertname: EtcdCompressedValuesUnwatched
+    eval_time: 180m
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: No operator watches the compressed values in etcd.
+        description: >-
+          Gateways go on compressing, and nothing checks that every API server reads through them.
+        runbook: docs/runbooks/Compression.md
+
+- name: The operator is replaced, and goes after all values were written back
+  interval: 1m
+  input_series:
+  - series: etcdmaint_storage_gateway_resources{instance="a"}
+    values: 1x30
+  - series: etcdmaint_storage_gateway_resources{instance="b"}
+    values: _x32 1x30 0x2
+  alert_rule_test:
+  - {alertname: EtcdCompressedValuesUnwatched, eval_time: 60m}
+  - {alertname: EtcdCompressedValuesUnwatched, eval_time: 180m}
+
 - name: A value does not survive compression
   interval: 1m
   input_series:
@@ -313,7 +401,7 @@ tests:
       exp_annotations:
         summary: The API servers do not all follow the compression policy.
         description: >-
-          They have loaded different files, or one reads past the gateways. `kubectl get scconf -A -o wide` says
+          They have loaded different files, or one is absent or reads past the gateways. `kubectl get scconf -A -o wide` says
           which one it is.
         runbook: docs/runbooks/Compression.md
   - alertname: EtcdCompressionNotReversible

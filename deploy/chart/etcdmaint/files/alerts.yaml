@@ -180,6 +180,8 @@ groups:
     # The value was stored uncompressed: nothing is lost.
     expr: |-
       sum by (cluster, resource) (increase(etcdmaint_gateway_verified_values_total{result="damaged"}[1h])) > 0
+      or time() - max by (cluster, resource) (
+        max_over_time(etcdmaint_storage_gateway_last_damage_timestamp_seconds[1h])) < 3600
     labels:
       severity: critical
     annotations:
@@ -197,8 +199,44 @@ groups:
     annotations:
       summary: The API servers do not all follow the compression policy.
       description: >-
-        They have loaded different files, or one reads past the gateways. `kubectl get scconf -A -o wide` says
-        which one it is.
+        They have loaded different files, or one is absent or reads past the gateways. `kubectl get scconf -A -o
+        wide` says which one it is.
+      runbook: docs/runbooks/Compression.md
+  - alert: EtcdCompressionStopped
+    expr: |-
+      max by (cluster, namespace, name) (etcdmaint_storage_gateway_condition{
+        condition="Compressing", status="False"}) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: Gateways have stopped compressing a resource that has compressed values.
+      description: >-
+        etcd grows with each update. `etcdmaint gateway status` shows why, and whether the values fit.
+      runbook: docs/runbooks/Compression.md
+  - alert: EtcdCompressedValuesUnreadable
+    expr: |-
+      max by (cluster, namespace, name) (etcdmaint_storage_gateway_condition{
+        condition="Readable", status="False"}) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: An API server may be unable to read the compressed values in etcd.
+      description: >-
+        Do not delete objects that it calls corrupt. `etcdmaint gateway status` prints the flags that it needs.
+      runbook: docs/runbooks/Compression.md
+  - alert: EtcdCompressedValuesUnwatched
+    expr: |-
+      last_over_time((max by (cluster) (etcdmaint_storage_gateway_resources))[7d:1m]) > 0
+      unless on (cluster) etcdmaint_storage_gateway_resources
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: No operator watches the compressed values in etcd.
+      description: >-
+        Gateways go on compressing, and nothing checks that every API server reads through them.
       runbook: docs/runbooks/Compression.md
   - alert: EtcdCompressionBehindGateway
     expr: |-
@@ -240,6 +278,7 @@ groups:
   - alert: EtcdCompressionNotReversible
     expr: |-
       sum by (cluster) (etcdmaint_storage_compression_configurations{condition="Reversible", status="False"}) > 0
+      or sum by (cluster) (etcdmaint_storage_gateway_condition{condition="Reversible", status="False"}) > 0
     for: 1h
     labels:
       severity: warning

@@ -5,7 +5,7 @@ It can be interrupted at any time, and run again.
 
 from __future__ import annotations
 
-from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -19,20 +19,23 @@ from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.gateway_object import GatewayObject
 from etcdmaint.cli.rewriting import (
     BARE,
+    count_frames,
     gateway_policy,
     rewrite_all,
     scope_of,
     with_history,
 )
-from etcdmaint.cli.scanning import ClusterReading, Scope, reading_cluster, watched
+from etcdmaint.cli.scanning import (
+    Scope,
+    encryption_config,
+    reading_cluster,
+)
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.resources import named
 from etcdmaint.quantities import format_bytes, format_duration
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from etcdmaint.etcd.types import KeyValue
+    from etcdmaint.compression.encryption.chain import EncryptionChain
 
 
 @click.command("disable")
@@ -41,33 +44,46 @@ if TYPE_CHECKING:
 @with_history
 @click.option("--yes", is_flag=True, help="Answer yes to every question.")
 def disable(
-    connection: ConnectionOptions, resource: tuple[str, str], history: float, yes: bool
+    connection: ConnectionOptions,
+    resource: tuple[str, str],
+    history: float,
+    yes: bool,
+    chain: EncryptionChain | None = None,
 ) -> int:
     """Stop compressing a resource, and write its compressed values back as they were.
 
     Checks that etcd has room for them, has gateways stop compressing, writes every value back, waits until old
     revisions are compacted, and says whether API servers may read etcd directly again. Keep their flags until
     then.
+
+    Gateways compress no encrypted values, but API servers of Kubernetes 1.38 may have. To find those and write
+    them back too, give --encryption-config.
     """
-    return run(_disable(connection, resource, history, yes))
+    scope = replace(scope_of(connection, resource), chain=chain)
+    return run(_disable(connection, named(*resource), scope, history, yes))
+
+
+disable.params.append(encryption_config)
 
 
 async def _disable(
-    connection: ConnectionOptions, resource: tuple[str, str], history: float, yes: bool
+    connection: ConnectionOptions, name: str, scope: Scope, history: float, yes: bool
 ) -> int:
     from etcdmaint.cli.apiserver import check_etcd
-    from etcdmaint.storage.rewrite import ROOM, quota_usage
+    from etcdmaint.storage.migration_room import measured_usage
+    from etcdmaint.storage.rewrite import ROOM
 
-    name, scope = named(*resource), scope_of(connection, resource)
     async with reading_cluster(connection, scope, serializable=False) as etcd:
         async with connection.kubernetes.api() as api:
             await check_etcd(connection, etcd.cluster, api, scope.keyspace)
-        frames, growth = await _count(scope, etcd)
+        count = await count_frames(scope, etcd)
+        frames, growth = count.frames, count.growth
         console.print_line(
             f"{frames} values of {name} are compressed. Uncompressed, they take {format_bytes(growth)} more."
         )
-        usage = (await quota_usage(etcd.cluster, connection.target.quota_bytes)).share(growth)
-    if growth and usage > ROOM:
+        quota = connection.target.quota_bytes
+        usage = (await measured_usage(etcd.cluster, quota)).share(growth) if growth else 0
+    if usage > ROOM:
         raise click.ClickException(
             f"a member of etcd would then use {usage:.0%} of its quota: first raise --quota-backend-bytes, or "
             "delete objects"
@@ -93,7 +109,7 @@ async def _disable(
     result = await rewrite_all(connection, scope, BARE)
     result.tell(wide=False)
     if result.damaged or not result.complete:
-        console.print_note(f"compressed values of {name} are left: keep the API servers' flags")
+        console.print_note(f"compressed values of {name} may be left: keep the API servers' flags")
         return ExitCode.FAILED
     # A `continue` token may read old revisions.
     console.print_note(
@@ -101,41 +117,45 @@ async def _disable(
         f"{format_duration(2 * history)}"
     )
     await compact_until_now(connection, history)
-    everything = Scope(scope.keyspace, bytes_per_second=scope.bytes_per_second).below_prefix
+    return await _conclude(connection, name, replace(scope, resources=()))
+
+
+async def _conclude(connection: ConnectionOptions, name: str, everything: Scope) -> int:
+    """Read all values again, and say whether API servers still need the gateways."""
+    from etcdmaint.storage.gateway_keys import read_keys, unmark
+
     async with reading_cluster(connection, everything, serializable=False) as etcd:
-        policy, _ = await gateway_policy(scope, etcd.cluster)
-        left = f"gateways compress {', '.join(policy.compress)}" if policy.compress else ""
-        if not left and (frames := (await _count(everything, etcd))[0]):
-            left = f"{frames} other values are compressed"
+        keys = await read_keys(etcd.cluster, everything.keyspace.root.decode())
+        policy, _ = await gateway_policy(everything, etcd.cluster)
+        scope = (
+            replace(everything, resources=(keys.prefix_of(name),))
+            if policy.compress
+            else everything
+        )
+        count = await count_frames(scope, etcd)
+        if count.resources[name] or name in policy.compress:
+            raise click.ClickException(
+                f"{name} was compressed again meanwhile: keep the API servers' flags"
+            )
+        await unmark(etcd.cluster, keys, name)
+    left = f"gateways compress {', '.join(policy.compress)}" if policy.compress else ""
+    if not left and count.frames:
+        left = f"{count.frames} other values are compressed"
+    checked = " by a gateway" if count.unopened else ""
+    if count.unopened:
+        console.print_line(
+            f"{count.unopened} encrypted values were not checked. They may be compressed if an API server ever "
+            "ran with --storage-compression-config. To check them, give the API server's --encryption-config."
+        )
     if left:
         console.print_line(
-            f"No value of {name} is compressed. Keep the API servers' flags: {left}."
+            f"No value of {name} is compressed{checked}. Keep the API servers' flags: {left}."
         )
         return ExitCode.DONE
     console.print_line(
-        "No value in etcd is compressed. Set --etcd-servers and --etcd-servers-overrides of each API server "
-        "back to what they were, and then remove the gateways. Snapshots taken until now hold compressed "
-        "values: after you restore one, run `etcdmaint storage rewrite --to bare` before an API server starts."
+        f"No value in etcd is compressed{checked}. Set --etcd-servers and --etcd-servers-overrides of "
+        "each API server back to what they were, and then remove the gateways. Snapshots taken until now hold "
+        "compressed values: after you restore one, run `etcdmaint storage rewrite --to bare` before an API "
+        "server starts."
     )
     return ExitCode.DONE
-
-
-async def _count(scope: Scope, etcd: ClusterReading) -> tuple[int, int]:
-    """How many frames there are, and the bytes more that their plaintexts take."""
-    from etcdmaint.compression.frame import FrameError, plaintext_length
-    from etcdmaint.storage.scan import ScanProgress
-
-    frames = growth = 0
-
-    def take(entries: Iterable[KeyValue]) -> None:
-        nonlocal frames, growth
-        for kv in entries:
-            if kv.value[:1] == b"\0":
-                frames += 1
-                with suppress(FrameError):
-                    growth += plaintext_length(kv.value) - len(kv.value)
-
-    progress = ScanProgress(scope.spans)
-    async with watched(progress):
-        await etcd.feed(progress, take)
-    return frames, growth

@@ -12,18 +12,20 @@ from etcdmaint.cli.compacting import compact_until_now
 from etcdmaint.cli.compression_object import RESOURCE, file_size
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.gateway_flags import print_flags, with_gateway_url
 from etcdmaint.cli.gateway_object import (
-    GATEWAY_URL,
     GatewayObject,
+    compressed,
     condition_of,
     is_converged,
-    print_flags,
+    selected,
 )
 from etcdmaint.cli.options import TEXT
 from etcdmaint.cli.rewriting import FRAMED, rewrite_all, scope_of, with_history
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.policy_file import SECRETS
 from etcdmaint.compression.resources import named
+from etcdmaint.errors import EtcdmaintError
 from etcdmaint.quantities import format_bytes
 
 if TYPE_CHECKING:
@@ -38,14 +40,12 @@ if TYPE_CHECKING:
     is_flag=True,
     help="Compress each value, decompress and compare it, but store it uncompressed.",
 )
-@click.option("--min-size", type=TEXT, help="Compress values from this size on.  [default: 1Ki]")
 @click.option(
-    "--gateway",
-    default=GATEWAY_URL,
-    show_default=True,
-    metavar="URL",
-    help="Where the gateway on each API server's host listens; for the flags that this command prints.",
+    "--min-size",
+    type=TEXT,
+    help="Compress values from this size on.  [default: as it is, at first 1Ki]",
 )
+@with_gateway_url
 @with_history
 @click.option("--yes", is_flag=True, help="Answer yes to every question.")
 def enable(
@@ -88,13 +88,22 @@ async def _enable(
             # Gateways would never converge, for any resource.
             raise click.ClickException(f"the API server serves no {name}")
         switch = GatewayObject(api, connection.object_name)
+        known = await switch.find()
+        others = [*selected(known), *await _with_frames(connection)]
         obj = await switch.select(name, min_size, compress=compress)
         try:
-            await switch.wait(obj, _is_enabled, partial(print_flags, resource, gateway))
+            await switch.wait(
+                obj, partial(_is_enabled, name), partial(print_flags, resource, gateway, others)
+            )
         except click.ClickException:
-            await switch.deselect(name)
+            await switch.restore(name, known)
             raise
     if not compress:
+        if name in compressed(known):
+            console.print_note(
+                f"{name} was compressed until now, so etcd grows with each update: `etcdmaint gateway status` "
+                "shows whether it fits. To compress it again, leave out --verify"
+            )
         console.print_line(
             f"Gateways verify {name}, and store it uncompressed. Their metric "
             "etcdmaint_gateway_verified_values_total counts the values that were verified: those with "
@@ -131,9 +140,34 @@ async def _enable(
     return ExitCode.DONE
 
 
-def _is_enabled(status: StorageCompressionStatus) -> bool:
-    """As `is_converged`. Raises ClickException where waiting changes nothing."""
-    condition = condition_of(status)
-    if condition.get("reason") == "Encrypted":
-        raise click.ClickException(str(condition["message"]))
+async def _with_frames(connection: ConnectionOptions) -> list[str]:
+    """The resources that may hold compressed values, also if no object selects them any more."""
+    from etcdmaint.storage.gateway_keys import read_keys
+
+    try:
+        async with await connection.open() as cluster:
+            return (await read_keys(cluster, connection.target.kubernetes_prefix)).resources
+    except EtcdmaintError as error:
+        console.print_note(
+            f"etcd cannot be asked what was compressed earlier ({error}): before you change any flags, compare "
+            "them with those of `etcdmaint gateway status`"
+        )
+        return []
+
+
+def _is_enabled(name: str, status: StorageCompressionStatus) -> bool:
+    """Whether gateways apply the policy to this resource, whatever is wrong with others.
+
+    Raises ClickException where waiting changes nothing.
+    """
+    condition, known = condition_of(status), status.gateways
+    reason, message = condition.get("reason"), str(condition.get("message"))
+    first = message.partition(";")[0]
+    if reason == "InvalidSpec":
+        raise click.ClickException(message)
+    if reason == "Encrypted" and f" {name}," in first:
+        raise click.ClickException(first)
+    if known and known.gateways and reason in ("Encrypted", "NotThroughGateways"):
+        applied = all(each.policy_revision == known.policy_revision for each in known.gateways)
+        return applied and name in (*known.proven, *known.compressed)
     return is_converged(status)

@@ -1,8 +1,9 @@
-"""`etcdmaint gateway status`: shows what the operator reports of the gateways."""
+"""`etcdmaint gateway status`: shows what the operator reports of gateways, and what is compressed."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -11,21 +12,65 @@ import click
 from etcdmaint.cli import console
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.gateway_object import GatewayObject, condition_of, is_converged
+from etcdmaint.cli.gateway_flags import GATEWAY_URL, UNREADABLE, host_flags, with_gateway_url
+from etcdmaint.cli.gateway_object import GatewayObject, condition_of, is_converged, selected
 from etcdmaint.cli.options import output_option
+from etcdmaint.cli.rewriting import count_frames
+from etcdmaint.cli.scanning import Scope, limit_rate, reading_cluster, storage_prefix
 from etcdmaint.cli.signals import run
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
+from etcdmaint.quantities import format_bytes
 
 if TYPE_CHECKING:
     from etcdmaint.api.compression import GatewaysStatus
 
 
 @dataclass(frozen=True, slots=True)
+class StoredFrames:
+    """Compressed values by resource, and how many bytes more they take uncompressed.
+
+    `uncompressed` is what the fullest member would then have in use. It and `quota` are None without a quota.
+    """
+
+    values: Mapping[str, int]
+    growth: int
+    uncompressed: int | None = None
+    quota: int | None = None
+    fits: bool | None = None
+
+    def tell(self) -> None:
+        """The values, and their size against the quota."""
+        counts = ", ".join(f"{count} of {name}" for name, count in sorted(self.values.items()))
+        console.print_line(f"Compressed values in etcd: {counts or 'none'}")
+        size = f"{format_bytes(self.growth)} more; no quota is known"
+        if self.uncompressed is not None and self.quota:
+            size = (
+                f"{format_bytes(self.uncompressed)}, {self.uncompressed / self.quota:.0%} of its quota of "
+                f"{format_bytes(self.quota)}"
+            )
+        warning = (
+            " Raise the quota before you stop compressing."
+            if self.values and self.fits is False
+            else ""
+        )
+        console.print_line(f"Uncompressed, etcd would use {size}.{warning}")
+
+
+@dataclass(frozen=True, slots=True)
 class GatewaysResult(console.CommandResult):
-    """What the status of the StorageCompressionConfiguration says."""
+    """What the status of the StorageCompressionConfiguration says, and what is `stored`.
+
+    API servers have to read `resources` through gateways, which this host's does with `flags`.
+    """
 
     converged: bool
     message: str
     gateways: GatewaysStatus
+    stored: StoredFrames | None = None
+    resources: Sequence[str] = ()
+    flags: Sequence[str] = ()
+    unknown: str = ""
 
     def tell(self, *, wide: bool) -> None:
         """The gateways, what they compress, and the condition Converged."""
@@ -53,19 +98,70 @@ class GatewaysResult(console.CommandResult):
                 "gateways"
             )
         console.print_line(self.message)
+        console.print_line()
+        if self.stored is not None:
+            self.stored.tell()
+        else:
+            console.print_line(f"What etcd holds compressed is not known: {self.unknown}")
+        if self.resources:
+            console.print_line(
+                f"Every API server has to read {', '.join(self.resources)} through a gateway."
+            )
+            console.print_line("The flags for this host:" if self.flags else UNREADABLE)
+        for flag in self.flags:
+            console.print_line(f"- {flag}")
 
 
 @click.command("status")
 @partial(with_connection, kubernetes=True)
+@with_gateway_url
 @output_option()
-def status(connection: ConnectionOptions, style: str) -> int:
-    """Show the gateways, what they compress, and how API servers reach etcd."""
-    result = run(_read(connection))
+def status(
+    connection: ConnectionOptions,
+    style: str,
+    gateway: str = GATEWAY_URL,
+    keyspace: Keyspace | None = None,
+    bytes_per_second: int | None = None,
+) -> int:
+    """Show the gateways, what they compress, and how API servers reach etcd.
+
+    Reads the compressed resources from etcd, and shows their uncompressed size against the quota. On a
+    control-plane host it prints the flags that the API server needs for all of them. It changes nothing, and
+    shows both also without a StorageCompressionConfiguration, and while the Kubernetes API is down.
+    """
+    keyspace = keyspace or Keyspace(connection.target.kubernetes_prefix.encode())
+    result = run(_read(connection, Scope(keyspace, bytes_per_second=bytes_per_second)))
+    if result.resources:
+        result = replace(result, flags=host_flags(result.resources, gateway))
     console.show(result, style)
     return ExitCode.DONE if result.converged else ExitCode.FAILED
 
 
-async def _read(connection: ConnectionOptions) -> GatewaysResult:
+status.params.extend((storage_prefix, limit_rate))
+
+
+async def _read(connection: ConnectionOptions, scope: Scope) -> GatewaysResult:
+    from etcdmaint.api.compression import GatewaysStatus
+
+    fault = None
+    try:
+        result = await _reported(connection)
+    except (EtcdmaintError, click.ClickException) as error:
+        fault = error
+        result = GatewaysResult(
+            False, f"The operator's report cannot be read: {error}", GatewaysStatus()
+        )
+    try:
+        stored, names = await _stored(connection, scope, verify=fault is None)
+        result = replace(result, stored=stored, resources=sorted({*result.resources, *names}))
+    except (EtcdmaintError, click.ClickException) as error:
+        result = replace(result, unknown=str(error))
+    if fault and not result.resources:
+        raise fault
+    return result
+
+
+async def _reported(connection: ConnectionOptions) -> GatewaysResult:
     from etcdmaint.api.compression import GatewaysStatus, StorageCompressionStatus
 
     async with connection.kubernetes.api() as api:
@@ -74,4 +170,38 @@ async def _read(connection: ConnectionOptions) -> GatewaysResult:
     message = "No resource is selected for gateways: run `etcdmaint gateway enable RESOURCE`."
     if obj and obj["spec"].get("gateway"):
         message = str(condition_of(status).get("message", "The operator has not seen it yet."))
-    return GatewaysResult(is_converged(status), message, status.gateways or GatewaysStatus())
+    known = status.gateways or GatewaysStatus()
+    return GatewaysResult(is_converged(status), message, known, resources=selected(obj))
+
+
+async def _stored(
+    connection: ConnectionOptions, scope: Scope, *, verify: bool
+) -> tuple[StoredFrames, list[str]]:
+    """Count frames, and name the resources that need gateways. `verify` that it is the API servers' etcd."""
+    from etcdmaint.cli.apiserver import check_etcd
+    from etcdmaint.compression.resources import named
+    from etcdmaint.storage.gateway_keys import read_keys
+    from etcdmaint.storage.quota_usage import QuotaUsage, quota_usage
+    from etcdmaint.storage.rewrite import ROOM
+
+    async with reading_cluster(connection, scope) as etcd:
+        if verify:
+            async with connection.kubernetes.api() as api:
+                await check_etcd(connection, etcd.cluster, api, scope.keyspace)
+        keys = await read_keys(etcd.cluster, scope.keyspace.root.decode())
+        marked = tuple(map(keys.prefix_of, keys.resources)) if keys.marked else ()
+        count = await count_frames(replace(scope, resources=marked), etcd)
+        if marked and not count.frames:
+            # "None" is said only of everything.
+            count = await count_frames(scope, etcd)
+        try:
+            usage = await quota_usage(etcd.cluster, connection.target.quota_bytes)
+        except ClusterNotHealthy:
+            usage = QuotaUsage()
+    stored = StoredFrames(dict(count.resources), max(count.growth, 0))
+    if usage != QuotaUsage():
+        fits = usage.share(stored.growth) <= ROOM
+        stored = replace(
+            stored, uncompressed=usage.in_use + stored.growth, quota=usage.quota, fits=fits
+        )
+    return stored, [*count.resources, *(named(*each) for each in keys.policy.policy.selected)]

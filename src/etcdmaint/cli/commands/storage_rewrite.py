@@ -35,13 +35,14 @@ def rewrite(connection: ConnectionOptions, scope: Scope, form: str, yes: bool, s
 
     A value is written only if it has not changed since it was read, so API servers can go on. Each write costs
     etcd an old revision until the next compaction, and watchers an event. While etcd uses more than 70 % of its
-    quota, the command waits for a compaction. It can be interrupted at any time, and run again.
+    quota, the command waits for a compaction. Every member must answer. It can
+    be interrupted at any time, and run again.
 
     --to bare needs --encryption-config for encrypted values, which keep their provider and key. It exits with 1
     if it could not read or decrypt a value. API servers that still compress write compressed values again.
 
-    --to bare also removes the policy from etcd, so that gateways compress nothing more. A running operator
-    writes it again: where there is one, use `etcdmaint gateway disable`.
+    --to bare also takes these resources out of the gateways' policy in etcd. A running operator
+    puts them back: where there is one, use `etcdmaint gateway disable`.
     """
     what = "all values" if not scope.resources else "the values of --resource"
     how = {BARE: "Write {} back uncompressed?", FRAMED: "Compress {}?"}[form]
@@ -54,10 +55,13 @@ def rewrite(connection: ConnectionOptions, scope: Scope, form: str, yes: bool, s
 
 async def _rewrite(connection: ConnectionOptions, scope: Scope, form: str) -> Rewritten:
     if form == BARE:
-        from etcdmaint.compression.gateway_policy import policy_key
-        from etcdmaint.etcd.cluster import ask_any
+        from etcdmaint.storage.gateway_keys import stop_compressing
+        from etcdmaint.storage.scan import covers
 
-        key = policy_key(scope.keyspace.root.decode())
+        def chosen(prefix: bytes) -> bool:
+            spans = scope.below_prefix.spans
+            return covers(spans, prefix) or any(start.startswith(prefix) for start, _ in spans)
+
         async with await connection.open() as cluster:
-            await ask_any(cluster, lambda member: member.delete_range(key))
+            await stop_compressing(cluster, scope.keyspace.root.decode(), chosen)
     return await rewrite_all(connection, scope, form, encrypted=True)

@@ -1,0 +1,94 @@
+"""Works out the flags with which an API server reads resources through the gateway on its host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Final
+
+import click
+
+from etcdmaint.cli import console
+from etcdmaint.compression.resources import BUILT_IN, named
+from etcdmaint.host.static_pods import MANIFESTS, read_pods
+
+GATEWAY_URL: Final = "https://127.0.0.1:2389"
+"""As examples/gateway.yaml has it."""
+
+_BUSY: Final = ("/events", "coordination.k8s.io/leases", "/pods", "/nodes")
+"""Built-in resources that are written often and gain little: they stay connected to etcd directly."""
+
+
+with_gateway_url = click.option(
+    "--gateway",
+    default=GATEWAY_URL,
+    show_default=True,
+    metavar="URL",
+    help="Where the gateway on each API server's host listens; for the flags that this command prints.",
+)
+UNREADABLE: Final = (
+    f"The flags of kube-apiserver cannot be read in {MANIFESTS}: run this as root on a control-plane "
+    "host, and it prints those that API servers need."
+)
+
+
+def api_server_flags(
+    resource: tuple[str, str], gateway: str, present: Mapping[str, str]
+) -> list[str]:
+    """As `policy_flags`, for a policy with one resource."""
+    return policy_flags([named(*resource)], gateway, present)
+
+
+def policy_flags(names: Iterable[str], gateway: str, present: Mapping[str, str]) -> list[str]:
+    """The flags by which an API server reads all these resources through the gateway, merged with `present`.
+
+    --etcd-servers-overrides takes built-in resources only. A custom resource therefore needs --etcd-servers,
+    which connects every resource but _BUSY to the gateway.
+    """
+    servers = present.get("--etcd-servers", "https://127.0.0.1:2379")
+    overrides = dict(
+        each.split("#", 1)
+        for each in present.get("--etcd-servers-overrides", "").split(",")
+        if "#" in each
+    )
+    for name in sorted(set(names)):
+        plural, _, group = name.partition(".")
+        if BUILT_IN.get(plural) == (group, plural):
+            overrides[f"{group}/{plural}"] = gateway.replace(",", ";")
+        elif servers != gateway:
+            overrides = {**dict.fromkeys(_BUSY, servers.replace(",", ";")), **overrides}
+            servers = gateway
+    joined = ",".join(f"{name}#{url}" for name, url in overrides.items())
+    return [f"--etcd-servers={servers}", f"--etcd-servers-overrides={joined}"]
+
+
+def host_flags(names: Iterable[str], gateway: str) -> list[str]:
+    """As `policy_flags`, for the API server of this host. Empty if its flags cannot be read."""
+    from etcdmaint.host.api_server_manifest import flags_of
+
+    for pod in read_pods(MANIFESTS):
+        with suppress(KeyError, TypeError, ValueError):
+            return policy_flags(names, gateway, flags_of(pod))
+    return []
+
+
+def print_flags(resource: tuple[str, str], gateway: str, others: Sequence[str] = ()) -> None:
+    """Say what to set on each API server, so that it reads this resource and the `others` through a gateway."""
+    names = sorted({named(*resource), *others})
+    if not (flags := host_flags(names, gateway)):
+        console.print_line(UNREADABLE)
+        return
+    console.print_line(
+        f"Every API server has to read {', '.join(names)} through a gateway. On each of their hosts:"
+    )
+    console.print_line(f"1. start the gateway: examples/gateway.yaml, in {MANIFESTS}")
+    console.print_line(
+        f"2. in {MANIFESTS / 'kube-apiserver.yaml'}, replace --etcd-servers and --etcd-servers-overrides by "
+        "these, and wait until the API server is ready before you go on to the next host:"
+    )
+    for flag in flags:
+        console.print_line(f"- {flag}")
+    console.print_line(
+        "3. set them in the ConfigMap kube-system/kubeadm-config too, under apiServer.extraArgs: otherwise the "
+        "next `kubeadm upgrade` removes them"
+    )

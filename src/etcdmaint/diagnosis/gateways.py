@@ -1,0 +1,60 @@
+"""Says that etcd holds values that gateways have compressed, and whether that is a risk."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.storage.frame_count import has_frames
+from etcdmaint.storage.gateway_keys import read_from
+
+
+async def with_gateways(facts: Facts, member: MemberClient, prefix: str) -> Facts:
+    """Add which of the marked resources hold compressed values. Needs no quorum. Raises EtcdError."""
+    keys = await read_from(member, prefix, serializable=True)
+    compressed = {
+        name: name in keys.policy.compress
+        for name in keys.resources
+        if await has_frames(member, keys.prefix_of(name))
+    }
+    return replace(facts, compressed=compressed, gateways=len(keys.records))
+
+
+def at_risk(facts: Facts) -> Iterator[Finding]:
+    """Report compressed values without a gateway, or without a policy that keeps them compressed."""
+    if facts.compressed and not facts.gateways and facts.majority and not facts.alarms:
+        yield Finding(
+            State.AT_RISK,
+            f"{', '.join(facts.compressed)} have compressed values, and no gateway reports to this etcd.",
+            "API servers before 1.38 call these objects corrupt. They are intact: do not delete them.",
+            steps=(
+                Step(
+                    "Start the gateways, or write the values back uncompressed:",
+                    _command(facts, "storage", "rewrite", "--to", "bare"),
+                ),
+            ),
+        )
+    elif stopped := [name for name, current in facts.compressed.items() if not current]:
+        yield Finding(
+            State.AT_RISK,
+            f"{', '.join(stopped)} have compressed values, and gateways have stopped compressing them.",
+            "Each update stores an object uncompressed, so etcd grows. API servers still need the gateways.",
+            steps=(Step("See why, and whether they fit:", _command(facts, "gateway", "status")),),
+        )
+
+
+def in_use(facts: Facts) -> Iterator[Finding]:
+    """Mention compressed values that are in order: the sizes in a diagnosis are the compressed ones."""
+    if facts.compressed and not any(at_risk(facts)):
+        yield Finding(
+            State.WORKS,
+            f"gateways store {', '.join(facts.compressed)} compressed.",
+            steps=(Step("See the uncompressed size:", _command(facts, "gateway", "status")),),
+        )
+
+
+def _command(facts: Facts, *words: str) -> str:
+    prefix = ("--storage-prefix", facts.storage_prefix) if facts.storage_prefix else ()
+    return facts.command(*words, *prefix)

@@ -1,0 +1,96 @@
+"""Checks by which way API servers read each resource, and remembers the result while it is good."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from datetime import datetime
+from functools import partial
+
+from etcdmaint.clock import Clock
+from etcdmaint.compression.gateway_policy import GatewayRecord, records_prefix
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.errors import InvalidInput
+from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.types import prefix_end
+from etcdmaint.kube.api_servers import (
+    Routes,
+    api_server_processes,
+    check_routes,
+    dropped_by_upgrade,
+)
+from etcdmaint.kube.client import Forbidden, KubeApi
+from etcdmaint.storage.gateway_keys import stored_resource
+
+
+class RouteChecker:
+    """The routes of the API servers that store below `prefix`.
+
+    They are checked again after `every` seconds, while one has a fault, and when an API server has started: it
+    may have other flags.
+    """
+
+    def __init__(self, api: KubeApi, clock: Clock, prefix: str, every: float) -> None:
+        self.prefix = prefix
+        self.routes: dict[str, Routes] = {}
+        self.checked_at: datetime | None = None
+        self._api = api
+        self._clock = clock
+        self._every = every
+        self._due = 0.0
+        self._processes = frozenset[str]()
+
+    async def refresh(
+        self, cluster: ClusterClient, names: Sequence[str], compressed: Collection[str] = ()
+    ) -> bool:
+        """Check these resources if that is due; whether it was. Raises EtcdError and KubeError.
+
+        For those that are `compressed` now, a bypass has to be seen twice: a gateway may only be late in
+        reporting what it has seen.
+        """
+        now, processes = self._clock.monotonic(), frozenset[str]()
+        # `check_routes` says so where they may not be read.
+        with suppress(Forbidden):
+            processes = await api_server_processes(self._api)
+        fresh = self.checked_at and now < self._due and processes == self._processes
+        if (
+            fresh
+            and self.routes.keys() == set(names)
+            and not any(r.fault for r in self.routes.values())
+        ):
+            return False
+        try:
+            dropped = await dropped_by_upgrade(self._api)
+        except Forbidden as error:
+            dropped = str(error)
+        routes = {}
+        for name in names:
+            found = await self._check(cluster, name)
+            if found.bypassed and name in compressed:
+                found = await self._check(cluster, name)
+            routes[name] = replace(found, fault=found.fault or dropped)
+        self.routes, self._processes = routes, processes
+        self.checked_at, self._due = self._clock.now(), now + self._every
+        return True
+
+    async def _check(self, cluster: ClusterClient, name: str) -> Routes:
+        plural, _, group = name.partition(".")
+        probes = partial(count_probes, cluster, self.prefix)
+        try:
+            prefix = Keyspace(self.prefix.encode()).prefix(*stored_resource(name))
+            return await check_routes(self._api, group, plural, prefix, probes)
+        except (InvalidInput, Forbidden) as error:
+            return Routes(fault=str(error))
+
+
+async def read_records(cluster: ClusterClient, prefix: str) -> list[GatewayRecord]:
+    """Read the records of the gateways that run for this storage prefix."""
+    start = records_prefix(prefix)
+    _, found = await ask_any(cluster, lambda member: member.range(start, prefix_end(start)))
+    return [record for kv in found.kvs if (record := GatewayRecord.parse(kv.value))]
+
+
+async def count_probes(cluster: ClusterClient, prefix: str, key: str) -> int:
+    """Count the requests for a key that all gateways have seen."""
+    return sum(record.probes.get(key, 0) for record in await read_records(cluster, prefix))

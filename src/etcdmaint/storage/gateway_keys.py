@@ -1,0 +1,139 @@
+"""Reads and writes the keys that control gateways: the policy, their records, and the markers.
+
+A marker says that a resource may hold compressed values. It is written before the policy that compresses the
+resource, and removed only after a scan has found none. Every function raises EtcdError.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Final
+
+from etcdmaint.compression.gateway_policy import (
+    GatewayPolicy,
+    GatewayRecord,
+    markers_prefix,
+    policy_key,
+    records_prefix,
+)
+from etcdmaint.compression.resources import Keyspace, shown, stored_as
+from etcdmaint.errors import EtcdError, InvalidInput
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.types import Compare, DeleteOp, KeyValue, PutOp, prefix_end
+
+POLICY_SECONDS: Final = 9_000_000_000
+"""etcd's longest lease, 285 years. Gateways tell policies apart by their leases, after a restore."""
+
+
+@dataclass(frozen=True, slots=True)
+class GatewayKeys:
+    """The keys of one storage prefix, at one revision.
+
+    `policy` selects nothing if none is `stored`, or if this release cannot read it.
+    """
+
+    prefix: str
+    stored: KeyValue | None = None
+    policy: GatewayPolicy = field(default_factory=lambda: GatewayPolicy(b""))
+    records: tuple[GatewayRecord, ...] = ()
+    marked: frozenset[str] = frozenset()
+
+    @property
+    def resources(self) -> list[str]:
+        """The resources that may hold compressed values."""
+        return sorted(self.marked.union(self.policy.compress))
+
+    @property
+    def unchanged(self) -> Compare:
+        """The condition that the policy is still the same."""
+        return Compare.mod_revision(
+            policy_key(self.prefix), self.stored.mod_revision if self.stored else 0
+        )
+
+    def prefix_of(self, name: str) -> bytes:
+        """Return what the keys of a resource begin with. Raises InvalidInput for an unknown one."""
+        return Keyspace(self.prefix.encode()).prefix(*stored_resource(name))
+
+
+def stored_resource(name: str) -> tuple[str, str]:
+    """Return group and resource as keys have them."""
+    plural, _, group = name.partition(".")
+    return stored_as(group, plural) or (group, plural)
+
+
+async def read_from(
+    member: MemberClient, prefix: str, *, serializable: bool = False
+) -> GatewayKeys:
+    """Read the keys from one member."""
+    key, markers, records = policy_key(prefix), markers_prefix(prefix), records_prefix(prefix)
+    root = key[: key.rindex(b"/") + 1]
+    kvs = (await member.range(root, prefix_end(root), serializable=serializable)).kvs
+    parsed = (GatewayRecord.parse(kv.value) for kv in kvs if kv.key.startswith(records))
+    keys = GatewayKeys(
+        prefix,
+        stored=next((kv for kv in kvs if kv.key == key), None),
+        records=tuple(filter(None, parsed)),
+        marked=frozenset(shown(kv.key[len(markers) :]) for kv in kvs if kv.key.startswith(markers)),
+    )
+    if keys.stored is not None:
+        with suppress(InvalidInput):
+            return replace(keys, policy=GatewayPolicy.parse(keys.stored.value))
+    return keys
+
+
+async def read_keys(cluster: ClusterClient, prefix: str) -> GatewayKeys:
+    """Read the keys from any member, linearizably."""
+    return (await ask_any(cluster, partial(read_from, prefix=prefix)))[1]
+
+
+async def mark(cluster: ClusterClient, keys: GatewayKeys, names: Iterable[str]) -> None:
+    """Write the markers that are missing."""
+    for name in set(names) - keys.marked:
+        key = markers_prefix(keys.prefix) + name.encode()
+        await ask_any(cluster, partial(MemberClient.put, key=key, value=b""))
+
+
+async def unmark(cluster: ClusterClient, keys: GatewayKeys, name: str) -> None:
+    """Remove a marker, unless the policy compresses the resource. Read `keys` before the scan."""
+    if name in keys.marked and name not in keys.policy.compress:
+        delete = DeleteOp(markers_prefix(keys.prefix) + name.encode())
+        await ask_any(cluster, lambda member: member.txn([keys.unchanged], [delete]))
+
+
+async def replace_policy(
+    cluster: ClusterClient, keys: GatewayKeys, policy: GatewayPolicy | None
+) -> int | None:
+    """Write or remove the policy. Return the revision, or None if another client was first."""
+    key = policy_key(keys.prefix)
+    await mark(cluster, keys, (*keys.policy.compress, *(policy.compress if policy else ())))
+    member, _ = await ask_any(cluster, lambda member: member.range(key, keys_only=True))
+    lease = (await member.lease_grant(POLICY_SECONDS))[0] if policy else 0
+    change = PutOp(key, policy.render(), lease=lease) if policy else DeleteOp(key)
+    answer = await member.txn([keys.unchanged], [change])
+    if answer.succeeded:
+        # The lease of what is not a policy may have other keys.
+        lease = keys.stored.lease if keys.stored and keys.policy.owner else 0
+    if lease:
+        with suppress(EtcdError):
+            await member.lease_revoke(lease)
+    return answer.header.revision if answer.succeeded else None
+
+
+async def stop_compressing(
+    cluster: ClusterClient, prefix: str, chosen: Callable[[bytes], bool]
+) -> None:
+    """Take the resources whose key prefix is `chosen` out of the policy. Remove it if none is left."""
+    while (keys := await read_keys(cluster, prefix)).stored is not None:
+        compress, paused = (
+            tuple(name for name in names if not chosen(keys.prefix_of(name)))
+            for names in (keys.policy.compress, keys.policy.paused)
+        )
+        left = (
+            replace(keys.policy, compress=compress, paused=paused) if compress or paused else None
+        )
+        if left == keys.policy or await replace_policy(cluster, keys, left):
+            return

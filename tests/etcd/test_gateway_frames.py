@@ -1,0 +1,208 @@
+"""Compressed values are watched for as long as they exist: G20. etcd is real, the API servers are not."""
+
+import json
+from types import SimpleNamespace
+
+import pytest
+
+from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.compression.frame import encode
+from etcdmaint.compression.gateway_policy import (
+    GatewayRecord,
+    markers_prefix,
+    policy_key,
+    records_prefix,
+)
+from etcdmaint.defrag.run import Target
+from etcdmaint.errors import ClusterNotFound
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.handlers import compression_frames, compression_routes
+from etcdmaint.handlers.compression import CompressionController, CompressionIntervals
+from etcdmaint.kube.api_servers import Routes
+from etcdmaint.kube.dependencies import Dependencies
+from etcdmaint.kube.fleet import Fleet, FleetServer
+from etcdmaint.kube.resources import NAMESPACES
+from etcdmaint.observability import metrics
+from tests.controlplane.etcd import EtcdCluster
+from tests.etcd.commandline import endpoints
+from tests.etcd.gateways import policy, publish
+from tests.unit.clock import FakeClock
+from tests.unit.handlers.test_compression import V1_38, Api
+from tests.unit.kube.fakes import FakeLeadership
+
+pytestmark = pytest.mark.etcd
+
+KEY, PLAIN = b"/registry/pods/d/a", b'{"a":"%s"}' % (b"x" * (1 << 20))
+RECORD, MARKER = records_prefix("/registry") + b"a", markers_prefix("/registry") + b"pods"
+
+
+@pytest.fixture(scope="module")
+def etcd(tmp_path_factory):
+    with EtcdCluster(
+        tmp_path_factory.mktemp("etcd"), size=1, quota_backend_bytes=16 << 20
+    ) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def door(etcd):
+    """One frame and one gateway, without a marker: as an earlier release leaves them."""
+    etcd.etcdctl("del", "--prefix", "/")
+    door = etcd.leader().gateway
+    door.put(KEY, encode(PLAIN))
+    door.put(RECORD, GatewayRecord("a", "1", damaged_at={"pods": 1800}).render())
+    return door
+
+
+class Operator:
+    """A new process that knows the EtcdConnection, and no StorageCompressionConfiguration."""
+
+    def __init__(self, etcd, monkeypatch, **options):
+        self.api, self.clock, self.events = Api(), FakeClock(), []
+        self.routes, self.unproven = Routes(1, 1), ""
+        self.target = Target(seeds=(Endpoint.parse(etcd.client_urls[0]),))
+        self.api.put(
+            NAMESPACES, {"metadata": {"name": "kube-system", "namespace": "", "uid": "test"}}
+        )
+        self.monkeypatch = monkeypatch
+        self.answer(compression_routes, "check_routes", lambda: self.routes)
+        self.answer(compression_frames, "unproven_reason", lambda: self.unproven)
+        self.answer(
+            compression_frames, "read_fleet", lambda: Fleet((FleetServer("a", self.api.version),))
+        )
+        monkeypatch.setattr(CompressionController, "listed", True)
+        events = SimpleNamespace(
+            post=lambda _ref, _severity, reason, _text: self.events.append(reason)
+        )
+        deps = Dependencies(
+            api=self.api,
+            clusters=self,
+            events=events,
+            leadership=FakeLeadership(),
+            clock=self.clock,
+            authority=None,
+            **options,
+        )
+        intervals = CompressionIntervals()
+        self.controller = compression_frames.FrameController(
+            deps, intervals, CompressionController(deps, intervals)
+        )
+        metadata = {"namespace": "ns", "name": "etcd", "uid": "u"}
+        self.state = self.controller.on_update(
+            {"metadata": metadata, "spec": {"kubernetesStorage": {}}}
+        )
+
+    def answer(self, module, name, result):
+        async def answered(*_, **__):
+            return result()
+
+        self.monkeypatch.setattr(module, name, answered)
+
+    async def find(self, *_):
+        if self.target is None:
+            raise ClusterNotFound("gone")
+        return self.target
+
+    def shown(self, gauge):
+        for each in (
+            metrics.GATEWAY_RESOURCES,
+            metrics.GATEWAY_CONDITION,
+            metrics.GATEWAY_LAST_DAMAGE,
+        ):
+            self.monkeypatch.setattr(each, "samples", [])
+        self.controller.show_metrics()
+        return {tuple(each.labels.values())[2:]: each.value for each in gauge.samples}
+
+    async def faults(self):
+        """The conditions that are False an hour later."""
+        self.clock.time += 3600
+        await self.controller.reconcile(self.state)
+        return {
+            kind for kind, status, _ in self.shown(metrics.GATEWAY_CONDITION) if status == "False"
+        }
+
+
+async def test_frames_without_an_object_are_reported_until_the_last_is_gone(
+    etcd, door, monkeypatch
+):
+    operator = Operator(etcd, monkeypatch)
+    assert await operator.faults() == {"Compressing"}
+    assert operator.shown(metrics.GATEWAY_LAST_DAMAGE) == {("a", "pods"): 1800}
+
+    door.delete(RECORD)
+    operator = Operator(etcd, monkeypatch)
+    operator.routes = Routes(1, 0, "it reads past", bypassed=True)
+    assert await operator.faults() == {"Compressing", "Readable"}
+    for number in range(16):
+        door.put(KEY + b"%d" % number, encode(PLAIN))
+    assert await operator.faults() == {"Compressing", "Readable", "Reversible"}
+    assert operator.events == ["CompressionStopped", "NotThroughGateways", "NoRoom"]
+    assert operator.shown(metrics.GATEWAY_RESOURCES) == {(): 1}
+
+    etcd.etcdctl("del", "--prefix", "/registry/")
+    assert await operator.faults() == set()
+    assert operator.shown(metrics.GATEWAY_RESOURCES) == {(): 0}
+    operator.target = None
+    with pytest.raises(ClusterNotFound):
+        await operator.faults()
+    assert operator.shown(metrics.GATEWAY_RESOURCES) == {}
+
+
+async def test_a_policy_is_withdrawn_only_if_its_object_is_certainly_gone(etcd, door, monkeypatch):
+    """G17: it was deleted while no operator ran."""
+    publish(etcd, policy("pods"))
+    await Operator(etcd, monkeypatch, namespaces=("ns",)).faults()
+    operator = Operator(etcd, monkeypatch)
+    operator.unproven = "it is another API server's etcd"
+    await operator.faults()
+    operator = Operator(etcd, monkeypatch)
+    operator.api.put(
+        COMPRESSIONS, {"metadata": {"name": "new", "namespace": ""}, "spec": {"gateway": {}}}
+    )
+    assert await operator.faults() == set()
+    assert door.get_value(policy_key("/registry"))
+    assert await Operator(etcd, monkeypatch).faults() == {"Compressing"}
+    assert door.get_value(policy_key("/registry")) is None
+
+
+async def test_the_watch_ends_when_api_servers_of_1_38_have_taken_over(etcd, door, monkeypatch):
+    """G25."""
+    operator = Operator(etcd, monkeypatch)
+    operator.api.version, operator.routes = V1_38, Routes(1, 0, "it reads past", bypassed=True)
+    assert await operator.faults() == {"Compressing"}
+    door.delete(RECORD)
+    assert await operator.faults() == set()
+
+
+def test_status_needs_no_kubernetes_api_and_prints_the_flags_for_all_resources(
+    etcd, door, etcdmaint, monkeypatch, tmp_path
+):
+    """G21, G23."""
+    pod = {"spec": {"containers": [{"command": ["kube-apiserver", "--etcd-servers=https://e:1"]}]}}
+    (tmp_path / "kube-apiserver.yaml").write_text(json.dumps(pod))
+    (tmp_path / "empty").write_text("")
+    monkeypatch.setattr("etcdmaint.cli.gateway_flags.MANIFESTS", tmp_path)
+    revision = publish(etcd, policy(verify=["nodes"]))
+    said = etcdmaint(
+        "gateway", "status", endpoints(etcd), f"--kubeconfig={tmp_path / 'empty'}", "--gateway=G"
+    )
+    assert "Compressed values in etcd: 1 of pods\n" in said.out, said.everything
+    assert "% of its quota of 16" in said.out
+    assert "- --etcd-servers=https://e:1\n- --etcd-servers-overrides=/nodes#G,/pods#G\n" in said.out
+    assert (said.code, etcd.leader().status().revision) == (1, revision)
+
+
+def test_diagnose_names_compressed_values_and_their_risk(etcd, door, etcdmaint, monkeypatch):
+    monkeypatch.setattr("etcdmaint.cli.commands.diagnose.WATCHING_SECONDS", 0.1)
+
+    def diagnosis():
+        return " ".join(etcdmaint("diagnose", endpoints(etcd)).everything.split())
+
+    door.put(MARKER, b"")
+    assert "AT RISK: pods have compressed values, and gateways have stopped" in diagnosis()
+    publish(etcd, policy("pods"))
+    assert "gateways store pods compressed" in diagnosis()
+    door.delete(RECORD)
+    assert "no gateway reports to this etcd" in diagnosis()
+    door.put(KEY, b"{}")
+    assert "compressed values" not in diagnosis()
