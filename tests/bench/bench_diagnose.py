@@ -1,16 +1,14 @@
 """What the tools for a bad night cost: `python -m tests.bench.bench_diagnose`, with `--quick` a tenth of the
 data.
 
-`storage scan --file` beside `etcdutl` on the same snapshot of 2 GB (and beside `auger analyze`, if it is on the
-PATH); `top` beside a client that writes 2,000 times a second; `diagnose` on an etcd of 4 GB. Of the last two
-also what that client feels: its writes alone and beside the tool, in turns.
+`top` and `diagnose` on an etcd of 4 GB, beside a client that writes 2,000 times a second. Also what that client
+feels: its writes alone and beside the tool, in turns.
 """
 
 from __future__ import annotations
 
 import asyncio
 import json
-import shutil
 import statistics
 import subprocess
 import sys
@@ -21,51 +19,15 @@ from pathlib import Path
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
-from tests.controlplane import build
 from tests.controlplane.etcd import EtcdCluster
 from tests.unit.compression import objects
 
-from .bench_scan import fill, measure, stored
+from .bench_scan import fill, stored
 from .page import table
 
 RATE = 2_000
 _SECONDS = 12
 _WRITERS = 16
-
-
-def files(share: int) -> str:
-    """Read a snapshot of 500,000 objects of 2 KB, of which each takes nearly a page of 4 KiB."""
-    rows = []
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        with EtcdCluster(folder, size=1, quota_backend_bytes=8 << 30) as cluster:
-            fill(cluster, stored(2_000, 500_000 // share))
-            snapshot = folder / "snapshot.db"
-            cluster.etcdctl("snapshot", "save", str(snapshot), timeout=600)
-            (member,) = cluster.members
-            etcdutl = str(build.program("etcdutl"))
-            commands = {
-                "etcdmaint storage scan --file": [
-                    *(sys.executable, "-m", "etcdmaint", "storage", "scan", f"--file={snapshot}")
-                ],
-                "etcdutl snapshot status": [etcdutl, "snapshot", "status", str(snapshot)],
-                "etcdutl hashkv": [etcdutl, "hashkv", str(snapshot)],
-            }
-            if auger := shutil.which("auger"):
-                commands["auger analyze"] = [auger, "analyze", "-f", str(snapshot)]
-            costs = {each: [measure(commands[each], member) for _ in range(3)] for each in commands}
-            for each, found in costs.items():
-                rows.append(
-                    [
-                        each,
-                        f"{statistics.median(cost.seconds for cost in found):.1f}",
-                        f"{statistics.median(cost.cpu for cost in found):.1f}",
-                        f"{max(cost.memory for cost in found) >> 20}",
-                    ]
-                )
-            size = snapshot.stat().st_size / 1e9
-    head = (f"snapshot of {size:.1f} GB", "seconds", "CPU s", "peak MiB")
-    return table(head, rows)
 
 
 async def write(url: str, seconds: float) -> list[float]:
@@ -145,7 +107,7 @@ def tools(share: int) -> str:
 
 
 def main() -> None:
-    """Print both tables."""
+    """Print the table."""
     if "--write" in sys.argv:
         taken = sorted(asyncio.run(write(sys.argv[-1], _SECONDS)))
         found = {"rate": len(taken) / _SECONDS}
@@ -153,8 +115,6 @@ def main() -> None:
         print(json.dumps(found))
         return
     share = 10 if "--quick" in sys.argv else 1
-    print(files(share), flush=True)
-    print()
     print(tools(share), flush=True)
 
 

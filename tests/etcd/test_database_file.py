@@ -39,6 +39,7 @@ class Files:
     keys: dict[bytes, tuple[int, int, bytes]]
     revision: int
     in_use: int
+    compacted: int
 
 
 @pytest.fixture(scope="module", params=["3.7", "3.6", "3.5"])
@@ -82,6 +83,7 @@ def files(
             keys,
             found["header"]["revision"],
             status.db_size_in_use,
+            deleted,
         )
 
 
@@ -123,6 +125,7 @@ def test_etcdutl_finds_the_same_revision_and_size(files: Files) -> None:
     with DatabaseFile.open(files.snapshot) as file:
         assert found["revision"] == files.revision
         assert abs(found["totalSize"] - file.size) <= 32
+        assert (file.compacted(), file.damage()) == (files.compacted, "")
 
 
 def test_a_restored_file_is_at_the_revision_that_it_was_restored_for(

@@ -67,9 +67,15 @@ def missing() -> str | None:
     return None
 
 
+def browser() -> str | None:
+    """The path of Chromium or Chrome."""
+    found = map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))
+    return next(filter(None, found), None)
+
+
 def install_packages() -> None:
-    """Install what is missing. Raises CalledProcessError where apt-get refuses."""
-    packages = missing_packages()
+    """Install what is missing, and the browser of tests/browser.py. Raises CalledProcessError."""
+    packages = missing_packages() + ([] if browser() else ["chromium"])
     if not packages:
         return
     print(f"node: installing the Debian packages {' '.join(packages)}", file=sys.stderr, flush=True)

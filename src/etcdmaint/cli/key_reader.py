@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Self
 
 from etcdmaint.cli import console
 from etcdmaint.errors import EtcdError, RevisionCompacted
-from etcdmaint.etcd.cluster import ANSWERS, ask_any
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.storage.history import oldest_revision
@@ -81,6 +80,8 @@ class MemberKeyReader:
 
         Raises EtcdError where none answers.
         """
+        # Reading a file needs no gRPC, which is slow to import.
+        from etcdmaint.etcd.cluster import ANSWERS, ask_any
 
         def ask(alone: bool) -> Callable[[MemberClient], Awaitable[RangeResult]]:
             return lambda client: client.range(

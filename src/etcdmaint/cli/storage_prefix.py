@@ -5,14 +5,17 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from etcdmaint.cli.console import print_note
 from etcdmaint.cli.file_input import opened
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.resources import Keyspace, shown
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.storage.prefixes import detect, detect_in
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.cluster import ClusterClient
 
 _SECONDS = 5.0
 _SHOWN = 10
@@ -24,6 +27,8 @@ def detected(
     """Return the keyspace of the file or the cluster, with a note if it is not the expected one."""
 
     async def of_cluster() -> Keyspace:
+        from etcdmaint.etcd.cluster import ask_any
+
         async with asyncio.timeout(_SECONDS), await connect() as cluster:
             client, _ = await ask_any(cluster, lambda one: one.range(b"\0", serializable=True))
             return await detect(client, expected)

@@ -77,6 +77,8 @@ _ALIASES: Final = {
 _MOST_ROWS: Final = 5_000
 # Beyond so many rows, the keys of other applications are grouped by their top-level folder.
 _MOST_SUBTREES: Final = 500
+# Folders whose resource is remembered.
+_MOST_FOLDERS: Final = 20_000
 _SUBTREE_DEPTH: Final = 4
 _STEM: Final = re.compile(rb".\D{0,63}", re.DOTALL)
 _NUMBERED: Final = re.compile(rb"(/\d[^/]*|\d[^/]*\d[^/]*|[-_]\d)/$")
@@ -136,9 +138,11 @@ def stored_as(group: str, resource: str) -> tuple[str, str] | None:
 
 def shown(octets: bytes) -> str:
     """Bytes for a line of text: what is not printable is escaped, so a terminal obeys none of it."""
+    text = octets.decode("utf-8", "backslashreplace")
+    if text.isprintable():
+        return text
     return "".join(
-        letter if letter.isprintable() else letter.encode("unicode_escape").decode()
-        for letter in octets.decode("utf-8", "backslashreplace")
+        each if each.isprintable() else each.encode("unicode_escape").decode() for each in text
     )
 
 
@@ -277,22 +281,25 @@ class ResourceTable(Generic[R]):
         self.rows: dict[str, R] = {}
         self._keyspace = keyspace
         self._make = make
-        # Keys come sorted, so the row of the last one is mostly that of the next. () begins none.
-        self._prefix: bytes | tuple[()] = ()
-        self._last = ""
+        self._folders: dict[bytes, R] = {}
 
     def row(self, key: bytes) -> R:
         """The row of a key."""
-        if not key.startswith(self._prefix):
-            found = self._keyspace.resource(key)
-            name = named(*found) if found else self._foreign(key)
-            self._prefix = self._keyspace.prefix(*found) if found else ()
-            if name not in self.rows:
-                if len(self.rows) >= _MOST_ROWS:
-                    name, found = OTHERS, None
-                self.rows.setdefault(name, self._make(name, found))
-            self._last = name
-        return self.rows[self._last]
+        folder = key.rpartition(b"/")[0]
+        if (row := self._folders.get(folder)) is not None:
+            return row
+        found = self._keyspace.resource(key)
+        name = named(*found) if found else self._foreign(key)
+        shared = found and key.startswith(self._keyspace.prefix(*found))
+        if name not in self.rows:
+            if len(self.rows) >= _MOST_ROWS:
+                name, found = OTHERS, None
+            self.rows.setdefault(name, self._make(name, found))
+        if shared:
+            if len(self._folders) >= _MOST_FOLDERS:
+                self._folders.clear()
+            self._folders[folder] = self.rows[name]
+        return self.rows[name]
 
     def _foreign(self, key: bytes) -> str:
         owner = self._keyspace.owner(key)

@@ -108,6 +108,7 @@ for _each in Content:
     setattr(Form, _each.name, _each)
 
 _BARE: Final = {content: Form(content) for content in Content}
+_PLAIN_PROTOBUF: Final = _BARE[Content.PROTOBUF]
 _FRAME: Final = {Algorithm.STORED: Content.STORED, Algorithm.DEFLATE: Content.DEFLATE}
 # What a real writer leaves at the end of an envelope: no encoding, no type of content.
 _USUAL_END: Final = b"\x1a\x00\x22\x00"
@@ -151,6 +152,8 @@ def examine(
 
     Raises KmsUnavailable where a plugin is needed and does not answer, nothing else.
     """
+    if decrypt is None and value[:4] == PROTOBUF_MAGIC and _intact(value):
+        return _PLAIN_PROTOBUF, value, False
     provider = name = ""
     stale = False
     plaintext = value
@@ -208,14 +211,13 @@ def _intact(value: bytes) -> bool:
         # What kube-apiserver writes: a short type, the object, two empty fields.
         position = 6 + value[5]
         if value[4] == 0x0A and 0 < value[5] < 128 and value[position] == 0x12:
-            length = shift = 0
-            for _ in range(5):
+            length = 0
+            for shift in (0, 7, 14, 21, 28):
                 position += 1
                 byte = value[position]
                 length |= (byte & 127) << shift
                 if byte < 128:
                     break
-                shift += 7
             if position + length + 5 == len(value) and value[-4:] == _USUAL_END:
                 return True
         type_meta, raw = protobuf.last(value[len(PROTOBUF_MAGIC) :], 1, 2)

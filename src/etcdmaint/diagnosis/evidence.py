@@ -52,8 +52,17 @@ def with_live(facts: Facts, live: Usage, samples: Sequence[ResourceSample]) -> F
         for group, count in live.largest()[:_SHOWN]
     )
     subtrees = frozenset(each.resource for each in largest) - resources
+    stored = tuple(
+        Evidence(group.resource, group.namespace, objects=count.values, bytes=count.bytes)
+        for group, count in live.by_namespace().items()
+    )
     return replace(
-        facts, live=live.bytes, largest=largest, subtrees=subtrees, kubernetes=bool(resources)
+        facts,
+        live=live.bytes,
+        stored=stored,
+        largest=largest,
+        subtrees=subtrees,
+        kubernetes=bool(resources),
     )
 
 

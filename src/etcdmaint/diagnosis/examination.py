@@ -1,10 +1,9 @@
-"""Gathers the facts of a diagnosis, from a cluster or from a file. It changes nothing."""
+"""Gathers the facts of a diagnosis, from a cluster. It changes nothing."""
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
@@ -15,13 +14,12 @@ from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.diagnosis.gateways import with_gateways
-from etcdmaint.diagnosis.space import LEASES, METADATA, USERS
-from etcdmaint.diagnosis.summary import ClusterSummary, MemberReport
+from etcdmaint.diagnosis.space import LEASES
+from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.diagnosis.time_left import time_left
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.database_file import DatabaseFile
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.consistency import Comparison
@@ -29,11 +27,9 @@ from etcdmaint.health.survey import Survey, scrape
 from etcdmaint.storage.activity import Activity, follow
 from etcdmaint.storage.inventory import Inventory
 from etcdmaint.storage.source import ClusterSource, choose
-from etcdmaint.storage.usage import Usage, size_of
 
 # A lease is an element of about 40 bytes, in pages that bbolt leaves half full.
 _LEASE_BYTES = 80
-_BUCKETS = {b"lease": LEASES, b"authUsers": USERS, b"authRoles": USERS}
 # The size in use of an idle member moves by a few pages.
 _NOISE_BYTES = 64 << 10
 
@@ -112,7 +108,7 @@ class Examination:
             "What fills etcd (`storage scan` counts it)", self.counting_seconds
         ):
             await found.count_live()
-            facts = evidence.with_live(facts, found.live, found.samples)
+            facts = _with_inventory(facts, found)
         if facts.live is None or (history := self.report.history) is None:
             return facts
         async with self._trying("Whose the old revisions are", self.counting_seconds / 2):
@@ -120,7 +116,7 @@ class Examination:
         if found.estimated and 3 * (in_use - facts.live - found.old_bytes) > in_use:
             async with self._trying("Whether a few values are large", self.counting_seconds / 2):
                 await found.recount_live()
-                facts = evidence.with_live(facts, found.live, found.samples)
+                facts = _with_inventory(facts, found)
         rest = max(in_use - found.live.bytes, 0)
         old = attributed = min(found.old_bytes, rest)
         metrics = self.survey.latest.members.get(member_id)
@@ -171,48 +167,5 @@ class Examination:
         return replace(facts, full_in=full_in and max(full_in - seconds, 0), full_by=full_by)
 
 
-def facts_of_file(
-    file: DatabaseFile, keyspace: Keyspace, decrypt_for: DecryptFor, quota: int | None
-) -> Facts:
-    """Read a file whole, with every bucket. Raises InvalidInput."""
-    live = Usage(keyspace, decrypt_for)
-    rewritten = Activity(SystemClock(), keyspace, decrypt_for)
-    old_bytes = 0
-    for found in file.revisions():
-        for entry in found.current:
-            live.add(entry)
-        rewritten.add(found.old)
-        old_bytes += sum(map(size_of, found.old))
-    in_use, buckets, other = file.in_use, file.other_buckets(), Counter[str]()
-    for name, (_, size) in buckets.items():
-        other[_BUCKETS.get(name, METADATA)] += size
-    in_use += other.total()
-    kinds = tuple(sorted({alarm.kind for alarm in file.alarms}))
-    member = MemberReport(
-        name=file.name,
-        member_id=0,
-        endpoint=None,
-        role=None,
-        db_size=file.size,
-        db_size_in_use=in_use,
-        reclaimable=max(file.size - in_use, 0),
-        quota=quota,
-        alarms=kinds,
-        defragmenting=None,
-        error=None,
-    )
-    unknown = ["Who writes now, and how the members are: a file does not tell."]
-    if quota is None:
-        unknown.append("The quota: give it with --quota-backend-bytes.")
-    facts = Facts(
-        members=(member,),
-        alarms=frozenset(kinds),
-        file_fault=file.damage(),
-        old=old_bytes,
-        other=other,
-        slack=max(in_use - other.total() - live.bytes - old_bytes, 0),
-        leases=buckets.get(b"lease", (0, 0))[0],
-        rewritten=evidence.of_writes(rewritten, bytes_of_all=old_bytes),
-        unknown=tuple(unknown),
-    )
-    return evidence.with_live(facts, live, ())
+def _with_inventory(facts: Facts, found: Inventory) -> Facts:
+    return replace(evidence.with_live(facts, found.live, found.samples), estimated=found.estimated)

@@ -134,6 +134,10 @@ class Facts:
     subtrees: frozenset[str] = frozenset()
     """Those of `largest` that are no Kubernetes resources."""
     kubernetes: bool = False
+    stored: tuple[Evidence, ...] = ()
+    """All live data, by resource and namespace."""
+    estimated: bool = False
+    """Whether `live` and `stored` come from a sample."""
     deep: bool = False
     run_flags: tuple[str, ...] = ()
     """What the user had to tell about the members, and a defragmentation needs too."""

@@ -63,6 +63,8 @@ def elements(page: bytes) -> Iterator[tuple[int, bytes, bytes]]:
             if middle + values > len(page):
                 raise DamagedPage
             yield flags, page[start:middle], page[middle : middle + values]
+        if count and position != count * LEAF_ELEMENT.size:
+            raise DamagedPage
     except struct.error:
         raise DamagedPage from None
 

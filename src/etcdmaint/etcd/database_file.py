@@ -174,7 +174,7 @@ class DatabaseFile:
                 # A key that was created by its newest revision has at most a deletion before it.
                 if version != 1:
                     seen.add(name)
-            if position != 16 * count:
+            if position != 16 * count or (not count and any(page[16:32])):
                 # The first key follows the last element, so the count is wrong.
                 self.damaged.add(offset)
             size += length
@@ -299,7 +299,7 @@ class DatabaseFile:
         # They take turns: without the newer one, the latest transaction is missing.
         self._lost_metas = {0, self._page_size} - {offset for *_, offset in metas}
         names = self._tree().buckets().keys()
-        if not (names & {b"key", b"alarm"} or self.damaged or self.is_snapshot):
+        if names and not (names & {b"key", b"alarm"} or self.damaged or self.is_snapshot):
             raise InvalidInput(FIELD, f"{self.name} is a bbolt database, but not one of etcd")
 
     def _refuse_if_used(self) -> None:

@@ -9,10 +9,13 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
+from typing import TYPE_CHECKING
 
 from etcdmaint.errors import MessageTooLarge, RPCUnsupported
-from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Chunk, KeyValue, common_prefix, prefix_end
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.client import MemberClient
 
 # Above so many keys that etcd has counted, a page is taken from a part of the range.
 _PART_KEYS = 10_000

@@ -29,6 +29,7 @@ _CPU_SHARE = 0.25
 # Bytes that are caught up with: etcd loads them at once.
 _MOST_MISSED = 8 << 20
 _MOST_GROUPS = 2_000
+_OTHERS: Final = Group(OTHERS)
 _MOST_KEYS = 50_000
 # Writes that have faded to less are forgotten.
 _FAINT = 0.1
@@ -127,26 +128,29 @@ class Activity:
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these changes, of which deletions have version 0. Raises KmsUnavailable."""
         for entry in entries:
-            if entry.mod_revision > self.last:
-                self._revisions += entry.mod_revision - self.last if self.last else 1
-                self.last = entry.mod_revision
+            key, value, version, _, revision, _ = entry
+            if revision > self.last:
+                self._revisions += revision - self.last if self.last else 1
+                self.last = revision
                 self.counted += 1
             group = self._grouper.group(entry)
-            if entry.version == 0:
-                group = group._replace(by=DELETED)
-            if group not in self.groups and len(self.groups) >= _MOST_GROUPS:
-                group = Group(OTHERS)
-            count = self.groups.setdefault(group, GroupWrites())
-            size = len(entry.key) + len(entry.value)
+            if version == 0:
+                group = Group(group.resource, group.namespace, DELETED)
+            if (count := self.groups.get(group)) is None:
+                group = group if len(self.groups) < _MOST_GROUPS else _OTHERS
+                count = self.groups.get(group) or self.groups.setdefault(group, GroupWrites())
+            size = len(key) + len(value)
             count.add(size)
-            if entry.version == 0:
+            if version == 0:
                 self.grown -= self._mean
             else:
                 self._mean += (size - self._mean) / 100 if self._mean else size
-                self.grown += size if entry.version == 1 else 0
-            if entry.key in count.keys or self._keys < _MOST_KEYS:
-                self._keys += entry.key not in count.keys
-                count.keys.setdefault(entry.key, Writes()).add(size)
+                self.grown += size if version == 1 else 0
+            if of_key := count.keys.get(key):
+                of_key.add(size)
+            elif self._keys < _MOST_KEYS:
+                self._keys += 1
+                count.keys[key] = Writes(1, size)
 
     def fade(self, left: float) -> None:
         """Keep this share of everything, so that what was long ago counts less and less."""

@@ -65,6 +65,15 @@ class Packer:
             self._size += item
             self._items += 1
 
+    @staticmethod
+    def bytes_of(size: int, count: int) -> int:
+        """Return the `bytes` of so many revisions of one size, without adding each."""
+        item = size + _ITEM
+        in_leaf = max((_FILLED - _PAGE_HEADER) // item, _LEAST_ITEMS)
+        leaves, rest = divmod(count, in_leaf)
+        full, last = (-(-(_PAGE_HEADER + items * item) // PAGE) for items in (in_leaf, rest))
+        return (leaves * full + (last if rest else 0)) * PAGE
+
     @property
     def bytes(self) -> int:
         """Of the file, so far."""

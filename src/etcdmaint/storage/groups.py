@@ -6,22 +6,22 @@ Lease's holder, the release of a Helm Secret. No other content of an object is l
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 
-from etcdmaint.compression import cbor, protobuf
-from etcdmaint.compression.resources import Keyspace, Location, ResourceTable, shown
-from etcdmaint.compression.stored_value import PROTOBUF_MAGIC, Decrypt, examine
+from etcdmaint.compression import protobuf
+from etcdmaint.compression.resources import Keyspace, Location, ResourceTable
+from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, PROTOBUF_MAGIC, Decrypt, examine
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.attribution import document_of, escaped, owner_of, writer_of
 
 K = TypeVar("K")
 
 _HELM: Final = "sh.helm.release.v1."
-# No more: this is read of every object.
-_WHO: Final = "13 ownerReferences [Owner], 17 managedFields [Manager]"
+_SECRETS: Final = ("", "secrets")
+_PLAIN: Final = (PROTOBUF_MAGIC, b'{"')
 # Enough for every namespace and controller that anybody looks at.
 _MOST: Final = 20_000
 
@@ -100,6 +100,15 @@ class Heaviest(Generic[K]):
         self.others = sum((count for _, count in ranked[kept:]), self.others)
 
 
+class _Folder(NamedTuple):
+    """What the objects of one resource and namespace have in common."""
+
+    group: Group
+    resource: str
+    decrypt: Decrypt | None
+    secrets: bool
+
+
 class Grouper:
     """Tells the group of an entry, and counts the groups of those that it is given.
 
@@ -117,6 +126,8 @@ class Grouper:
         self._by = by
         self._decrypt_for = decrypt_for
         self._resources = ResourceTable(keyspace, lambda name, _found: name)
+        self._folders: dict[bytes, _Folder] = {}
+        self._readers = {By.OWNER: (owner_of, writer_of), By.WRITER: (writer_of, owner_of)}.get(by)
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these. Raises KmsUnavailable."""
@@ -125,36 +136,58 @@ class Grouper:
 
     def group(self, entry: KeyValue) -> Group:
         """The group of an entry. Raises KmsUnavailable."""
-        resource = self._resources.row(entry.key)
-        at = (
-            self._keyspace.owner(entry.key).locate(entry.key)
-            if self._by is not By.RESOURCE
-            else None
+        return self.of_object(entry.key, entry.value) or Group(self._resources.row(entry.key))
+
+    def of_object(self, key: bytes, value: bytes) -> Group | None:
+        """The group of a Kubernetes object; None for any other key. Raises KmsUnavailable."""
+        above, _, name = key.rpartition(b"/")
+        folder = (name and self._folders.get(above)) or self._folder(key, above)
+        if folder is None:
+            return None
+        group, resource, decrypt, secrets = folder
+        if self._readers is None:
+            return group
+        if secrets and (helm := _helm_release(name.decode("utf-8", "surrogateescape"))):
+            return group._replace(by=helm.owner if self._by is By.OWNER else helm.writer)
+        if decrypt or not value.startswith(_PLAIN):
+            if not decrypt and value.startswith(ENCRYPTED_MAGIC):
+                return group
+            value = examine(value, key, decrypt)[1] or b""
+        first, otherwise = self._readers
+        by = first(value, resource) or otherwise(value, resource) if value else ""
+        return tuple.__new__(Group, (group[0], group[1], by))
+
+    def _folder(self, key: bytes, above: bytes) -> _Folder | None:
+        keyspace = self._keyspace.owner(key)
+        if (at := keyspace.locate(key)) is None:
+            return None
+        kind = at.group, at.resource
+        group = Group(
+            self._resources.row(key), "" if self._by is By.RESOURCE else escaped(at.namespace)
         )
-        if at is None:
-            return Group(resource)
-        namespace = _escaped(at.namespace)
-        if self._by is By.NAMESPACE:
-            return Group(resource, namespace)
-        _, plaintext, _ = examine(entry.value, entry.key, self._decrypt_for(at.group, at.resource))
-        owner, writer = attribution_of(plaintext, at)
-        first, otherwise = (owner, writer) if self._by is By.OWNER else (writer, owner)
-        return Group(resource, namespace, first or otherwise)
+        found = _Folder(group, at.resource, self._decrypt_for(*kind), kind == _SECRETS)
+        # Below ranges/, the last part of a key names its resource.
+        if key.startswith(keyspace.prefix(*kind)):
+            if len(self._folders) >= _MOST:
+                self._folders.clear()
+            self._folders[above] = found
+        return found
 
 
 def attribution_of(plaintext: bytes | None, at: Location) -> Attribution:
     """Who is behind an object; its plaintext is None where it could not be decrypted. Never raises."""
-    if (at.group, at.resource) == ("", "secrets") and at.name.startswith(_HELM):
-        release = at.name.removeprefix(_HELM).rpartition(".v")[0]
-        return Attribution(_escaped(f"Helm release {release}"), "helm")
-    try:
-        if plaintext is None:
-            return Attribution()
-        if plaintext.startswith(PROTOBUF_MAGIC):
-            return _from_protobuf(plaintext[len(PROTOBUF_MAGIC) :], at.resource)
-        return _from_metadata(_document(plaintext)["metadata"])
-    except (ValueError, TypeError, AttributeError, LookupError, RecursionError):
+    if (at.group, at.resource) == _SECRETS and (helm := _helm_release(at.name)):
+        return helm
+    if plaintext is None:
         return Attribution()
+    return Attribution(owner_of(plaintext, at.resource), writer_of(plaintext, at.resource))
+
+
+def _helm_release(secret: str) -> Attribution | None:
+    if not secret.startswith(_HELM):
+        return None
+    release = secret.removeprefix(_HELM).rpartition(".v")[0]
+    return Attribution(escaped(f"Helm release {release}"), "helm")
 
 
 def metadata_of(plaintext: bytes | None) -> dict[str, Any] | None:
@@ -164,43 +197,6 @@ def metadata_of(plaintext: bytes | None) -> dict[str, Any] | None:
     try:
         if plaintext.startswith(PROTOBUF_MAGIC):
             return protobuf.metadata(plaintext[len(PROTOBUF_MAGIC) :])
-        return dict(_document(plaintext)["metadata"])
+        return dict(document_of(plaintext)["metadata"])
     except (ValueError, TypeError, LookupError, RecursionError):
         return None
-
-
-def _document(plaintext: bytes) -> Any:
-    """A custom resource, which is stored as JSON or CBOR."""
-    is_cbor = plaintext.startswith(cbor.SELF_DESCRIBED)
-    return cbor.loads(plaintext) if is_cbor else json.loads(plaintext)
-
-
-def _from_protobuf(envelope: bytes, resource: str) -> Attribution:
-    (raw,) = protobuf.last(envelope, 2)
-    if resource == "events":
-        source, reporting = protobuf.last(raw, 5, 14)
-        (component,) = protobuf.last(source, 1)
-        return Attribution("", shown(component or reporting))
-    if resource == "leases":
-        (spec,) = protobuf.last(raw, 2)
-        (holder,) = protobuf.last(spec, 1)
-        # Most clients add a number to their host's name.
-        return Attribution("", shown(holder.partition(b"_")[0]))
-    return _from_metadata(protobuf.metadata(envelope, _WHO))
-
-
-def _from_metadata(meta: dict[str, Any]) -> Attribution:
-    owners: Iterable[dict[str, Any]] = meta.get("ownerReferences") or ()
-    # The controller, where there is one.
-    owner = max(owners, key=lambda each: bool(each.get("controller")), default=None)
-    managers: list[dict[str, Any]] = meta.get("managedFields") or []
-    writer: dict[str, Any] = max(
-        reversed(managers), key=lambda each: each.get("time") or "", default={}
-    )
-    named = f"{owner['kind']}/{owner['name']}" if owner else ""
-    return Attribution(_escaped(named), _escaped(str(writer.get("manager", ""))))
-
-
-def _escaped(text: str) -> str:
-    """Text from an object: what is not printable is escaped."""
-    return shown(text.encode("utf-8", "surrogateescape"))

@@ -12,14 +12,16 @@ import statistics
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, field
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from etcdmaint import errors
 from etcdmaint.clock import Clock
 from etcdmaint.etcd.database_file import DatabaseFile
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import Chunk, KeyValue, common_prefix, prefix_end
-from etcdmaint.storage.source import ClusterSource
+
+if TYPE_CHECKING:
+    from etcdmaint.storage.source import ClusterSource
 
 Span = tuple[bytes, bytes]
 """Keys from the first on, up to but without the second (`b"\\0"`: no end)."""

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from functools import lru_cache
 
-from etcdmaint.compression.resources import Keyspace, folders, shown, stem
+from etcdmaint.compression.resources import OTHERS, Keyspace, folders, shown, stem
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.estimate import Packer
@@ -19,10 +19,8 @@ Path = tuple[bytes, ...]
 @lru_cache(maxsize=8192)
 def file_bytes(size: int) -> int:
     """Return what a key and value of this size take in the file, among others of the same size."""
-    pages = Packer()
-    for _ in range(number := 2 if size > 2000 else 600):
-        pages.add(size)
-    return pages.bytes // number
+    number = 2 if size > 2000 else 600
+    return Packer.bytes_of(size, number) // number
 
 
 def size_of(entry: KeyValue) -> int:
@@ -36,7 +34,7 @@ class Usage:
     def __init__(
         self, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
     ) -> None:
-        self.bytes = 0
+        self.bytes = self._values = 0
         self.groups = Heaviest[Group]()
         self._keyspace = keyspace
         self._grouper = Grouper(keyspace, By.WRITER, decrypt_for)
@@ -44,8 +42,13 @@ class Usage:
 
     def add(self, entry: KeyValue, values: int = 1) -> None:
         """Count so many values like this one. Raises KmsUnavailable."""
-        size = size_of(entry) * values
+        key, value = entry.key, entry.value
+        size = file_bytes(len(key) + len(value)) * values
         self.bytes += size
+        self._values += values
+        if group := self._grouper.of_object(key, value):
+            self.groups.add(group, values, size)
+            return
         if self._keyspace.owner(entry.key).resource(entry.key):
             self.groups.add(self._grouper.group(entry), values, size)
             return
@@ -57,6 +60,19 @@ class Usage:
         """Return resources and subtrees, the largest first. None contains another."""
         found = [*by_resource(self.groups), *self._subtrees()]
         return sorted(found, key=lambda each: -each[1].bytes)
+
+    def by_namespace(self) -> dict[Group, ValueCount]:
+        """Return all of `bytes`, by resource and namespace. Other keys are counted by top-level folder."""
+        sums: defaultdict[Group, ValueCount] = defaultdict(ValueCount)
+        for group, count in self.groups.counts.items():
+            sums[group._replace(by="")] += count
+        for path, count in self._tree.counts.items():
+            if len(path) == 1:
+                sums[Group(shown(path[0]))] += count
+        named = sum(sums.values(), ValueCount())
+        if named.bytes < self.bytes:
+            sums[Group(OTHERS)] += ValueCount(self._values - named.values, self.bytes - named.bytes)
+        return dict(sums)
 
     def _subtrees(self) -> Iterator[tuple[Group, ValueCount]]:
         """Descend from each top-level folder while one or two children hold most of its bytes."""

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdmaint.compression.resources import Location
-from etcdmaint.storage.groups import Attribution, Heaviest, attribution_of, metadata_of
+from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.storage.groups import Attribution, By, Grouper, Heaviest, attribution_of, metadata_of
 from tests.unit.compression import objects
 from tests.unit.compression.objects import field
 
@@ -37,6 +37,11 @@ WIDGET = {
         (objects.protobuf(), POD, "", ""),
         (objects.event("e", "scheduler"), Location("", "events", "a", "e"), "", "scheduler"),
         (json.dumps(WIDGET).encode(), Location("x.y", "widgets", "a", "w"), "", "new"),
+        (json.dumps({"apiVersion": "x.y/v1", "kind": "Widget", **WIDGET}, separators=",:").encode(),
+         Location("x.y", "widgets", "a", "w"), "", "new"),
+        (objects.protobuf(more=objects.managed("new", 9) + objects.managed("old", 2)), POD, "", "new"),
+        (b"k8s\0" + field(2, field(2, field(1, b"node-1_4f"))),
+         Location("coordination.k8s.io", "leases", "a", "l"), "", "node-1"),
         (None, POD, "", ""),
         (None, Location("", "secrets", "a", "sh.helm.release.v1.my.vault.v12"),
          "Helm release my.vault", "helm"),
@@ -47,6 +52,18 @@ def test_an_object_tells_who_is_behind_it(
     value: bytes | None, at: Location, owner: str, writer: str
 ) -> None:
     assert attribution_of(value, at) == Attribution(owner, writer)
+    entry = objects.entry(Keyspace().key(at), value or b"k8s:enc:aesgcm:v1:key:...")
+    for by, expected in ((By.OWNER, owner or writer), (By.WRITER, writer or owner)):
+        grouper = Grouper(Keyspace(), by, lambda *_: None)
+        assert [grouper.group(entry).by for _ in range(2)] == [expected] * 2
+
+
+@pytest.mark.parametrize("by", By)
+def test_the_group_of_a_key_does_not_depend_on_the_keys_before_it(by):
+    names = b"pods/a/p pods/a/ pods/a pods/ pods x.y/z x.y/w x.y/z/n ranges/serviceips ranges/servicenodeports"
+    entries = [objects.entry(b"/registry/" + name, objects.JSON) for name in names.split()] * 2
+    used, *fresh = (Grouper(Keyspace(), by, lambda *_: None) for _ in range(len(entries) + 1))
+    assert list(map(used.group, entries)) == list(map(Grouper.group, fresh, entries))
 
 
 def test_metadata_are_read_in_every_form() -> None:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.storage.estimate import Packer
 from etcdmaint.storage.groups import Group, Heaviest
-from etcdmaint.storage.usage import by_resource
+from etcdmaint.storage.usage import Usage, by_resource
+from tests.unit.compression import objects
 
 
 def test_a_cause_that_is_spread_over_namespaces_is_told_as_one() -> None:
@@ -17,3 +20,22 @@ def test_a_cause_that_is_spread_over_namespaces_is_told_as_one() -> None:
         Group("reports.example.com", "", "kyverno"): 1000,
         Group("events", "shop", "acme-scaler"): 40,
     }
+
+
+def test_revisions_of_one_size_take_what_they_take_one_by_one():
+    for size in range(0, 9000, 7):
+        pages = Packer()
+        for count in range(70):
+            assert Packer.bytes_of(size, count) == pages.bytes
+            pages.add(size)
+
+
+def test_namespaces_add_up_to_the_whole_also_where_small_ones_were_dropped():
+    usage = Usage(Keyspace(), lambda *_: None)
+    usage.groups.most = 10
+    for number in range(100):
+        usage.add(objects.entry(b"/registry/pods/n%d/p" % number, b""))
+        usage.add(objects.entry(b"/app/%d/x" % number, b""))
+    counts = usage.by_namespace().values()
+    assert sum(each.values for each in counts) == 200
+    assert sum(each.bytes for each in counts) == usage.bytes

@@ -6,13 +6,14 @@ import asyncio
 import time
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
 from etcdmaint.cli import console
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
-from etcdmaint.cli.options import DURATION, SIZE, grouped, output_option
+from etcdmaint.cli.options import DURATION, FILE, SIZE, grouped, output_option
 from etcdmaint.cli.scanning import (
     FileReading,
     Scope,
@@ -22,16 +23,19 @@ from etcdmaint.cli.scanning import (
     storage_prefix,
 )
 from etcdmaint.cli.signals import run
+from etcdmaint.clock import SystemClock
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
 from etcdmaint.moved import moved_names
 
 if TYPE_CHECKING:
+    from etcdmaint.cli.conclusions import Diagnosis
     from etcdmaint.diagnosis.findings import Facts
 
 __getattr__ = moved_names(__name__)
 
 COUNTING_SECONDS = 10.0
 WATCHING_SECONDS = 5.0
+_STANDARD_OUTPUT = Path("-")
 
 
 @click.command("diagnose")
@@ -55,6 +59,12 @@ WATCHING_SECONDS = 5.0
     "a time.",
 )
 @click.option("--max-turn", type=DURATION, help="With --deep: how long one member may be blocked.")
+@click.option(
+    "--report",
+    type=FILE,
+    help="Also write a self-contained HTML page with the findings and charts. - writes only the page, to "
+    "standard output.",
+)
 @output_option()
 def diagnose(
     connection: ConnectionOptions,
@@ -64,6 +74,7 @@ def diagnose(
     deep: bool,
     max_turn: float | None,
     style: str,
+    report: Path | None = None,
 ) -> int:
     """Say what is wrong with etcd, who causes it, and which commands help.
 
@@ -75,6 +86,13 @@ def diagnose(
         raise InvalidInput("--deep", "compares running members, and cannot be given with --file")
     if max_turn is not None and not deep:
         raise InvalidInput("--max-turn", "means something only beside --deep")
+    if report == _STANDARD_OUTPUT:
+        if style != console.TABLE:
+            raise InvalidInput("--output", "means nothing beside --report=-")
+    elif report:
+        from etcdmaint.cli.html_report import check_destination
+
+        check_destination(report)
     began, target = time.monotonic(), connection.target
     connection.target = replace(
         target,
@@ -83,8 +101,24 @@ def diagnose(
         max_turn=max_turn or target.max_turn,
     )
 
+    def show(diagnosis: Diagnosis, facts: Facts) -> None:
+        if report != _STANDARD_OUTPUT:
+            console.show(diagnosis, style)
+        if report:
+            from etcdmaint.cli.html_report import render, write_report
+
+            page = render(
+                diagnosis, facts, SystemClock().now(), of_file=connection.file is not None
+            )
+            if report == _STANDARD_OUTPUT:
+                click.echo(page.encode())
+            else:
+                write_report(report, page)
+                console.print_note(f"wrote {report}")
+
     async def work() -> None:
         from etcdmaint.cli.conclusions import conclude, without_connection
+        from etcdmaint.diagnosis.findings import Facts
 
         try:
             if connection.file is None:
@@ -92,11 +126,11 @@ def diagnose(
             else:
                 facts = await examine_file(connection, scope, quota)
         except (EtcdError, ClusterNotHealthy) as error:
-            console.show(without_connection(error, round(time.monotonic() - began, 1)), style)
+            show(without_connection(error, round(time.monotonic() - began, 1)), Facts(members=()))
             raise
         given = {"--quota-backend-bytes": quota, "--metrics-port": metrics_port}
         facts = replace(facts, run_flags=tuple(f"{flag}={n}" for flag, n in given.items() if n))
-        console.show(conclude(facts, round(time.monotonic() - began, 1)), style)
+        show(conclude(facts, round(time.monotonic() - began, 1)), facts)
 
     run(work())
     return 0
@@ -137,7 +171,7 @@ async def examine_cluster(
 
 async def examine_file(connection: ConnectionOptions, scope: Scope, quota: int | None) -> Facts:
     """Read a file whole. Raises InvalidInput."""
-    from etcdmaint.diagnosis.examination import facts_of_file
+    from etcdmaint.diagnosis.file_examination import facts_of_file
 
     async with reading(connection, scope) as found:
         assert isinstance(found, FileReading)

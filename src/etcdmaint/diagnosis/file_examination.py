@@ -1,0 +1,81 @@
+"""Gathers the facts of a diagnosis from a snapshot, or from the database of a stopped member."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from etcdmaint.clock import SystemClock
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis.examination import DecryptFor
+from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.diagnosis.space import LEASES, METADATA, USERS
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.database_file import DatabaseFile
+from etcdmaint.storage.activity import Activity
+from etcdmaint.storage.usage import Usage, size_of
+
+_BUCKETS = {b"lease": LEASES, b"authUsers": USERS, b"authRoles": USERS}
+
+
+def facts_of_file(
+    file: DatabaseFile, keyspace: Keyspace, decrypt_for: DecryptFor, quota: int | None
+) -> Facts:
+    """Read a file whole, with every bucket. Raises InvalidInput."""
+    live = Usage(keyspace, decrypt_for)
+    rewritten = Activity(SystemClock(), keyspace, decrypt_for)
+    old_bytes = 0
+    for found in file.revisions():
+        for entry in found.current:
+            live.add(entry)
+        rewritten.add(found.old)
+        old_bytes += sum(map(size_of, found.old))
+    in_use, buckets, other = file.in_use, file.other_buckets(), Counter[str]()
+    for name, (_, size) in buckets.items():
+        other[_BUCKETS.get(name, METADATA)] += size
+    in_use += other.total()
+    kinds = tuple(sorted({alarm.kind for alarm in file.alarms}))
+    # Pages that could not be reached are not known to be free.
+    whole = not file.fault()
+    member = MemberReport(
+        name=file.name,
+        member_id=0,
+        endpoint=None,
+        role=None,
+        db_size=file.size,
+        db_size_in_use=in_use if whole else file.size,
+        reclaimable=max(file.size - in_use, 0) if whole else None,
+        quota=quota,
+        alarms=kinds,
+        defragmenting=None,
+        error=None,
+    )
+    facts = Facts(
+        members=(member,),
+        alarms=frozenset(kinds),
+        file_fault=file.damage(),
+        old=old_bytes,
+        other=other,
+        slack=max(in_use - other.total() - live.bytes - old_bytes, 0),
+        leases=buckets.get(b"lease", (0, 0))[0],
+        rewritten=evidence.of_writes(rewritten, bytes_of_all=old_bytes),
+        unknown=tuple(_not_checked(file, quota)),
+        storage_prefix=""
+        if keyspace.root == Keyspace().root
+        else keyspace.root.decode("utf-8", "surrogateescape"),
+    )
+    return evidence.with_live(facts, live, ())
+
+
+def _not_checked(file: DatabaseFile, quota: int | None) -> Iterator[str]:
+    yield "Who writes now, and how the members are: a file does not tell."
+    if quota is None:
+        yield "The quota: give it with --quota-backend-bytes."
+    if file.fault():
+        yield "What the missing or damaged pages held: all figures are of what could be read."
+    if not file.is_snapshot:
+        yield "Checksum: not checked, the file has none. A changed value would go unnoticed."
+        if not file.damage():
+            yield "The latest writes, if this is a member's own file: its write-ahead log is not read."
+    yield "Whether each value can be decoded: not checked. `storage scan --file` checks that."

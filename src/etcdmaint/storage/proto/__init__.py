@@ -1,0 +1,1 @@
+"""Messages that scripts/generate_proto.py generates."""
