@@ -14,6 +14,9 @@ from typing import Any
 import pytest
 import yaml
 
+from etcdmaint.cli.options import Kubernetes
+from etcdmaint.etcd.types import Member
+from etcdmaint.kube.probes import find_pod
 from tests.cluster.objects import ROOT, path_of
 from tests.cluster.operators import CONTROL_PLANE, bind, grant_in
 from tests.controlplane.apiserver import ControlPlane
@@ -253,3 +256,74 @@ def test_an_object_that_is_not_there_is_named(host: ControlPlaneHost) -> None:
     said = host.by_object("status")
     assert said.code == 1
     assert "there is no EtcdConnection kube-system/kube-etcd" in said.err
+
+
+def test_renew_copies_certificates_and_changes_no_spec(host, plane):
+    said = host.connect("--renew")
+    assert (said.code, said.out) == (0, "")
+    assert "nothing to renew" in said.err
+    assert host.connect("--renew", "--policy").code == 2
+    host.connect()
+    change(plane, spec={"endpoints": ["https://mine.example:2379"]})
+    before = plane.api.request("GET", CONNECTION)
+    host.authority.issue("root", names=(), days=4000).write(host.pki, "healthcheck-client")
+    renewed = (host.pki / "healthcheck-client.crt").read_bytes()
+    assert "kube-etcd-client changed" in host.connect("--renew").out
+    # A host that is not renewed yet, and a certificate that etcd refuses.
+    host.renew_certificate()
+    assert "expires later" in host.connect("--renew").out
+    type(host.authority)().issue("root", days=5000).write(host.pki, "healthcheck-client")
+    assert host.connect("--renew").code == 1
+    assert stored(plane, "kube-etcd-client", "tls.crt") == renewed
+    assert plane.api.request("GET", CONNECTION) == before
+
+
+def test_on_k3s_only_a_new_connection_gets_the_controllers_limit(
+    host, plane, tmp_path, monkeypatch
+):
+    """D25."""
+    monkeypatch.setattr("etcdmaint.defrag.turn_limit.ASSUMED_RATE", 1000)
+    server = tmp_path / "var/lib/rancher/k3s/server"
+    host.authority.issue("root", names=()).write(server / "tls/etcd", "client")
+    (server / "tls/etcd/server-ca.crt").write_bytes(host.authority.certificate)
+    (server / "db/etcd").mkdir(parents=True)
+    (server / "db/etcd/config").write_text("quota-backend-bytes: 12345678")
+    assert "k3s exits" in host.connect("--profile=k3s", "--quota-backend-bytes=1Gi").err
+    said = host.connect("--profile=k3s")
+    assert said.out.endswith("kube-etcd unchanged\n")
+    assert "is configured with 12345678" in said.err
+    assert "TurnTooLong" in host.by_object("defrag", "--all", "--dry-run", "-o", "json").out
+    change(plane, spec={"controlPlane": None})
+    host.connect("--profile=k3s")
+    assert plane.api.request("GET", CONNECTION)["spec"]["controlPlane"] == {"renewDeadline": "10s"}
+    said = host.by_object("defrag", "--all", "--dry-run", "-o", "json")
+    assert "lose their leader election" in said.out
+
+
+@pytest.mark.usefixtures("rights")
+async def test_a_members_pod_is_found_wherever_it_may_be_read(plane):
+    """D25: by a StatefulSet's DNS name (Bitnami, Kamaji), or by its address."""
+    plane.kubectl("create", "namespace", "tenant-db")
+    plane.kubectl("create", "serviceaccount", "default", "--namespace=tenant-db", check=False)
+    pods = "/api/v1/namespaces/tenant-db/pods"
+    spec = pod("etcd")["spec"] | {"hostname": "db-0", "subdomain": "headless"}
+    plane.api.request("POST", pods, {"metadata": {"name": "db-0"}, "spec": spec})
+    plane.api.request("PATCH", f"{pods}/db-0/status", {"status": {"podIP": "192.0.2.7"}})
+    bind(
+        plane,
+        "connector",
+        [{"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "list"]}],
+        "pods",
+        "tenant-db",
+    )
+    for user, address, namespace, found in (
+        ("connector", "db-0.headless.tenant-db.svc.cluster.local", "elsewhere", True),
+        ("connector", "db-0.headless", "tenant-db", True),
+        ("connector", "192.0.2.7", "tenant-db", True),
+        ("connector", "db-0.other.tenant-db.svc", "tenant-db", False),
+        ("connector", "db-0.example", "tenant-db", False),
+        ("operator", "192.0.2.7", "tenant-db", False),
+    ):
+        member = Member(1, "first", client_urls=(f"http://{address}:2379",))
+        async with Kubernetes(str(plane.kubeconfig(user))).api() as api:
+            assert bool(await find_pod(api, member, namespace)) == found, address

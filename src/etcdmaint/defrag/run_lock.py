@@ -11,6 +11,7 @@ import math
 from dataclasses import replace
 
 from etcdmaint.defrag.connection import ClusterView
+from etcdmaint.defrag.evidence import shrank_unasked
 from etcdmaint.defrag.lock import LOCK_KEY, HeldLock, LockValue, age, blocked_by, read_lock, shown
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
@@ -64,13 +65,15 @@ class RunLock:
         """Without a lock: end the run when another client has defragmented a member (D64)."""
         for member_id, metrics in observation.metrics.items():
             if metrics is None or metrics.defrag_count is None:
-                continue
-            known = metrics.defrag_count
-            if self.record.state.begun:
-                known = self._counts.get(member_id, known)
-            # A member that has restarted counts from zero.
-            self._counts[member_id] = min(known, metrics.defrag_count)
-            if not self.locked and metrics.defrag_count > known:
+                foreign = shrank_unasked(self.record.state, observation.status(member_id))
+            else:
+                known = metrics.defrag_count
+                if self.record.state.begun:
+                    known = self._counts.get(member_id, known)
+                # A member that has restarted counts from zero.
+                self._counts[member_id] = min(known, metrics.defrag_count)
+                foreign = metrics.defrag_count > known
+            if foreign and not self.locked:
                 name = observation.name(member_id)
                 raise RunOver(
                     Ending.HELD,

@@ -131,6 +131,8 @@ class Turns:
         self._full = any(alarm.kind is AlarmKind.NOSPACE for alarm in observation.alarms)
         kept, probes = await self._read_kept(), await self._probes(row.member_id)
         fields, budget = self._view.target.fields, self._budget(probes)
+        if self._full:
+            kept = tuple(turn for turn in kept if not self._ended_by_controllers(turn, probes))
         prediction = predict(row.member_id, row.db_size_in_use_before or 0, self._own, kept)
         expected = prediction.seconds
         self._note_unchecked(observation, budget)
@@ -151,12 +153,25 @@ class Turns:
             await self._warn_of_controllers(observation, row, probes, expected)
         return replace(row, message=f"{row.message}; {prediction}"), expected
 
+    def _deadline(self, probes: Probes) -> float:
+        stated = self._view.target.controllers
+        return stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE
+
+    def _ended_by_controllers(self, turn: Turn, probes: Probes) -> bool:
+        """Whether their deadline is the only known limit that explains a restart, as on k3s."""
+        stacked = probes.api_server or self._view.target.controllers is not None
+        return (
+            turn.restarted
+            and stacked
+            and not probes.found
+            and turn.seconds >= self._deadline(probes)
+        )
+
     async def _warn_of_controllers(
         self, observation: Observation, row: MemberRow, probes: Probes, expected: float
     ) -> None:
         target = self._view.target
-        stated = target.controllers
-        deadline = stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE
+        stated, deadline = target.controllers, self._deadline(probes)
         if expected < deadline:
             return
         if not (stated or probes.api_server):

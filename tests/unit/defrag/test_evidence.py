@@ -13,6 +13,8 @@ from etcdmaint.defrag.record import IN_FLIGHT, MemberRow
 from etcdmaint.defrag.rule import MIB, MemberSizes, Rule
 from etcdmaint.etcd.metrics import MemberMetrics
 
+from .pretended import Process, World, timeless
+
 ASKED_AT = datetime(2026, 1, 1, tzinfo=UTC)
 STARTED = ASKED_AT.timestamp() - 1000
 ROW = MemberRow(
@@ -78,3 +80,11 @@ def test_the_restart_is_dated() -> None:
     """D34."""
     found = weigh(ROW, MARKED, counting(0, restarted=True), FULL, Rule(), marked=True)
     assert found.restarted_at == ASKED_AT.timestamp() + 60
+
+
+def test_without_metrics_a_smaller_file_shows_another_clients_defragmentation() -> None:
+    """D64."""
+    world = World([1.0, 1.0], nospace=True, tells=False)
+    process = Process(world, "1", on_turn=lambda _: setattr(world.members[1], "db_size", 500 * MIB))
+    assert timeless(process.sweep().run()).state.reason == "ForeignDefragmentation"
+    assert not world.members[1].asked

@@ -91,3 +91,25 @@ class TestStaticManifests:
         text = json.dumps(pod("etcd", None, periodSeconds="soon"))
         (tmp_path / "etcd.yaml").write_text(text)
         assert read_probes([URL], tmp_path) == Probes()
+
+
+def test_pods_without_kubeadms_annotation_are_found_by_their_address() -> None:
+    """D25: RKE2 has both Pods; Talos and kubespray have only the API server's."""
+    pods = [
+        pod(name, urls="") | {"status": {"podIP": "10.0.0.11"}}
+        for name in ("etcd", "kube-apiserver")
+    ]
+    assert len(control_plane_probes(pods, [URL]).found) == 2
+    assert control_plane_probes(pods[1:], [URL]).api_server
+    assert control_plane_probes(pods, ["https://10.0.0.1:2379"]) == Probes()
+
+
+def test_a_member_that_advertises_a_dns_name_is_found_by_its_flags() -> None:
+    """D25: kubeadm's annotation has the node's address even then."""
+    etcd = pod("etcd") | {"status": {"podIP": "10.0.0.11"}}
+    etcd["spec"]["containers"][0]["command"] = [
+        "etcd",
+        "--advertise-client-urls=https://x.example:2379",
+    ]
+    assert control_plane_probes([etcd], ["https://x.example:2379"]).found
+    assert control_plane_probes([etcd], ["https://10.0.0.11:2383"]) == Probes()

@@ -1,0 +1,77 @@
+"""The controllers' deadline as a warning and as a limit, with a pretended etcd at 50 MB/s."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+
+import pytest
+
+from etcdmaint.defrag.run import LeaderTransfer
+from etcdmaint.defrag.turn_limit import Controllers, Probes, Turn
+from etcdmaint.defrag.turns import TURNS_KEY, encode
+from etcdmaint.etcd.types import KeyValue
+
+from .pretended import BEGINNING, Process, World, timeless
+
+STACKED = Probes(found=(), api_server=True)
+K3S = Controllers(enforce=True)
+
+
+def run(seconds, probes=STACKED, controllers=None, *, nospace=False, kept=(), **request):
+    world = World([1.0], nospace=nospace)
+    world.members[1].in_use, world.members[1].db_size = seconds * 50_000_000, 2_000_000_000
+    world.keys[TURNS_KEY] = KeyValue(TURNS_KEY, encode(kept), 1, 1, 1, 0)
+    process = Process(world, "1", liveness=probes)
+    process.target = replace(process.target, controllers=controllers)
+    return timeless(process.sweep(**request).run()).state, process.events
+
+
+@pytest.mark.parametrize("dry_run", [False, True])
+@pytest.mark.parametrize(
+    ("seconds", "probes", "controllers", "warned"),
+    [
+        (9, STACKED, None, False),
+        (10, STACKED, None, True),
+        (10, Probes(), None, False),
+        (10, Probes(), Controllers(), True),
+        (20, STACKED, Controllers(30), False),
+        (20, replace(STACKED, renew_deadline=math.inf), None, False),
+    ],
+)
+def test_a_stacked_control_plane_is_warned_from_the_deadline_on(
+    seconds, probes, controllers, warned, dry_run
+):
+    """D25."""
+    state, events = run(seconds, probes, controllers, dry_run=dry_run)
+    assert state.reason == "Complete"
+    assert ("leader election" in state.message) == warned
+    assert ("ControllersMayRestart" in events) == (warned and not dry_run)
+
+
+def test_an_enforced_deadline_is_a_limit_unless_etcd_is_full_or_max_turn_is_set():
+    """D25."""
+    assert run(6, controllers=K3S)[0].defragmented
+    state, _ = run(7, controllers=K3S)
+    assert (state.reason, state.defragmented) == ("TurnTooLong", 0)
+    assert "spec.controlPlane.renewDeadline allows 10s" in state.message
+    for changes, warned in (({"nospace": True}, False), ({"max_turn": 60}, True)):
+        state, events = run(20, controllers=K3S, **changes)
+        assert (state.defragmented, "ControllersMayRestart" in events) == (1, warned)
+
+
+@pytest.mark.parametrize(
+    ("after", "nospace", "tried"), [(12, True, 1), (3, True, 0), (12, False, 0)]
+)
+def test_a_restart_at_the_deadline_does_not_block_a_rescue(after, nospace, tried):
+    """D25, D34."""
+    restart = Turn(member_id=1, size=10**9, seconds=after, finished_at=BEGINNING, restarted=True)
+    assert run(20, Probes(), K3S, nospace=nospace, kept=[restart])[0].defragmented == tried
+
+
+@pytest.mark.parametrize("tells", [True, False])
+def test_a_leader_that_may_be_streaming_a_snapshot_hands_over(tells):
+    """D31."""
+    process = Process(World([0.1, 0.1], tells=tells), "1")
+    timeless(process.sweep(leader_transfer=LeaderTransfer.AUTO).run())
+    assert ("LeadershipTransferred" in process.events) != tells
