@@ -26,7 +26,7 @@ install: doctor $(STAMP) ## Make .venv with etcdmaint and what its tests need
 $(STAMP): requirements/dev.txt pyproject.toml
 	@echo "installing the pinned Python packages into $(VENV) (about a minute the first time)"
 	@$(PYTHON) -m venv $(VENV)
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements/dev.txt
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --require-hashes -r requirements/dev.txt
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
 	@touch $@
 
