@@ -176,6 +176,8 @@ def _on_condition(it: Situation, status: EtcdDefragPolicyStatus) -> _Step:
     run = NewRun(name=name, cause=cause, shares=_shares_of(it, cause))
     if left := _back_off(status, it.now):
         return None, _backing_off(run, status, left), None
+    if status.last_run is not None and status.last_run.name == name:
+        return None, None, None  # this minute's name is taken
     return (run, None, None) if it.room else (None, None, it.now)
 
 

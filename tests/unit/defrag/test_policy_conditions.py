@@ -179,3 +179,13 @@ def test_a_share_is_exceeded_strictly(db: int, used: int, quota: int) -> None:
     assert exceeds_share(when, Cause.QUOTA_USAGE, sizes) is (db * 100 > 80 * quota)
     assert exceeds_share(when, Cause.FRAGMENTATION, sizes) is (max(0, db - used) * 100 > 45 * db)
     assert Fraction(4, 5) == when.quota_usage_above
+
+
+def test_a_second_run_in_one_minute_is_neither_made_nor_reported() -> None:
+    world = World(when={**FRAGMENTED, "minIntervalSeconds": 0})
+    world.now = world.now.replace(second=0)
+    world.lasts = timedelta(seconds=1)
+    world.result = rows(dbSizeAfter=500 * MIB, dbSizeInUseBefore=500 * MIB)
+    for _ in range(13):
+        look(world, 5, db=1000)
+    assert world.told.count(PolicyResult.CREATED) == len(world.made) == 2
