@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Generate src/etcdmaint/objects/descriptors from the Go modules that the newest kube-apiserver pins.
+"""Generate src/etcdmaint/objects/descriptors from the Go modules that the tested API servers pin.
 
 The .proto files give numbers and types. How a field appears in JSON is only in the Go source: its tag, and
-whether it is a pointer. Comments are not copied. With `--check`, only say whether the files are up to date.
+whether it is a pointer. Comments are not copied. The older releases add the kinds and fields that the newest
+has removed, because their snapshots have them. With `--check`, only say whether the files are up to date.
 
 Run it with the Python that generate_proto.py describes, which has the protobuf compiler.
 """
@@ -28,6 +29,8 @@ from tests.controlplane.gomodules import module_folder  # noqa: E402 - needs the
 TARGET = ROOT / "src/etcdmaint/objects/descriptors"
 # CustomResourceDefinitions and APIServices come from other modules, and are stored as JSON.
 MODULES = ("k8s.io/api", "k8s.io/apimachinery")
+SERVERS = ("kube-apiserver-1.38", "kube-apiserver", "kube-apiserver-1.34")
+"""Programs of tests/controlplane, the newest first."""
 GO_FIELD = re.compile(r"^\t(?:\w+\s+)?(\S+)\s+`(.*protobuf:\"\w+,(\d+).*)`", re.MULTILINE)
 NOTICE = """\
 scripts/generate_descriptors.py generates the files in this folder. Do not edit them.
@@ -41,15 +44,15 @@ Licensed under the Apache License, Version 2.0: http://www.apache.org/licenses/L
 """
 
 
-def compile_protos() -> FileDescriptorSet:
+def compile_protos(server: str) -> FileDescriptorSet:
     """Compile every API group with its imports. The compiler leaves comments out."""
-    api = module_folder(MODULES[0])
+    api = module_folder(MODULES[0], server)
     protos = sorted(f"{MODULES[0]}/{p.relative_to(api)}" for p in api.rglob("generated.proto"))
     with tempfile.NamedTemporaryFile() as output:
         subprocess.run(
             [
                 *(sys.executable, "-m", "grpc_tools.protoc", "--include_imports"),
-                *(f"-I{module}={module_folder(module)}" for module in MODULES),
+                *(f"-I{module}={module_folder(module, server)}" for module in MODULES),
                 *(f"--descriptor_set_out={output.name}", *protos),
             ],
             check=True,
@@ -58,19 +61,21 @@ def compile_protos() -> FileDescriptorSet:
 
 
 @functools.cache
-def go_source(package: str) -> str:
+def go_source(server: str, package: str) -> str:
     """Return the Go source of a package, without tests and generated code."""
     module = next(each for each in MODULES if package.startswith(f"{each}/"))
-    files = sorted((module_folder(module) / package.removeprefix(f"{module}/")).glob("*.go"))
+    files = sorted(
+        (module_folder(module, server) / package.removeprefix(f"{module}/")).glob("*.go")
+    )
     return "\n".join(p.read_text() for p in files if not re.search("generated|_test", p.name))
 
 
-def go_fields(package: str, name: str) -> dict[int, tuple[str, str]]:
+def go_fields(server: str, package: str, name: str) -> dict[int, tuple[str, str]]:
     """Return the Go type and the tags of each field of a struct, by its protobuf number."""
-    source = go_source(package)
+    source = go_source(server, package)
     if other := re.search(rf"^type {name} (?:= )?(\w+)\.(\w+)$", source, re.MULTILINE):
         (imported,) = set(re.findall(rf'\b{other[1]} "(k8s.io/.+)"', source))
-        return go_fields(imported, other[2])
+        return go_fields(server, imported, other[2])
     (body,) = re.findall(
         rf"^type {name} struct ?\{{(\}}|.*?^\}})", source, re.MULTILINE | re.DOTALL
     )
@@ -93,21 +98,21 @@ def json_rule(field: FieldDescriptorProto, go_type: str, tags: str) -> tuple[str
     return name, "nullable" if repeated or field.type == field.TYPE_BYTES else "always"
 
 
-def message_mapping(package: str, message: Any) -> str:
+def message_mapping(server: str, package: str, message: str, fields: list[Any]) -> list[str]:
     """Return `list`, `custom`, or `NUMBER:RULE[:NAME]` for each field that is not plain `omitempty`."""
-    source = go_source(package)
-    if re.search(rf"^type {message.name} \[\]", source, re.MULTILINE):
-        return "list"
-    if re.search(rf"^func \(\w+ \*?{message.name}\) MarshalJSON", source, re.MULTILINE):
-        return "custom"
-    fields, words = go_fields(package, message.name), []
-    for field in message.field:
-        name, rule = json_rule(field, *fields[field.number])
+    source = go_source(server, package)
+    if re.search(rf"^type {message} \[\]", source, re.MULTILINE):
+        return ["list"]
+    if re.search(rf"^func \(\w+ \*?{message}\) MarshalJSON", source, re.MULTILINE):
+        return ["custom"]
+    declared, words = go_fields(server, package, message), []
+    for field in fields:
+        name, rule = json_rule(field, *declared[field.number])
         if name != field.name:
             words.append(f"{field.number}:{rule}:{name}")
         elif rule != "omitempty":
             words.append(f"{field.number}:{rule}")
-    return " ".join(words)
+    return words
 
 
 def restore_raw_field(files: FileDescriptorSet) -> None:
@@ -118,7 +123,7 @@ def restore_raw_field(files: FileDescriptorSet) -> None:
 
 
 def prune(files: FileDescriptorSet) -> None:
-    """Remove what decoding does not need: options, and the messages that no kind contains."""
+    """Remove what decoding does not need: JSON names, and the messages that no kind contains."""
     messages = {f".{file.package}.{m.name}": m for file in files.file for m in file.message_type}
     waiting = [
         name
@@ -135,31 +140,61 @@ def prune(files: FileDescriptorSet) -> None:
                     field.ClearField("json_name")
                     waiting.append(field.type_name)
     for file in files.file:
-        file.ClearField("options")
         for message in list(file.message_type):
             if f".{file.package}.{message.name}" not in needed:
                 file.message_type.remove(message)
 
 
+def named(items: Any, name: str) -> Any:
+    """Return the file or message of this name in a repeated field, to which it is added if it is missing."""
+    return next((each for each in items if each.name == name), None) or items.add(name=name)
+
+
+def add_fields(merged: Any, message: Any) -> list[Any]:
+    """Add the fields whose numbers are new to a message, and return them."""
+    numbers, names = {f.number for f in merged.field}, {f.name for f in merged.field}
+    added = [field for field in message.field if field.number not in numbers]
+    for field in added:
+        if field.name in names:
+            field.name += f"_{field.number}"
+        for entry in message.nested_type:
+            if field.type_name.endswith(f".{message.name}.{entry.name}"):
+                merged.nested_type.append(entry)
+    merged.field.extend(added)
+    return added
+
+
+def link(files: FileDescriptorSet, packages: dict[str, Any]) -> None:
+    """Give each file the imports that its fields need, and note its place in the set."""
+    for index, file in enumerate(files.file):
+        messages = [each for m in file.message_type for each in (m, *m.nested_type)]
+        used = {f.type_name[1:].rpartition(".")[0] for each in messages for f in each.field}
+        imports = [each for each in files.file if each.package in used - {file.package}]
+        file.dependency.extend(each.name for each in imports)
+        packages[file.package] |= {"index": index, "imports": [each.package for each in imports]}
+
+
 def generate() -> dict[str, bytes]:
     """Return the content of each generated file."""
-    files = compile_protos()
-    restore_raw_field(files)
-    prune(files)
-    sources = [f"k8s.io/{module_folder(module).name}" for module in MODULES]
-    names = {file.name: file.package for file in files.file}
-    versions, packages = {}, {}
-    for index, file in enumerate(files.file):
-        package = file.name.removesuffix("/generated.proto")
-        if package.startswith("k8s.io/api/"):
-            (group,) = re.findall(r'\bGroupName += "(.*)"', go_source(package))
-            versions[f"{group}/{Path(package).name}".lstrip("/")] = file.package
-        mapped = {each.name: message_mapping(package, each) for each in file.message_type}
-        packages[file.package] = {
-            "index": index,
-            "imports": [names[each] for each in file.dependency],
-            "messages": {name: words for name, words in mapped.items() if words},
-        }
+    files, versions, packages = FileDescriptorSet(), {}, {}
+    for server in SERVERS:
+        release = compile_protos(server)
+        restore_raw_field(release)
+        prune(release)
+        for file in filter(lambda each: each.message_type, release.file):
+            package = file.name.removesuffix("/generated.proto")
+            if package.startswith("k8s.io/api/"):
+                (group,) = re.findall(r'\bGroupName += "(.*)"', go_source(server, package))
+                versions[f"{group}/{Path(package).name}".lstrip("/")] = file.package
+            merged = named(files.file, file.name)
+            merged.package = file.package
+            rules = packages.setdefault(file.package, {"messages": {}})["messages"]
+            for message in file.message_type:
+                added = add_fields(named(merged.message_type, message.name), message)
+                if added and (words := message_mapping(server, package, message.name, added)):
+                    rules[message.name] = " ".join([*rules.get(message.name, "").split(), *words])
+    link(files, packages)
+    sources = [f"k8s.io/{module_folder(m, server).name}" for server in SERVERS for m in MODULES]
     mapping = {
         "generatedBy": "scripts/generate_descriptors.py",
         "sources": sources,
@@ -171,7 +206,7 @@ def generate() -> dict[str, bytes]:
     return {
         "kubernetes.binpb": files.SerializeToString(deterministic=True),
         "mapping.json": f"{json.dumps(mapping, indent=1)}\n".encode(),
-        "NOTICE": NOTICE.format(sources=", ".join(sources)).encode(),
+        "NOTICE": NOTICE.format(sources="\n        ".join(sources)).encode(),
     }
 
 

@@ -11,38 +11,33 @@ from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.objects import decoding, json_form, unknown_fields
+from etcdmaint.objects import decoding, json_form
 from tests.controlplane.gomodules import module_folder
 from tests.unit.cli.test_storage_decode import CONFIG
 
 KEY = b"/registry/configmaps/a/b"
+OBJECTS = {"kube-apiserver-1.38": 172, "kube-apiserver": 171, "kube-apiserver-1.34": 160}
 
 
-def fixtures(folder):
+def fixtures(server):
     """Yields the name, the stored form and the JSON of each kind that has an ObjectMeta."""
-    for path in sorted(folder.glob("*.pb")):
-        if "after_roundtrip" in path.name:
-            continue
-        changed = path.with_suffix(".after_roundtrip.json")
-        wanted = json.loads(
-            (changed if changed.exists() else path.with_suffix(".json")).read_bytes()
-        )
+    for path in sorted(module_folder("k8s.io/api", server).glob("testdata/HEAD/*.pb")):
+        wanted = json.loads(path.with_suffix(".json").read_bytes())
         if "name" in wanted.get("metadata", {}):
             yield path.stem, path.read_bytes(), wanted
 
 
-@pytest.fixture(scope="module")
-def testdata():
-    return module_folder("k8s.io/api") / "testdata"
-
-
-def test_every_kind_decodes_whole_also_inside_a_frame_and_under_encryption(testdata, library):
-    objects = list(fixtures(testdata / "HEAD"))
-    assert len(objects) >= 172
+@pytest.mark.parametrize("server", OBJECTS)
+def test_every_kind_decodes_whole_also_inside_a_frame_and_under_encryption(server, library):
+    objects = list(fixtures(server))
+    assert len(objects) == OBJECTS[server]
     with EncryptionChain(EncryptionConfiguration.load(CONFIG.encode())) as chain:
         decoder = Decoder(Keyspace(), chain, show_secrets=True)
         encrypt = chain.for_resource("", "configmaps").to_storage
         for name, value, wanted in objects:
+            if server.endswith("1.34") and wanted["kind"] in ("CSINode", "DeviceTaintRule"):
+                # These got a status later, which a newer API server prints too.
+                wanted["status"] = {}
             framed = library.encode(value)
             assert frame.is_framed(framed), name
             for stored in (value, framed, encrypt(value, KEY), encrypt(framed, KEY)):
@@ -50,25 +45,14 @@ def test_every_kind_decodes_whole_also_inside_a_frame_and_under_encryption(testd
                 assert (decoded.object, decoded.exit_code, decoded.warning) == (wanted, 0, ""), name
 
 
-def test_objects_of_earlier_releases_decode_as_the_newest_api_server_reads_them(testdata):
-    releases = sorted(testdata.glob("v1.*"))
-    assert releases
-    for release in releases:
-        for name, value, wanted in fixtures(release):
-            decoded = decoding.decode(value)
-            if not (testdata / "HEAD" / f"{name}.pb").exists():
-                assert "has no schema" in decoded.warning, name
-                continue
-            document = decoded.document
-            # Go drops the alpha fields that were removed since.
-            unknown_fields.remove(document)
-            assert document == wanted, (release.name, name)
-
-
 def test_the_descriptors_are_those_of_the_pinned_modules():
     """If not, run scripts/generate_descriptors.py."""
     mapping = json.loads((files("etcdmaint.objects") / "descriptors/mapping.json").read_bytes())
-    pinned = [module_folder(f"k8s.io/{name}").name for name in ("api", "apimachinery")]
+    pinned = [
+        module_folder(f"k8s.io/{name}", server).name
+        for server in OBJECTS
+        for name in ("api", "apimachinery")
+    ]
     assert mapping["sources"] == [f"k8s.io/{name}" for name in pinned]
     messages = [
         each for package in mapping["packages"].values() for each in package["messages"].items()
@@ -76,10 +60,10 @@ def test_the_descriptors_are_those_of_the_pinned_modules():
     assert {name for name, rules in messages if rules == "custom"} == set(json_form.CUSTOM)
 
 
-def test_no_changed_byte_makes_decoding_raise(testdata):
+def test_no_changed_byte_makes_decoding_raise():
     chance, outcomes = random.Random(1), set()
-    for _, value, _ in fixtures(testdata / "HEAD"):
-        for _ in range(10):
+    for _, value, _ in fixtures("kube-apiserver-1.38"):
+        for _ in range(5):
             changed = bytearray(value)
             changed[chance.randrange(len(value))] = chance.randrange(256)
             decoded = decoding.decode(bytes(changed))

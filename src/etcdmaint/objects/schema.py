@@ -48,12 +48,12 @@ class JsonField(NamedTuple):
 
 
 def release() -> str:
-    """Return the Kubernetes release of the descriptors, such as `1.38`."""
+    """Return the newest Kubernetes release of the descriptors, such as `1.38`."""
     return str(_mapping()["release"])
 
 
 def message_class(api_version: str, kind: str) -> type[Message] | None:
-    """Return the protobuf class of a built-in kind; None if the release does not have it."""
+    """Return the protobuf class of a built-in kind; None if the descriptors do not have it."""
     package = _mapping()["apiVersions"].get(api_version)
     if package is None or not (kind.isascii() and kind.isalnum()):
         return None

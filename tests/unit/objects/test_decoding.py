@@ -90,5 +90,5 @@ def test_only_the_descriptors_of_the_object_are_loaded():
         "print(schema._file.cache_info().currsize)"
     )
     value = stored("Lease", version="coordination.k8s.io/v1")
-    # Its own package, meta/v1, runtime and runtime/schema.
-    assert int(subprocess.check_output([sys.executable, "-c", code], input=value)) == 4
+    # Its own package and meta/v1.
+    assert int(subprocess.check_output([sys.executable, "-c", code], input=value)) == 2
