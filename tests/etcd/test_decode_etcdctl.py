@@ -1,5 +1,6 @@
 """`etcdctl get KEY | etcdmaint storage decode`, with the real etcdctl in each of its output forms."""
 
+import json
 import subprocess
 
 import pytest
@@ -87,6 +88,11 @@ def test_text_forms_survive_windows_but_not_a_cut(etcdctl, storage, form):
         assert storage("decode", "-o", "raw", stdin=text.encode(encoding)).out == PLAIN
     said = storage("decode", stdin=text[:-103].encode())
     assert (said.code, "incomplete" in said.err) == (2, True)
+
+
+def test_json_may_be_sorted_and_indented(etcdctl, storage):
+    text = json.dumps(json.loads(etcdctl("framed", "-w json")), sort_keys=True, indent=2)
+    assert storage("decode", "-o", "raw", stdin=text.encode()).out == PLAIN
 
 
 def test_output_that_passed_through_a_terminal_is_recognized(etcdctl, storage):

@@ -40,7 +40,7 @@ def stored_value(
     """
     try:
         pairs = _encoded(data)
-    except (ValueError, TypeError, LookupError):
+    except (ValueError, TypeError, LookupError, RecursionError):
         # Not chained: the cause may quote a Secret.
         raise InvalidInput(name, "is output of etcdctl, but incomplete or altered") from None
     if pairs is None:
@@ -65,7 +65,7 @@ def stored_value(
 def _encoded(data: bytes) -> Pairs | None:
     """Read the forms that mark where a value ends; None for other input."""
     text = as_utf8(data).lstrip()
-    if re.match(rb'\{\s*"header"\s*:\s*\{\s*"cluster_id"', text):
+    if _is_json_response(text):
         return [
             (base64.b64decode(each["key"]), base64.b64decode(each.get("value", ""), validate=True))
             for each in json.loads(text).get("kvs") or ()
@@ -85,6 +85,17 @@ def _encoded(data: bytes) -> Pairs | None:
             [part for kv in entries if isinstance(kv, bytes) for part in protobuf.last(kv, 1, 5)]
         )
     return None
+
+
+def _is_json_response(text: bytes) -> bool:
+    """Whether this is the output of -w json, also after a program such as jq has sorted its keys."""
+    if not text.startswith(b"{") or b'"cluster_id"' not in text:
+        return False
+    try:
+        found = json.loads(text)
+    except (ValueError, RecursionError):
+        return b'"kvs"' in text and b'"apiVersion"' not in text
+    return "header" in found and "kind" not in found
 
 
 def _paired(parts: list[bytes]) -> Pairs:

@@ -87,8 +87,11 @@ def report_gaps(export: Export) -> int:
     """Say what was left out and what could not be read; return the exit code."""
     for reason in Omission:
         if counts := export.omitted.get(reason):
+            # Secrets, Events and the like are counted by their keys, whatever their labels.
+            unsure = export.selection.labels and reason in (Omission.SECRETS, Omission.GENERATED)
+            counted = f"up to {_counted(counts)}" if unsure else _counted(counts)
             console.print_note(
-                f"left out {_counted(counts)}: {_WHY[reason]}; --include={reason} exports them"
+                f"left out {counted}: {_WHY[reason]}; --include={reason} exports them"
             )
     for key in sorted(export.failures)[:_MOST_FAILURES]:
         console.print_note(f"{shown(key)}: {export.failures[key]}")
@@ -107,8 +110,7 @@ def report_written(export: Export, revision: int) -> None:
     console.print_note(f"exported from revision {revision}: {_counted(counts)}")
     if any((at.group, at.resource) == DEFINITIONS and at.name in counts for at in locations):
         console.print_note(
-            "applying also resets the CRDs to that revision; --no-dependencies leaves them out. If the "
-            "cluster lacks them, apply twice"
+            "applying also resets the CRDs to that revision. If the cluster lacks them, apply twice"
         )
     claims = (
         at for at in locations if (at.group, at.resource) == BUILT_IN["persistentvolumeclaims"]
@@ -121,4 +123,4 @@ def report_written(export: Export, revision: int) -> None:
 
 
 def _counted(counts: Counter[str]) -> str:
-    return ", ".join(f"{resource} ({number})" for resource, number in counts.items())
+    return ", ".join(f"{resource} ({number})" for resource, number in sorted(counts.items()))

@@ -36,6 +36,11 @@ _SHORT = {
     "svc": "services",
     "vac": "volumeattributesclasses",
 }
+# Built in, but stored below their group like custom resources.
+_EXTENSIONS = {
+    "customresourcedefinitions": ("apiextensions.k8s.io", "customresourcedefinitions"),
+    "apiservices": ("apiregistration.k8s.io", "apiservices"),
+}
 
 
 def resource_named(text: str) -> tuple[str, str]:
@@ -43,7 +48,7 @@ def resource_named(text: str) -> tuple[str, str]:
     name, _, group = text.lower().partition(".")
     name = _SHORT.get(name, name)
     for plural in (name, f"{name}s", f"{name}es", f"{name[:-1]}ies"):
-        found = BUILT_IN.get(plural)
+        found = BUILT_IN.get(plural) or _EXTENSIONS.get(plural)
         if found is not None and group in ("", found[0]):
             return found
     if stored := stored_as(group, name):

@@ -15,6 +15,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.commands.top import WriterRow, WritersReport, _Screen
 from etcdmaint.cli.etcdctl_options import read_address_map, target_from
 from etcdmaint.cli.options import SIZE
+from etcdmaint.cli.resource_names import resource_named
 from etcdmaint.cli.scanning import read_policy
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.errors import InvalidInput
@@ -44,6 +45,11 @@ def test_endpoints_may_have_spare_commas_and_quotes(text):
 def test_a_size_with_a_mistaken_unit_is_refused(text, told):
     with pytest.raises(InvalidInput, match=told):
         SIZE.read(text)
+
+
+def test_crds_and_api_services_are_named_as_in_kubectl():
+    assert resource_named("crd") == ("apiextensions.k8s.io", "customresourcedefinitions")
+    assert resource_named("APIService") == ("apiregistration.k8s.io", "apiservices")
 
 
 def test_a_stored_size_with_a_mistaken_unit_keeps_its_meaning_and_is_logged_once(caplog):
