@@ -152,7 +152,7 @@ class EtcdCluster(Startable):
     ) -> subprocess.CompletedProcess[str]:
         """Run etcdctl against one member, or against all of them."""
         # Its own 2 s and 5 s are too short on a busy machine. A later flag wins.
-        patience = ("--dial-timeout=20s", "--command-timeout=30s") if check else ()
+        patience = ("--dial-timeout=20s", f"--command-timeout={timeout}s") if check else ()
         return subprocess.run(
             self.etcdctl_command(*patience, *arguments, member=member),
             check=check,
