@@ -1,10 +1,13 @@
 """What the chart gives to Prometheus and Grafana."""
 
 import re
+import subprocess
 
 import pytest
 
-from tests.cluster.chart import ROOT, of_kind, rendered
+from tests.cluster.chart import CHART, ROOT, of_kind, rendered
+from tests.controlplane.gosource import go_program
+from tests.controlplane.programs import MODULES
 
 pytestmark = pytest.mark.cluster
 
@@ -33,3 +36,17 @@ def test_alerts_can_keep_another_label_than_cluster(tmp_path):
     text = " ".join(each["expr"] for each in rule["spec"]["groups"][0]["rules"])
     assert set(re.findall(r"\b(?:by|on) \((\w*)", text)) == {"site"}
     assert "etcdmaint_cluster_alarm" in text
+
+
+@pytest.mark.timeout(900)
+def test_the_dashboard_follows_grafanas_schema():
+    module = MODULES / "dashboardcheck"
+    program = go_program(module / "main.go", module)
+
+    def check(text):
+        return subprocess.run([program], input=text, capture_output=True, text=True, check=False)
+
+    dashboard = (CHART / "files/dashboard.json").read_text()
+    done = check(dashboard)
+    assert done.returncode == 0, done.stdout
+    assert "showLegend" in check(dashboard.replace("showLegend", "show")).stdout

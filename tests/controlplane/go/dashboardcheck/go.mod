@@ -1,0 +1,5 @@
+module etcdmaint/dashboardcheck
+
+go 1.24
+
+require github.com/grafana/grafana-foundation-sdk/go v0.0.22
