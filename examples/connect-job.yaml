@@ -1,10 +1,7 @@
-# Tells the operator how to reach the etcd of this Kubernetes cluster, and to look after it:
-# `etcdmaint connect --policy`, for hosts without Python. Whenever the certificates are new, or when you have changed this file, run it again:
+# Runs `etcdmaint connect --policy` once, on a kubeadm host with stacked etcd. The chart's connect.profile does the
+# same for more installations, and renews the certificates. To run this Job again:
 #
 #   kubectl replace --force --filename examples/connect-job.yaml
-#
-# These are the places of kubeadm. For k3s and RKE2 the folder is /var/lib/rancher/k3s/server/tls/etcd or
-# /var/lib/rancher/rke2/server/tls/etcd, in both lists below, and the label of the nodes has the value "true".
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -28,11 +25,11 @@ rules:
     verbs: [get, create, patch]
   - apiGroups: [etcdmaint.io]
     resources: [etcdconnections]
-    resourceNames: [kube-etcd]
+    resourceNames: [kube-etcd, kube-etcd-events]
     verbs: [get, create, patch]
   - apiGroups: [etcd-operator.cozystack.io]
     resources: [etcddefragpolicies]
-    resourceNames: [kube-etcd]
+    resourceNames: [kube-etcd, kube-etcd-events]
     verbs: [get, create, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -70,7 +67,8 @@ spec:
       containers:
         - name: connect
           image: ghcr.io/etcdmaint/etcdmaint:0.2.0
-          args: [connect, --policy, --root=/host]
+          imagePullPolicy: Never # no image is published; remove this line when you name your own registry
+          args: [connect, --profile=kubeadm, --policy, --root=/host]
           securityContext:
             runAsUser: 0 # the file of the client's key belongs to root, and only root may read it
             runAsGroup: 0
@@ -79,11 +77,19 @@ spec:
             capabilities:
               drop: [ALL]
           volumeMounts:
-            - name: certificates
-              mountPath: /host/etc/kubernetes/pki/etcd
-              readOnly: true
+            - {name: ca, mountPath: /host/etc/kubernetes/pki/etcd/ca.crt, readOnly: true}
+            - {name: certificate, mountPath: /host/etc/kubernetes/pki/etcd/healthcheck-client.crt, readOnly: true}
+            - {name: key, mountPath: /host/etc/kubernetes/pki/etcd/healthcheck-client.key, readOnly: true}
+            - {name: etcd, mountPath: /host/etc/kubernetes/manifests/etcd.yaml, readOnly: true}
+            - {name: apiserver, mountPath: /host/etc/kubernetes/manifests/kube-apiserver.yaml, readOnly: true}
       volumes:
-        - name: certificates
-          hostPath:
-            path: /etc/kubernetes/pki/etcd
-            type: Directory
+        - name: ca
+          hostPath: {path: /etc/kubernetes/pki/etcd/ca.crt, type: File}
+        - name: certificate
+          hostPath: {path: /etc/kubernetes/pki/etcd/healthcheck-client.crt, type: File}
+        - name: key
+          hostPath: {path: /etc/kubernetes/pki/etcd/healthcheck-client.key, type: File}
+        - name: etcd
+          hostPath: {path: /etc/kubernetes/manifests/etcd.yaml, type: File}
+        - name: apiserver
+          hostPath: {path: /etc/kubernetes/manifests/kube-apiserver.yaml, type: File}

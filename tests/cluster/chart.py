@@ -70,7 +70,11 @@ def template(
 
 def rendered(folder: Path, *arguments: str) -> list[Manifest]:
     """The manifests of `helm template`."""
-    return [each for each in yaml.safe_load_all(template(folder, *arguments).stdout) if each]
+    return [
+        each
+        for each in yaml.load_all(template(folder, *arguments).stdout, yaml.CSafeLoader)
+        if each
+    ]
 
 
 def of_kind(manifests: list[Manifest], kind: str) -> Iterator[Manifest]:

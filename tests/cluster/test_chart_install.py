@@ -136,6 +136,7 @@ def test_what_stays_goes_with_the_commands_of_the_notes(
     left = "crd,secrets,leases"
     found = plane.kubectl("get", left, "--all-namespaces", "--output=name").stdout.split()
     assert len(commands) == 3
+    assert "images import" in notes.stdout
     assert [each for each in found if "etcd" in each] == []
 
 

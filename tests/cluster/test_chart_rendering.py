@@ -234,7 +234,7 @@ def test_every_pod_keeps_to_the_restricted_standard(tmp_path: Path, values: Path
             assert {"name": "tmp", "mountPath": "/tmp"} in container["volumeMounts"]
 
 
-def test_by_default_the_image_is_the_published_one_and_control_plane_nodes_will_do(
+def test_by_default_the_image_is_the_one_of_make_image_and_control_plane_nodes_will_do(
     tmp_path: Path,
 ) -> None:
     version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]

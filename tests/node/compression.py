@@ -84,7 +84,7 @@ def _write(node):
 
 def _typed(index, command):
     """The three hosts share one folder of manifests here."""
-    manifest = f"/etc/kubernetes/manifests/kube-apiserver-{index}.yaml"
+    manifest = f"/etc/kubernetes/manifests/kube-apiserver-{index}.yaml".replace("-0", "")
     return "env", f"ETCDMAINT_APISERVER_MANIFEST={manifest}", "sh", "-c", f"echo y | {command}"
 
 

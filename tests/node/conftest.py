@@ -47,7 +47,7 @@ def prepared(node: Node) -> Node:
 
 @pytest.fixture(scope="package")
 def installed(prepared: Node) -> Node:
-    """The node with the chart, as the guide installs it: with default values."""
+    """The node with the chart, as the guide installs it: with connect.profile=kubeadm."""
     prepared.follow("Install")
     return prepared
 

@@ -112,7 +112,8 @@ def write_manifest(folder: Path, manifest: Manifest) -> None:
     """Put one manifest where the kubelet looks, at once and whole."""
     manifests = folder / "manifests"
     manifests.mkdir(exist_ok=True)
-    name = f"{manifest['metadata']['name']}.yaml"
+    # The first host's files have kubeadm's names, which the chart mounts.
+    name = f"{manifest['metadata']['name'].removesuffix('-0')}.yaml"
     # Not beside it: the kubelet would start a half-written file, or both.
     fresh = folder / name
     fresh.write_text(json.dumps(manifest, indent=2))  # JSON is YAML

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
-import pytest
+import base64
 
-from tests.node.node import Node, is_ready
+from datetime import timedelta
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+
+from tests.node.node import ROOT, Node, is_ready
 from tests.node.steps import (
     MIB,
     WHERE,
@@ -30,6 +36,34 @@ def test_connect_finds_the_etcd_of_a_control_plane_host(connected: Node) -> None
     assert status["clientCertificateExpires"]
     again = connected.run("etcdmaint", "connect", "--profile=kubeadm").stdout
     assert again.count("unchanged") == 3, again
+
+
+def renew(pki):
+    """Replace the client's certificate by one that is valid for a day longer."""
+    old = x509.load_pem_x509_certificate((pki / "healthcheck-client.crt").read_bytes())
+    validity = old.not_valid_before_utc, old.not_valid_after_utc + timedelta(days=1)
+    builder = x509.CertificateBuilder(
+        old.issuer, old.subject, old.public_key(), 2, *validity, list(old.extensions)
+    )
+    key = serialization.load_pem_private_key((pki / "ca.key").read_bytes(), None)
+    new = builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+    (pki / "new").write_bytes(new)
+    (pki / "new").rename(pki / "healthcheck-client.crt")
+    return new
+
+
+def test_the_cron_job_copies_a_renewed_certificate_and_changes_no_spec(connected):
+    def specs():
+        return [each["spec"] for each in connected.get("ec,edfp", WHERE)["items"]]
+
+    before = specs()
+    renewed = renew(connected.configuration / "pki/etcd")
+    page = ROOT / "docs/how-to/connect-with-the-chart.md"
+    connected.follow("Renewed certificates", page.read_text())
+    stored = connected.get("secret", WHERE, "kube-etcd-client")["data"]["tls.crt"]
+    assert base64.b64decode(stored) == renewed
+    assert len(before) == 2
+    assert specs() == before
 
 
 def test_a_run_defragments_the_etcd_behind_the_api_server(connected: Node) -> None:

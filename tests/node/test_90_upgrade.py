@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.controlplane.processes import wait_until
 from tests.node.node import ROOT, Node
 from tests.node.steps import (
     NAMESPACE,
@@ -21,9 +22,12 @@ def test_uninstalling_takes_seconds_and_leaves_what_it_says(connected: Node) -> 
     connected.wait_for_controllers()
     done = connected.run("helm", "uninstall", "etcdmaint", f"--namespace={NAMESPACE}", timeout=60.0)
     assert "uninstalled" in done.stdout
-    kinds = "pod,deployment,role,rolebinding,clusterrole,clusterrolebinding"
+    kinds = "pod,deployment,job,cronjob,role,rolebinding,clusterrole,clusterrolebinding"
     release = "--selector=app.kubernetes.io/instance=etcdmaint"
-    assert connected.get(kinds, "--all-namespaces", release)["items"] == []
+    # The Pod of the connect Job goes by garbage collection.
+    wait_until(
+        lambda: not connected.get(kinds, "--all-namespaces", release)["items"], "all is gone"
+    )
     # The CRDs and what people made of them stay.
     assert connected.get("etcdconnection", WHERE, "kube-etcd")["status"]
 

@@ -11,9 +11,28 @@ image:
   tag: ""
   # -- sha256:…; wins over the tag.
   digest: ""
+  # -- Applies to your own registry. No image is published under the default name, so that is never pulled.
   pullPolicy: IfNotPresent
-# -- For a registry that needs a login: [{name: SECRET}], in the release's namespace.
+# -- For a registry that needs a login: [{name: SECRET}], in the release's namespace, and with
+# connect.profile also in kube-system.
 imagePullSecrets: []
+
+connect:
+  # -- Connect the operator to this cluster's own etcd, with a Job in kube-system that reads single files of a
+  # control-plane host: kubeadm, kubeadm-external, minikube, k3s, rke2, talos, kubespray or kops. Empty: no Job.
+  profile: ""
+  # -- Also compact, defragment and protect that etcd, as `etcdmaint connect --policy` does.
+  policy: true
+  # -- When a CronJob copies the certificates again. Empty: no CronJob.
+  renewSchedule: "17 */6 * * *"
+  # -- The node to run on. Default: any with the profile's role. kubespray needs it.
+  nodeName: ""
+  # -- The host's files to mount, instead of those in files/profiles.yaml.
+  files: []
+  # -- More flags for `etcdmaint connect`, such as --metrics-port=2381.
+  extraArgs: []
+  # -- Merged into the security context of the Jobs' container, for example seLinuxOptions.
+  securityContext: {}
 
 nameOverride: ""
 fullnameOverride: ""
@@ -149,6 +168,8 @@ resources:
   limits:
     memory: 320Mi
 
+# -- Leave runAsUser, runAsGroup and fsGroup to OpenShift, whose restricted-v2 refuses fixed IDs.
+openshift: false
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

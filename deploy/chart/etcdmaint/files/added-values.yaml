@@ -22,3 +22,12 @@ grafanaDashboard:
   labels: {grafana_dashboard: "1"}
 hostNetwork: false
 dnsPolicy: ""
+connect:
+  profile: ""
+  policy: true
+  renewSchedule: "17 */6 * * *"
+  nodeName: ""
+  files: []
+  extraArgs: []
+  securityContext: {}
+openshift: false

@@ -57,6 +57,24 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end -}}
 
+{{/* Not empty if the image is in a registry account that this project does not hold. */}}
+{{- define "etcdmaint.unpublished" -}}
+{{- regexFind "^((ghcr|([a-z0-9-]+[.])?docker)[.]io/)?etcdmaint/" (include "etcdmaint.image" .) -}}
+{{- end -}}
+
+{{/* The Pods get etcd's keys: whoever registers that account must not be able to supply their image. */}}
+{{- define "etcdmaint.pullPolicy" -}}
+{{- if include "etcdmaint.unpublished" . }}Never{{ else }}{{ .Values.image.pullPolicy }}{{ end -}}
+{{- end -}}
+
+{{- define "etcdmaint.podSecurityContext" -}}
+{{- if .Values.openshift -}}
+{{- omit (.Values.podSecurityContext | default dict) "runAsUser" "runAsGroup" "fsGroup" | toYaml -}}
+{{- else -}}
+{{- toYaml .Values.podSecurityContext -}}
+{{- end -}}
+{{- end -}}
+
 {{/* A Go duration such as 1m30s in whole seconds, rounded up. */}}
 {{- define "etcdmaint.seconds" -}}
 {{- $seconds := 0.0 -}}

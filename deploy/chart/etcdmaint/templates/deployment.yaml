@@ -56,11 +56,11 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      securityContext: {{- include "etcdmaint.podSecurityContext" . | nindent 8 }}
       containers:
       - name: operator
         image: {{ include "etcdmaint.image" . }}
-        imagePullPolicy: {{ .Values.image.pullPolicy }}
+        imagePullPolicy: {{ include "etcdmaint.pullPolicy" . }}
         args:
         - operator
         - --listen-address={{ .Values.operator.listenAddress }}

@@ -21,7 +21,8 @@ spec:
     - {port: 53, protocol: UDP}
     - {port: 53, protocol: TCP}
   - ports:
-    {{- range concat .Values.networkPolicy.apiServerPorts .Values.networkPolicy.etcdPorts | uniq }}
+    {{- $ports := (include "etcdmaint.profile" . | fromYaml).ports | default list }}
+    {{- range concat .Values.networkPolicy.apiServerPorts .Values.networkPolicy.etcdPorts $ports | uniq }}
     - port: {{ . }}
     {{- end }}
   {{- with .Values.networkPolicy.extraEgress }}

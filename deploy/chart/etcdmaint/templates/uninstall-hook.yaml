@@ -124,11 +124,11 @@ spec:
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      securityContext: {{- include "etcdmaint.podSecurityContext" . | nindent 8 }}
       containers:
       - name: strip-finalizers
         image: {{ include "etcdmaint.image" . }}
-        imagePullPolicy: {{ .Values.image.pullPolicy }}
+        imagePullPolicy: {{ include "etcdmaint.pullPolicy" . }}
         args:
         - finalizers
         - --stop-deployment={{ $namespace }}/{{ include "etcdmaint.fullname" . }}

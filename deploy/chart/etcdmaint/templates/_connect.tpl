@@ -1,0 +1,100 @@
+{{/* The entry of files/profiles.yaml for connect.profile, as YAML; empty without a profile. */}}
+{{- define "etcdmaint.profile" -}}
+{{- get (.Files.Get "files/profiles.yaml" | fromYaml) (.Values.connect.profile | default "") | default dict | toYaml -}}
+{{- end -}}
+
+{{/* The host's files that the Jobs mount, as a YAML list. */}}
+{{- define "etcdmaint.hostFiles" -}}
+{{- $connect := .Values.connect -}}
+{{- range $connect.files | default (include "etcdmaint.profile" . | fromYaml).files }}
+{{- if regexMatch "(?i)(^|[-_.])ca[-_.]key" (base .) }}
+{{- fail (printf "connect.files: %s is named like the key of a CA, which connect does not need" .) }}
+{{- end }}
+{{- if and (contains "NODE" .) (not $connect.nodeName) }}
+{{- fail (printf "set connect.nodeName to a control-plane node: %s is named after it" .) }}
+{{- end }}
+- {{ replace "NODE" ($connect.nodeName | default "") . | quote }}
+{{- end }}
+{{- end -}}
+
+{{/* The Pod template of a Job that runs `etcdmaint connect`. Takes the chart's context, "connector" or "renew", and flags. */}}
+{{- define "etcdmaint.connectPod" -}}
+{{- $task := index . 1 -}}
+{{- $flags := index . 2 -}}
+{{- with first . -}}
+{{- $connect := .Values.connect -}}
+{{- $profile := include "etcdmaint.profile" . | fromYaml -}}
+{{- $files := include "etcdmaint.hostFiles" . | fromYamlArray -}}
+{{- $security := dict "runAsUser" 0 "runAsGroup" 0 "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true -}}
+{{- $_ := set $security "capabilities" (dict "drop" (list "ALL")) -}}
+{{- $_ = set $security "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- $security = mergeOverwrite $security ($profile.securityContext | default dict) ($connect.securityContext | default dict) -}}
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "etcdmaint.fullname" . }}-{{ $task }}
+    app.kubernetes.io/instance: {{ .Release.Name }}
+spec:
+  restartPolicy: Never
+  serviceAccountName: {{ include "etcdmaint.fullname" . }}-{{ $task }}
+  automountServiceAccountToken: true
+  enableServiceLinks: false
+  # The host's configuration names etcd by a loopback address.
+  hostNetwork: true
+  {{- with .Values.imagePullSecrets }}
+  imagePullSecrets: {{- toYaml . | nindent 2 }}
+  {{- end }}
+  affinity:
+    nodeAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+        nodeSelectorTerms:
+        {{- if $connect.nodeName }}
+        - matchFields:
+          - {key: metadata.name, operator: In, values: [{{ quote $connect.nodeName }}]}
+        {{- else }}
+        - matchExpressions:
+          - {key: node-role.kubernetes.io/{{ $profile.role }}, operator: Exists}
+        {{- end }}
+  tolerations:
+  - {key: node-role.kubernetes.io/control-plane, operator: Exists}
+  - {key: node-role.kubernetes.io/etcd, operator: Exists}
+  - {key: CriticalAddonsOnly, operator: Exists}
+  {{- with .Values.tolerations }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+  containers:
+  - name: connect
+    image: {{ include "etcdmaint.image" . }}
+    imagePullPolicy: {{ include "etcdmaint.pullPolicy" . }}
+    args:
+    - connect
+    - --profile={{ $profile.flag | default $connect.profile }}
+    - --root=/host
+    {{- range concat $flags ($connect.extraArgs | default list) }}
+    - {{ quote . }}
+    {{- end }}
+    terminationMessagePolicy: FallbackToLogsOnError
+    securityContext: {{- toYaml $security | nindent 6 }}
+    resources: {{- toYaml .Values.resources | nindent 6 }}
+    volumeMounts:
+    - {name: tmp, mountPath: /tmp}
+    {{- range $index, $file := $files }}
+    - {name: host-{{ $index }}, mountPath: {{ print "/host" $file | quote }}, readOnly: true}
+    {{- end }}
+  volumes:
+  - name: tmp
+    emptyDir: {medium: Memory}
+  {{- range $index, $file := $files }}
+  - name: host-{{ $index }}
+    hostPath: {path: {{ quote $file }}, type: File}
+  {{- end }}
+{{- end -}}
+{{- end -}}
+
+{{- define "etcdmaint.connectJobPod" -}}
+{{- include "etcdmaint.connectPod" (list . "connector" (ternary (list "--policy") list (not (not .Values.connect.policy)))) -}}
+{{- end -}}
+
+{{/* A Job's Pod template cannot be changed, so each template has a Job of its own name. */}}
+{{- define "etcdmaint.connectJobName" -}}
+{{- include "etcdmaint.fullname" . | trunc 46 }}-connect-{{ include "etcdmaint.connectJobPod" . | sha256sum | trunc 8 -}}
+{{- end -}}

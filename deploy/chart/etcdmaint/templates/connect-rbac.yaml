@@ -1,0 +1,51 @@
+{{- include "etcdmaint.defaults" . -}}
+{{- if .Values.connect.profile }}
+{{- range $task := ternary (list "connector") (list "connector" "renew") (not .Values.connect.renewSchedule) }}
+{{- $name := printf "%s-%s" (include "etcdmaint.fullname" $) $task }}
+{{- $metadata := dict "name" $name "namespace" "kube-system" "labels" (include "etcdmaint.labels" $ | fromYaml) }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- toYaml $metadata | nindent 2 }}
+automountServiceAccountToken: false
+{{- if $.Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- toYaml $metadata | nindent 2 }}
+rules:
+# The Namespace's UID proves that the etcd is this cluster's; Leases do where Namespaces are encrypted.
+- apiGroups: [""]
+  resources: [namespaces]
+  resourceNames: [kube-system]
+  verbs: [get]
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [list]
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [kube-etcd-ca, kube-etcd-client]
+  verbs: [get, create, patch]
+- apiGroups: [etcdmaint.io]
+  resources: [etcdconnections]
+  resourceNames: [kube-etcd, kube-etcd-events]
+  verbs: {{ ternary "[get]" "[get, create, patch]" (eq $task "renew") }}
+{{- if and (eq $task "connector") $.Values.connect.policy }}
+- apiGroups: [etcd-operator.cozystack.io]
+  resources: [etcddefragpolicies]
+  resourceNames: [kube-etcd, kube-etcd-events]
+  verbs: [get, create, patch]
+{{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- toYaml $metadata | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}
+subjects:
+- {kind: ServiceAccount, name: {{ $name }}, namespace: kube-system}
+{{- end }}
+{{- end }}
+{{- end }}

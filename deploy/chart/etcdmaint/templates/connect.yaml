@@ -1,0 +1,44 @@
+{{- include "etcdmaint.defaults" . -}}
+{{- if .Values.connect.profile }}
+{{- if eq .Values.connect.profile "k0s" }}
+{{- fail "connect.profile=k0s: each etcd member of k0s listens on 127.0.0.1 only, so no Pod can reach them all. Use the command line with a tunnel to each controller, or make etcd listen on the hosts' addresses: see docs/reference/support-matrix.md#k0s" }}
+{{- end }}
+{{- if .Values.watchNamespaces }}
+{{- if not (has "kube-system" .Values.watchNamespaces) }}
+{{- fail "connect.profile creates its objects in kube-system: add that to watchNamespaces" }}
+{{- end }}
+{{- else if and .Values.rbac.create (not .Values.features.etcdClusters) (not (has "kube-system" .Values.secretNamespaces)) }}
+{{- fail "connect.profile creates its Secrets in kube-system: add that to secretNamespaces" }}
+{{- end }}
+{{- $labels := include "etcdmaint.labels" . | fromYaml }}
+# Not a hook: where the image is missing, Helm would time out without printing the notes that say so.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "etcdmaint.connectJobName" . }}
+  namespace: kube-system
+  labels: {{- set $labels "app.kubernetes.io/component" "connect" | toYaml | nindent 4 }}
+spec:
+  backoffLimit: 6
+  template: {{- include "etcdmaint.connectJobPod" . | nindent 4 }}
+{{- if .Values.connect.renewSchedule }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ include "etcdmaint.fullname" . | trunc 46 }}-renew
+  namespace: kube-system
+  labels: {{- set $labels "app.kubernetes.io/component" "renew" | toYaml | nindent 4 }}
+spec:
+  schedule: {{ quote .Values.connect.renewSchedule }}
+  # A Pod that cannot start must not hold up later runs.
+  concurrencyPolicy: Replace
+  successfulJobsHistoryLimit: 1
+  failedJobsHistoryLimit: 1
+  jobTemplate:
+    spec:
+      backoffLimit: 2
+      activeDeadlineSeconds: 900
+      template: {{- include "etcdmaint.connectPod" (list . "renew" (list "--renew")) | nindent 8 }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,37 @@
+# Bitnami's etcd chart with its defaults (a root password, no TLS), as the release "etcd". In its namespace,
+# copy the password to the key that the operator reads:
+#
+#   kubectl get secret etcd -o jsonpath='{.data.etcd-root-password}' | base64 -d |
+#     kubectl create secret generic etcd-root --from-file=password=/dev/stdin
+#
+# Replace "default" below with that namespace, and add it to secretNamespaces in etcdmaint's chart.
+apiVersion: etcdmaint.io/v1alpha1
+kind: EtcdConnection
+metadata:
+  name: etcd
+spec:
+  endpoints:
+    - http://etcd-0.etcd-headless.default.svc.cluster.local:2379 # list every Pod
+  auth:
+    credentialsSecretRef:
+      name: etcd-root
+    allowPlaintextPassword: true # anyone on the Pod network's path can read it
+  maxTurn: 121s # what the chart's liveness probe allows: 5 failures, 30s apart
+  compaction:
+    interval: 1h # the chart does not compact; remove this if your clients read older revisions
+---
+apiVersion: etcd-operator.cozystack.io/v1alpha2
+kind: EtcdDefragPolicy
+metadata:
+  name: etcd
+spec:
+  clusterRef:
+    kind: EtcdConnection
+    name: etcd
+  schedule:
+    cron: 0 3 * * *
+  when:
+    noSpace: true
+    quotaUsageAbove: 80%
+  rule:
+    fragmentationAbove: 45%

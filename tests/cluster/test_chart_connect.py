@@ -1,0 +1,122 @@
+"""The chart's Jobs on the host, its image, and its user. tests/node runs the Jobs."""
+
+import re
+
+import pytest
+import yaml
+
+from tests.cluster.chart import CHART, ROOT, named, of_kind, rendered, template
+from tests.cluster.test_chart_rendering import rights
+
+pytestmark = pytest.mark.cluster
+
+PROFILES = yaml.safe_load((CHART / "files/profiles.yaml").read_text())
+KUBEADM = "--set=connect.profile=kubeadm"
+
+
+def pods(manifests):
+    for each in manifests:
+        spec = each.get("spec", {})
+        spec = spec.get("jobTemplate", {}).get("spec", spec)
+        spec = spec.get("template", {}).get("spec", spec)
+        if "containers" in spec:
+            yield spec
+
+
+def host_files(pod):
+    """What a Pod mounts of the host, which must be single files, read-only."""
+    mounts = {each["name"]: each for each in pod["containers"][0]["volumeMounts"]}
+    found = []
+    for volume in pod["volumes"]:
+        if host := volume.get("hostPath"):
+            mount = mounts[volume["name"]]
+            assert (host["type"], mount["readOnly"]) == ("File", True)
+            assert mount["mountPath"] == f"/host{host['path']}"
+            found.append(host["path"])
+    return found
+
+
+@pytest.mark.parametrize("profile", PROFILES)
+def test_only_the_two_jobs_touch_the_host_and_get_only_a_clients_key(
+    control_plane, tmp_path, profile
+):
+    node = "cp1" * (profile == "kubespray")
+    manifests = rendered(tmp_path, f"--set=connect.profile={profile},connect.nodeName={node}")
+    job, cron = (each for each in pods(manifests) if host_files(each) or each.get("hostNetwork"))
+    assert [each["containers"][0]["args"][-1] for each in (job, cron)] == ["--policy", "--renew"]
+    assert host_files(job) == host_files(cron)
+    (key,) = (each for each in host_files(job) if "key" in each)
+    assert re.search(r"(client|admin|node-cp1)[-.]key", key)
+    assert job["containers"][0]["securityContext"]["runAsUser"] == (60 if profile == "talos" else 0)
+    for each in manifests:
+        if each["kind"].endswith("Job") and each["metadata"]["namespace"] == "kube-system":
+            path = f"/apis/batch/v1/namespaces/kube-system/{each['kind'].lower()}s"
+            control_plane.api.request("POST", f"{path}?dryRun=All&fieldValidation=Strict", each)
+
+
+def test_the_cron_job_may_write_only_the_two_secrets(tmp_path):
+    role = named(rendered(tmp_path, KUBEADM), "Role", "x-etcdmaint-renew")
+    written = {name for (_, name), verbs in rights(role).items() if verbs - {"get", "list"}}
+    assert written == {"secrets[kube-etcd-ca]", "secrets[kube-etcd-client]"}
+
+
+def test_an_upgrade_makes_a_new_job_only_if_its_pod_changes(tmp_path):
+    def name(setting):
+        (job,) = of_kind(rendered(tmp_path, KUBEADM, "--no-hooks", f"--set={setting}"), "Job")
+        return job["metadata"]["name"]
+
+    assert name("replicaCount=1") == name("connect.renewSchedule=") != name("image.tag=next")
+
+
+@pytest.mark.parametrize(
+    ("setting", "cause"),
+    [
+        ("connect.profile=k0s", "tunnel"),
+        ("connect.profile=eks", "profile"),
+        ("connect.profile=kubespray", "connect.nodeName"),
+        ("connect.files={/tls/server-ca.key}", "key of a CA"),
+        ("connect.files={/ssl/ca-key.pem}", "key of a CA"),
+        ("watchNamespaces={a}", "watchNamespaces"),
+        ("secretNamespaces={a}", "secretNamespaces"),
+    ],
+)
+def test_what_cannot_work_is_refused_with_its_cause(tmp_path, setting, cause):
+    done = template(tmp_path, KUBEADM, f"--set={setting}", check=False)
+    assert done.returncode
+    assert cause in done.stderr
+
+
+def test_the_network_policy_opens_the_ports_of_the_profile(tmp_path):
+    manifests = rendered(tmp_path, "--set=connect.profile=kops,networkPolicy.enabled=true")
+    (policy,) = of_kind(manifests, "NetworkPolicy")
+    assert {"port": 4002} in policy["spec"]["egress"][1]["ports"]
+
+
+@pytest.mark.parametrize(
+    ("setting", "policy"),
+    [
+        ("image.pullPolicy=Always", "Never"),
+        ("image.registry=", "Never"),
+        ("image.registry=,image.repository=ghcr.io/etcdmaint/etcdmaint", "Never"),
+        ("image.repository=mine/etcdmaint", "IfNotPresent"),
+        ("image.registry=registry.example,image.pullPolicy=Always", "Always"),
+    ],
+)
+def test_an_account_that_the_project_does_not_hold_is_never_pulled_from(tmp_path, setting, policy):
+    found = pods(rendered(tmp_path, KUBEADM, f"--set={setting}"))
+    assert [each["containers"][0]["imagePullPolicy"] for each in found] == [policy] * 4
+
+
+def test_the_examples_never_pull_it_and_their_job_mounts_what_the_charts_does():
+    found = {
+        file.stem: pod
+        for file in (ROOT / "examples").glob("*.yaml")
+        for pod in pods(yaml.safe_load_all(file.read_text()))
+    }
+    assert {each["containers"][0].get("imagePullPolicy") for each in found.values()} == {"Never"}
+    assert host_files(found["connect-job"]) == PROFILES["kubeadm"]["files"]
+
+
+def test_on_openshift_no_pod_asks_for_an_id(tmp_path):
+    found = [each["securityContext"] for each in pods(rendered(tmp_path, "--set=openshift=true"))]
+    assert found == [{"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}] * 2
