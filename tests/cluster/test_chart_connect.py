@@ -60,14 +60,6 @@ def test_the_cron_job_may_write_only_the_two_secrets(tmp_path):
     assert written == {"secrets[kube-etcd-ca]", "secrets[kube-etcd-client]"}
 
 
-def test_an_upgrade_makes_a_new_job_only_if_its_pod_changes(tmp_path):
-    def name(setting):
-        (job,) = of_kind(rendered(tmp_path, KUBEADM, "--no-hooks", f"--set={setting}"), "Job")
-        return job["metadata"]["name"]
-
-    assert name("replicaCount=1") == name("connect.renewSchedule=") != name("image.tag=next")
-
-
 @pytest.mark.parametrize(
     ("setting", "cause"),
     [

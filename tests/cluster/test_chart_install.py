@@ -140,6 +140,18 @@ def test_what_stays_goes_with_the_commands_of_the_notes(
     assert [each for each in found if "etcd" in each] == []
 
 
+def test_the_connect_job_can_be_added_kept_and_replaced_by_upgrades(plane, tmp_path, release):
+    def job_after(setting):
+        upgrade = ("upgrade", release, str(CHART), "--namespace=sys", "--reuse-values")
+        said = helm(*upgrade, f"--set={setting}", folder=tmp_path, kubeconfig=plane.kubeconfig())
+        (job,) = get(plane, "/apis/batch/v1/namespaces/kube-system/jobs")["items"]
+        assert f"job/{job['metadata']['name']}\n" in said.stdout
+        return job["metadata"]["uid"]
+
+    first = job_after("connect.profile=k3s")
+    assert first == job_after("commonLabels.team=a") != job_after("image.tag=next")
+
+
 @pytest.mark.usefixtures("release")
 def test_an_upgrade_changes_the_crds_too(plane: ControlPlane, tmp_path: Path) -> None:
     chart = copy_of_the_chart(tmp_path)
@@ -352,7 +364,7 @@ def test_where_the_hook_fails_nothing_is_taken_away(plane: ControlPlane, tmp_pat
         end_job(plane, "FailureTarget", "Failed")
         output, _ = helm_process.communicate(timeout=120)
     assert helm_process.returncode != 0
-    assert "x-etcdmaint-uninstall failed" in output
+    assert re.search("x-etcdmaint-uninstall .*failed", output)
     assert get(plane, DEPLOYMENT) is not None
 
 

@@ -18,6 +18,7 @@ from tests.controlplane.programs import MODULES
 _OF_THE_TESTS = {
     "cluster/encryption_oracle.go": "kubernetes",
     "controlplane/go/crdcheck/main.go": "crdcheck",
+    "controlplane/go/dashboardcheck/main.go": "dashboardcheck",
     "etcd/steady_writer.go": "etcd37",
     "node/pause.go": "etcd37",
     "released/library.go": "kubernetes138",
