@@ -124,6 +124,8 @@ def compare(path):
             ]
     if auger := shutil.which("auger"):
         commands["auger analyze"] = [auger, "analyze", "-f", path]
+    # Not counted: it fills the page cache.
+    cost(commands["etcdutl snapshot status"])
     rounds = [[cost(command) for command in commands.values()] for _ in range(RUNS)]
     medians = [
         [statistics.median(figure) for figure in zip(*runs, strict=True)]

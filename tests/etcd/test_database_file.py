@@ -28,6 +28,7 @@ from .planting import TRUTH, plant, told, values
 pytestmark = pytest.mark.etcd
 
 HOT = b"/registry/leases/ns-1/hot"
+LONG = b"/long" * 40
 
 
 @dataclass(frozen=True)
@@ -54,6 +55,8 @@ def files(
         deleted = member.gateway.delete(b"/registry/pods/gone/", b"/registry/pods/gone0")
         member.gateway.compact(deleted)
         plant(cluster, values().items())
+        member.gateway.put(LONG, b"")
+        member.gateway.delete(LONG)
         for number in range(30):
             member.gateway.put(HOT, b"%d" % number)
             if number == 20:
@@ -114,6 +117,20 @@ def test_a_file_holds_what_its_etcd_said(files: Files, name: str) -> None:
     assert 0 <= files.in_use - file.in_use < 100_000
     newest = max(entry.mod_revision for entry in (*current.values(), *old))
     assert newest == files.revision
+
+
+@pytest.mark.parametrize(
+    "prefix", [HOT, LONG, b"\xff", (b"/registry/pods/", b"compact")], ids=range(4)
+)
+def test_a_prefix_selects_from_what_a_whole_reading_gives(files: Files, prefix) -> None:
+    current, old, _ = read(files.snapshot)
+    with DatabaseFile.open(files.snapshot) as file:
+        found = list(file.revisions(prefix))
+        assert (file.newest, file.damage()) == (files.revision, "")
+    for part, whole in enumerate((current.values(), old)):
+        expected = [entry for entry in whole if entry.key.startswith(prefix)]
+        assert [entry for some in found for entry in some[part]] == expected
+    assert any(map(any, found))
 
 
 def test_etcdutl_finds_the_same_revision_and_size(files: Files) -> None:

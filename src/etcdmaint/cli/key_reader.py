@@ -42,6 +42,10 @@ class FileKeyReader:
     def _read(self, key: bytes, end: bytes) -> KeyValue | None:
         return min(self._range(key, end or key + b"\0"), default=None)
 
+    async def any_key(self, prefix: bytes) -> KeyValue | None:
+        """Read the key with this prefix that is found first."""
+        return await asyncio.to_thread(next, self._range(prefix, prefix_end(prefix)), None)
+
     async def count(self, prefix: bytes) -> int:
         """Count the keys with this prefix."""
         found = self._range(prefix, prefix_end(prefix))
@@ -120,6 +124,10 @@ class MemberKeyReader:
             timeout=self.timeout,
         )
         return found.kvs[0] if found.kvs else None
+
+    async def any_key(self, prefix: bytes) -> KeyValue | None:
+        """Read the key with this prefix that is found first."""
+        return await self.read(prefix, prefix_end(prefix))
 
     async def count(self, prefix: bytes) -> int:
         """Count the keys with this prefix."""

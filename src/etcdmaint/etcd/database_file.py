@@ -1,8 +1,6 @@
 """Reads etcd's file without an etcd: a snapshot, or the `db` of a member that is stopped.
 
-The file is a B+tree of bbolt. Its bucket `key` has every revision that is left, in their order, and is read
-from the newest to the oldest: the first revision of a key is what the key holds now, all others are its
-history. Nothing is written, and no lock is kept. Source: etcd's mvcc revision and KeyValue.
+Nothing is written, and no lock is kept. `bolt_tree` finds the pages, and `mvcc` decodes their records.
 """
 
 from __future__ import annotations
@@ -12,21 +10,21 @@ import fcntl
 import hashlib
 import os
 import stat
-import struct
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final, NamedTuple, Self
-from zlib import crc32
+from typing import Final, Self
 
 from google.protobuf.message import DecodeError
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.bolt import LEAF_ELEMENT, DamagedPage, elements, meta_pages
+from etcdmaint.etcd.bolt import DamagedPage, elements, meta_pages
 from etcdmaint.etcd.bolt_tree import BoltTree, Leaf
 from etcdmaint.etcd.messages import alarms_of
+from etcdmaint.etcd.mvcc import Revisions as Revisions
+from etcdmaint.etcd.mvcc import is_revision, revisions_in
 from etcdmaint.etcd.proto import etcd_pb2 as pb
-from etcdmaint.etcd.types import Alarm, KeyValue
+from etcdmaint.etcd.types import Alarm
 from etcdmaint.quantities import format_bytes
 
 FIELD: Final = "--file"
@@ -34,16 +32,6 @@ FIELD: Final = "--file"
 # A snapshot ends with the SHA-256 of what comes before it.
 _DIGEST = hashlib.sha256().digest_size
 _SECTOR = 512
-_REVISION = 17
-_MAIN_REVISION: Final = struct.Struct(">Q")
-_BATCH = 1 << 18
-
-
-class Revisions(NamedTuple):
-    """Some revisions: what keys hold now, and what is history. A deletion has version 0 and no value."""
-
-    current: list[KeyValue]
-    old: list[KeyValue]
 
 
 @dataclass(slots=True)
@@ -118,75 +106,15 @@ class DatabaseFile:
         Where a page is damaged, it goes on behind it: then a key may be missing, or seem to hold what it held
         before. Memory is needed for each key that was written more than once.
         """
-        # One flat loop: a call for each of millions of revisions would double the time.
         tree = self._tree()
-        leaves, salvaged = self._revision_leaves(tree), self.salvaged
-        element, revision_of, new = (
-            LEAF_ELEMENT.unpack_from,
-            _MAIN_REVISION.unpack_from,
-            tuple.__new__,
-        )
-        seen, met = set[int](), set[bytes]()
-        current, old = found = Revisions([], [])
-        kv, size, last, newest, everything = pb.KeyValue(), 0, b"\xff", self.newest, prefix == b""
-        parse = kv.ParseFromString
-        for offset, count, page in leaves:
-            length, position = len(page), 0
-            for at in range(16 * count, 0, -16):
-                try:
-                    _, position, keys, values = element(page, at)
-                    middle = at + position + keys
-                    place = page[middle - keys : middle]
-                    (revision,) = revision_of(place)
-                    parse(page[middle : middle + values])
-                except (struct.error, DecodeError):
-                    self.damaged.add(offset)
-                    continue
-                # A deletion is marked behind its revision, and has the key alone. `etcdutl snapshot restore
-                # --bump-revision` marks the revision to go on from, without a key.
-                written = keys == _REVISION
-                if middle + values > length or (written and values and kv.mod_revision != revision):
-                    self.damaged.add(offset)
-                    continue
-                if salvaged:
-                    if place in met:
-                        continue
-                    met.add(place)
-                elif place >= last or not (written or keys == _REVISION + 1):
-                    # Without this, a page that is in another's place would pass for what it is not.
-                    self.damaged.add(offset)
-                last = place
-                if revision > newest:
-                    self.newest = newest = revision
-                key = kv.key
-                if not (values and (everything or key.startswith(prefix))):
-                    continue
-                version = kv.version if written else 0
-                entry = new(
-                    KeyValue, (key, kv.value, version, kv.create_revision, revision, kv.lease)
-                )
-                # 96 bits take less than half the memory of a key.
-                name = hash(key) << 32 | crc32(key)
-                if name in seen:
-                    old.append(entry)
-                    continue
-                (current if version else old).append(entry)
-                # A key that was created by its newest revision has at most a deletion before it.
-                if version != 1:
-                    seen.add(name)
-            if position != 16 * count or (not count and any(page[16:32])):
-                # The first key follows the last element, so the count is wrong.
-                self.damaged.add(offset)
-            size += length
-            if size > _BATCH:
-                yield found
-                current, old = found = Revisions([], [])
-                # A message keeps the memory of all that it has parsed.
-                kv, size = pb.KeyValue(), 0
-                parse = kv.ParseFromString
+        leaves = self._revision_leaves(tree)
+        for found, newest in revisions_in(
+            leaves, prefix, self.damaged, salvaged=self.salvaged, has_checksum=self.is_snapshot
+        ):
+            self.newest = newest
+            yield found
         self._refuse_if_changed()
         self.in_use, self._read_whole = tree.in_use, True
-        yield found
 
     def damage(self) -> str:
         """Check the length, every page and the checksum, once; "" if all is well. Raises InvalidInput."""
@@ -284,7 +212,7 @@ class DatabaseFile:
         for offset, _, page in self._tree().leaves_among(range(2, tree.end)):
             with contextlib.suppress(DamagedPage):
                 _, key, _ = next(elements(page), (0, b"", b""))
-                if len(key) in (_REVISION, _REVISION + 1) and key[8:9] == b"_":
+                if is_revision(key):
                     pages.append((key, offset // self._page_size))
         return tree.leaves_among(number for _, number in sorted(pages))
 

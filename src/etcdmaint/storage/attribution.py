@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import re
+from functools import lru_cache
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
@@ -29,6 +30,7 @@ _MALFORMED: Final = (
 _BEFORE_METADATA: Final = re.compile(
     rb'\{(?:"(?:apiVersion|kind)":"[\w./-]*",){2}"metadata":(?=\{)'
 )
+_name = lru_cache(maxsize=32)(shown)
 _json_at = json.JSONDecoder().raw_decode
 _object, _event, _lease = (
     each.FromString for each in (pb.StoredObject, pb.StoredEvent, pb.StoredLease)
@@ -44,15 +46,18 @@ def writer_of(plaintext: bytes, resource: str) -> str:
             return escaped(str(writer.get("manager", "")))
         if resource == "events":
             event = _event(plaintext[4:]).raw
-            return shown(event.source.component or event.reporting_component)
+            return _name(event.source.component or event.reporting_component)
         if resource == "leases":
             # Most clients add a number to their host's name.
             return shown(_lease(plaintext[4:]).raw.spec.holder_identity.partition(b"_")[0])
+        entries = _object(plaintext[4:]).raw.metadata.managed_fields
+        if len(entries) == 1:
+            return _name(entries[0].manager)
         name, latest = b"", 0
-        for each in _object(plaintext[4:]).raw.metadata.managed_fields[:]:
+        for each in entries[:]:
             if (seconds := each.time.seconds) >= latest or not name:
                 name, latest = each.manager, seconds
-        return shown(name)
+        return _name(name)
     except _MALFORMED:
         return ""
 

@@ -162,10 +162,8 @@ def _is_key(target: str) -> bool:
 
 async def _in_namespace(reader: KeyReader, prefix: bytes, at: Location) -> Location:
     """Add the namespace `default` if none is given and the type has namespaces."""
-    from etcdmaint.etcd.types import prefix_end
-
     if not at.namespace:
-        first = await reader.read(prefix, prefix_end(prefix))
+        first = await reader.any_key(prefix)
         # Where none is left, most types have namespaces: what was deleted last is to be found too.
         if first is None or b"/" in first.key[len(prefix) :]:
             return replace(at, namespace="default")
