@@ -1,9 +1,11 @@
 """What a gateway costs: `python -m tests.bench.bench_gateway`, beside `etcd grpc-proxy` and no gateway at all.
 
-One etcd with TLS and fsync, and etcd's own client in Go, that makes its calls at each of the three addresses
+One etcd with TLS and fsync, and etcd's own client in Go, with deadlines, at each of the three addresses
 in turns. Wanted: a Txn takes at most as much longer as through grpc-proxy, which changes nothing; 0.6 times as
 many Txns a second as direct; p99 of a watch at most 5 times the direct one. Then through a kube-apiserver:
 creates and patches 0.9 times as many a second, uncached GETs 0.7 times.
+
+Last, the memory for 600 connections: wanted is 200 MiB.
 
 `--quick`: fewer turns. `--large`: in their place, how long an API server takes to be ready with 1 GB of
 compressed objects, and without a gateway with the same ones uncompressed: wanted is 1.5 times, and 200 MiB for
@@ -35,6 +37,7 @@ from tests.controlplane.ports import Ports
 from tests.controlplane.processes import Server
 from tests.controlplane.programs import MODULES
 from tests.controlplane.tls import ClusterTls
+from tests.etcd.dialling import tls_of
 from tests.etcd.gateways import GatewayProcess, policy, proxy_flags, publish
 
 from .bench_audit import resident
@@ -52,7 +55,7 @@ DIRECT, PROXY, GATEWAY = "direct", "grpc-proxy", "gateway"
 
 
 def main() -> None:
-    """Print both tables."""
+    """Print the tables."""
     quick = "--quick" in sys.argv
     print(f"load when it began: {os.getloadavg()[0]:.1f} on {os.cpu_count()} CPUs\n")
     with tempfile.TemporaryDirectory() as name:
@@ -76,7 +79,28 @@ def main() -> None:
                     for size in (2000, 14000):
                         print(f"values of {size} bytes\n\n{calls(tls, addresses, size, quick)}\n")
                 print(f"{through_api_servers(cluster, gateway, folder, quick)}\n")
-                print(f"the gateway's peak: {resident(gateway.server.pid, 'VmHWM'):.0f} MiB")
+            print(connections(cluster, tls, folder))
+
+
+def connections(cluster, tls, folder):
+    """A new gateway with as many connections as an API server with 500 CRDs opens."""
+    with GatewayProcess(folder, cluster) as gateway:
+        pid, cpu = gateway.server.pid, "process_cpu_seconds_total"
+        idle, before = resident(pid, "VmRSS"), gateway.metric(cpu)
+        command = [
+            go_program(LOAD, MODULES / "etcd37"),
+            "-connections=600",
+            *tls.etcdctl_arguments(),
+            f"{GATEWAY}={gateway.urls[0]}",
+        ]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
+            assert client.stdout.readline() == b"open\n"
+            row = [
+                f"{idle:.0f}",
+                f"{resident(pid, 'VmHWM'):.0f}",
+                f"{gateway.metric(cpu) - before:.1f}",
+            ]
+    return table(["idle, MiB", "peak with 600 connections, MiB", "CPU seconds to open them"], [row])
 
 
 def grpc_proxy(cluster: EtcdCluster, tls: ClusterTls, port: int, folder: Path) -> Server:
@@ -92,7 +116,7 @@ def grpc_proxy(cluster: EtcdCluster, tls: ClusterTls, port: int, folder: Path) -
 
 def calls(tls: ClusterTls, addresses: dict[str, str], size: int, quick: bool) -> str:
     """etcd's client at each address in turns."""
-    turns = ["-repeat=3", "-span=1s"] if quick else ["-repeat=5", "-span=3s"]
+    turns = ["-repeat=3", "-span=0.3s"] if quick else ["-repeat=5", "-span=1s"]
     command = [
         str(go_program(LOAD, MODULES / "etcd37")),
         *turns,
@@ -135,7 +159,9 @@ def starts(folder: Path) -> str:
     """Seconds until an API server is ready that finds a GB of ConfigMaps, in turns."""
     quota = 8 << 30
     with (
-        EtcdCluster(folder / "etcd", size=1, quota_backend_bytes=quota) as cluster,
+        EtcdCluster(
+            folder / "etcd", size=1, tls=ClusterTls(folder / "tls"), quota_backend_bytes=quota
+        ) as cluster,
         GatewayProcess(folder, cluster) as gateway,
     ):
         options: dict[str, dict[str, Any]] = {
@@ -164,7 +190,9 @@ def starts(folder: Path) -> str:
 
 async def fill(cluster: EtcdCluster, model: bytes) -> None:
     """Write copies of this object: as they are where no gateway leads, and compressed."""
-    async with MemberClient(Endpoint.parse(cluster.client_urls[0]), Access()) as client:
+    async with MemberClient(
+        Endpoint.parse(cluster.client_urls[0]), Access(tls=tls_of(cluster.tls))
+    ) as client:
 
         async def write(first: int) -> None:
             for number in range(first, OBJECTS, 16):
@@ -179,16 +207,23 @@ async def fill(cluster: EtcdCluster, model: bytes) -> None:
 
 
 def requests(plane: ControlPlane, turn: int, count: int) -> dict[str, float]:
-    """One client that creates, patches and reads objects; each a second."""
+    """One client that creates, updates and reads objects over one connection; each a second."""
     path, rates = "/api/v1/namespaces/default/configmaps", {}
+    connection, headers = plane.api.connection()
     for what, method in (("creates", "POST"), ("updates", "PUT"), ("uncached GETs", "GET")):
         began = time.perf_counter()
         for number in range(count):
             name = f"t{turn}-{number}"
             body = {"metadata": {"name": name}, "data": {method: OBJECT}}
             where = path if method == "POST" else f"{path}/{name}"
-            plane.api.request(method, where, None if method == "GET" else body)
+            connection.request(
+                method, where, None if method == "GET" else json.dumps(body), headers
+            )
+            with connection.getresponse() as answer:
+                content = answer.read()
+                assert answer.status < 300, content
         rates[what] = count / (time.perf_counter() - began)
+    connection.close()
     return rates
 
 

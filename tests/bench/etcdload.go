@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -25,6 +27,7 @@ var (
 	ca     = flag.String("cacert", "", "CA of the servers")
 	cert   = flag.String("cert", "", "client certificate")
 	key    = flag.String("key", "", "its key")
+	hold   = flag.Int("connections", 0, "instead, open so many connections, and hold them until standard input ends")
 )
 
 const (
@@ -54,22 +57,46 @@ func value(n int) string {
 	return b.String()[:*size]
 }
 
-// put writes as kube-apiserver does: only if nobody else has written meanwhile, else it reads.
-func put(c *clientv3.Client, k, v string) error {
-	got, err := c.Get(context.Background(), k, clientv3.WithKeysOnly())
-	if err != nil {
-		return err
-	}
-	var revision int64
-	if len(got.Kvs) > 0 {
-		revision = got.Kvs[0].ModRevision
-	}
-	_, err = swap(c, k, v, revision)
-	return err
+// deadline is that of a request to kube-apiserver. Each call then has another grpc-timeout header.
+func deadline() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.Background(), time.Minute-rand.N(5*time.Millisecond))
 }
 
+// get reads, and returns the revision of the first key, or 0.
+func get(c *clientv3.Client, k string, options ...clientv3.OpOption) int64 {
+	ctx, cancel := deadline()
+	defer cancel()
+	got, err := c.Get(ctx, k, options...)
+	check(err)
+	if len(got.Kvs) == 0 {
+		return 0
+	}
+	return got.Kvs[0].ModRevision
+}
+
+// connections does what kube-apiserver does for each resource: a connection, a list and a watch.
+func connections(c *clientv3.Client, config clientv3.Config) {
+	for n := range 20 {
+		k := fmt.Sprint(prefix, "listed", n)
+		_, err := swap(c, k, value(n), get(c, k))
+		check(err)
+	}
+	for n := range *hold {
+		c, err := clientv3.New(config)
+		check(err)
+		get(c, prefix+"listed", clientv3.WithPrefix())
+		<-c.Watch(context.Background(), fmt.Sprint(prefix, "idle", n), clientv3.WithCreatedNotify())
+	}
+	fmt.Println("open")
+	_, err := io.ReadAll(os.Stdin)
+	check(err)
+}
+
+// swap writes as kube-apiserver does: only if nobody else has written meanwhile, else it reads.
 func swap(c *clientv3.Client, k, v string, revision int64) (int64, error) {
-	answer, err := c.Txn(context.Background()).
+	ctx, cancel := deadline()
+	defer cancel()
+	answer, err := c.Txn(ctx).
 		If(clientv3.Compare(clientv3.ModRevision(k), "=", revision)).
 		Then(clientv3.OpPut(k, v)).Else(clientv3.OpGet(k)).Commit()
 	if err != nil {
@@ -94,8 +121,13 @@ func main() {
 	open := map[string]*clientv3.Client{}
 	for _, each := range flag.Args() {
 		name, address, _ := strings.Cut(each, "=")
-		c, err := clientv3.New(clientv3.Config{Endpoints: []string{address}, DialTimeout: 5 * time.Second, TLS: tls})
+		config := clientv3.Config{Endpoints: []string{address}, DialTimeout: 20 * time.Second, TLS: tls}
+		c, err := clientv3.New(config)
 		check(err)
+		if *hold > 0 {
+			connections(c, config)
+			return
+		}
 		names, open[name], results[name] = append(names, name), c, result{}
 	}
 	for turn := range *repeat {
@@ -118,10 +150,8 @@ func main() {
 func one(c *clientv3.Client, measured result) {
 	add := func(what string, value float64) { measured[what] = append(measured[what], value) }
 	k := prefix + "one"
-	check(put(c, k, value(0)))
-	got, err := c.Get(context.Background(), k)
-	check(err)
-	revision, times := got.Kvs[0].ModRevision, []float64{}
+	var err error
+	revision, times := get(c, k), []float64{}
 	for n := range calls {
 		v := value(n)
 		begun := time.Now()
@@ -133,18 +163,28 @@ func one(c *clientv3.Client, measured result) {
 	times = times[:0]
 	for range calls {
 		begun := time.Now()
-		_, err = c.Get(context.Background(), k)
-		check(err)
+		get(c, k)
 		times = append(times, float64(time.Since(begun).Microseconds())/1000)
 	}
 	add("range_p50_ms", percentile(times, 0.5))
-	add("txn_per_s", many(func(n int, client int) error {
-		return put(c, fmt.Sprint(prefix, client), value(n))
-	})*2)
-	add("range_per_s", many(func(int, int) error {
-		_, err := c.Get(context.Background(), k)
+	var revisions [clients]int64
+	var values [clients]string
+	for client := range clients {
+		revisions[client], values[client] = get(c, fmt.Sprint(prefix, client)), value(client)
+	}
+	add("txn_per_s", many(func(n int, client int) (err error) {
+		revisions[client], err = swap(c, fmt.Sprint(prefix, client), values[n%clients], revisions[client])
 		return err
 	}))
+	add("range_per_s", many(func(int, int) error {
+		get(c, k)
+		return nil
+	}))
+	// Outside the measurements, so that etcd's file does not grow from one address to the next.
+	defer func() {
+		_, err := c.Compact(context.Background(), slices.Max(revisions[:]), clientv3.WithCompactPhysical())
+		check(err)
+	}()
 	lags := watch(c)
 	add("watch_p50_ms", percentile(lags, 0.5))
 	add("watch_p99_ms", percentile(lags, 0.99))
@@ -194,7 +234,9 @@ func watch(c *clientv3.Client) []float64 {
 		}
 	}()
 	for n := range calls {
-		answer, err := c.Put(context.Background(), fmt.Sprint(prefix, "watched", n%7), value(n))
+		call, done := deadline()
+		answer, err := c.Txn(call).Then(clientv3.OpPut(fmt.Sprint(prefix, "watched", n%7), value(n))).Commit()
+		done()
 		check(err)
 		mutex.Lock()
 		written[answer.Header.Revision] = time.Now()

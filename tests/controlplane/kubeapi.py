@@ -5,6 +5,7 @@ Quicker than starting a kubectl, and independent of the client library under tes
 
 from __future__ import annotations
 
+import http.client
 import json
 import ssl
 import urllib.error
@@ -48,6 +49,12 @@ class KubeApi:
         found = json.loads(self._fetch(method, path, body, content_type, timeout, accept))
         assert isinstance(found, dict)
         return found
+
+    def connection(self) -> tuple[http.client.HTTPSConnection, dict[str, str]]:
+        """A connection that stays open, and the headers for its requests."""
+        host = self._url.removeprefix("https://")
+        headers = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
+        return http.client.HTTPSConnection(host, context=self._context), headers
 
     def ready(self, timeout: float = 2.0) -> bool:
         """Whether ``/readyz`` says ok."""

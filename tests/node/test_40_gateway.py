@@ -107,39 +107,40 @@ def join_and_upgrade(node, flags):
     read_at(node, 2)
 
 
-def test_gateways_compress_between_the_api_servers_and_their_etcd(small: Node) -> None:
+def test_gateways_compress_between_the_api_servers_and_their_etcd(installed: Node) -> None:
     """G4, G20, G21, G23, G26: the page, word for word, on three control planes."""
+    node = installed
     page, widget = GATEWAY_PAGE.read_text(), ("widget", "--namespace=default", "large")
-    small.apply(yaml.safe_load(WIDGETS))
+    node.apply(yaml.safe_load(WIDGETS))
     wait_until(
-        lambda: small.run("kubectl", "get", "widgets", check=False).returncode == 0, "widgets"
+        lambda: node.run("kubectl", "get", "widgets", check=False).returncode == 0, "widgets"
     )
-    small.follow("1. Install the operator, and connect it", page)
-    small.follow("2. Start a gateway on each control-plane host", page)
-    manifests = small.configuration / "manifests"
+    node.follow("1. Install the operator, and connect it", page)
+    node.follow("2. Start a gateway on each control-plane host", page)
+    manifests = node.configuration / "manifests"
     for index in (1, 2):
-        follow_on_host(small, index, "2. Start a gateway on each control-plane host")
+        follow_on_host(node, index, "2. Start a gateway on each control-plane host")
 
     (verify,) = commands("3. Connect the API servers to it, and verify", page)
-    log = small.folder / "log" / "enable.log"
-    with log.open("w") as output, small.begin("sh", "-c", verify, output=output) as enabling:
+    log = node.folder / "log" / "enable.log"
+    with log.open("w") as output, node.begin("sh", "-c", verify, output=output) as enabling:
         printed = re.compile("^- (--.*)$", re.MULTILINE)
         flags = wait_until(lambda: printed.findall(log.read_text()), "the flags", 120.0)
-        small.connect_api_servers(flags)
+        node.connect_api_servers(flags)
         assert enabling.wait(300.0) == 0, log.read_text()
-    small.apply({**WIDGET, "spec": {"text": "all work and no play " * 500}})
-    assert not is_framed(stored(small))
+    node.apply({**WIDGET, "spec": {"text": "all work and no play " * 500}})
+    assert not is_framed(stored(node))
 
-    assert "values were compressed" in small.follow("4. Compress", page)
-    assert is_framed(stored(small))
-    assert small.get(*widget)["spec"]["text"].startswith("all work and no play")
-    join_and_upgrade(small, flags)
+    assert "values were compressed" in node.follow("4. Compress", page)
+    assert is_framed(stored(node))
+    assert node.get(*widget)["spec"]["text"].startswith("all work and no play")
+    join_and_upgrade(node, flags)
 
     (disable,) = list(commands("Stop compressing", page))[:1]
-    done = small.run("sh", "-c", f"{disable} --history=1s", stdin="y\n", timeout=600.0)
+    done = node.run("sh", "-c", f"{disable} --history=1s", stdin="y\n", timeout=600.0)
     assert "No value in etcd is compressed" in done.stdout
-    assert not is_framed(stored(small))
-    small.connect_api_servers()
+    assert not is_framed(stored(node))
+    node.connect_api_servers()
     for name in ("gateway.yaml", "gateway-1.yaml", "gateway-2.yaml"):
         (manifests / name).unlink()
-    assert small.get(*widget)["spec"]["text"].startswith("all work and no play")
+    assert node.get(*widget)["spec"]["text"].startswith("all work and no play")

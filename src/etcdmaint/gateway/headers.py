@@ -1,6 +1,6 @@
 """Reads and writes header blocks (RFC 7541), with hpack's static table, integers and Huffman code.
 
-Every call of kube-apiserver has another `grpc-timeout`, so no two blocks are the same and none can be cached.
+Every call of kube-apiserver has another `grpc-timeout`, so only the blocks of answers can be cached.
 hpack's own Decoder and Encoder, which log each field, then take a fifth of a call's CPU time.
 """
 
@@ -21,6 +21,7 @@ MOST_HEADER_BYTES: Final = 1 << 16
 
 _TABLE_BYTES: Final = 4096
 _ENTRY_OVERHEAD: Final = 32
+_MOST_KNOWN: Final = 16
 _STATIC: Final = len(HeaderTable.STATIC_TABLE)
 _INDEXED, _ADDED, _TABLE_SIZE, _HUFFMAN = 0x80, 0x40, 0x20, 0x80
 
@@ -31,9 +32,12 @@ class BlockDecoder:
     def __init__(self) -> None:
         self._table: list[Header] = list(HeaderTable.STATIC_TABLE)
         self._size, self._limit = 0, _TABLE_BYTES
+        self._known: dict[bytes, Headers] = {}
 
     def decode(self, block: bytes) -> Headers:
         """Return the headers of a block. Raises HPACKDecodingError."""
+        if known := self._known.get(block):
+            return known
         table, found = self._table, list[Header]()
         at, size, end = 0, 0, len(block)
         try:
@@ -61,7 +65,11 @@ class BlockDecoder:
             raise HPACKDecodingError("a field is cut off, or not in the table") from None
         if size > MOST_HEADER_BYTES:
             raise HPACKDecodingError("the headers are too long")
-        return tuple(found)
+        headers = tuple(found)
+        if len(headers) == end and len(self._known) < _MOST_KNOWN:
+            # Only indexes: it means the same until the table changes.
+            self._known[block] = headers
+        return headers
 
     def _literal(self, block: bytes, at: int) -> tuple[Header, int]:
         added = block[at] & _ADDED
@@ -75,6 +83,7 @@ class BlockDecoder:
         return (name, value), at
 
     def _evict(self) -> None:
+        self._known.clear()
         while self._size > self._limit:
             name, value = self._table.pop()
             self._size -= len(name) + len(value) + _ENTRY_OVERHEAD

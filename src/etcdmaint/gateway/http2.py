@@ -5,7 +5,6 @@ headers end at each connection. What is to be sent on a stream waits there as a 
 makes its bytes only when the peer takes them: memory follows from the peer's windows, not from what is stored.
 
 h2 would do this, but takes longer for one call than all of the gateway.
-This module knows nothing of gRPC, nor of the other connection.
 """
 
 from __future__ import annotations
@@ -118,6 +117,8 @@ class Http2Connection(asyncio.Protocol):
         self.closed = False
         self.cut_off = False
         """Whether streams were open when the connection ended."""
+        self.partner = self
+        """The connection on which what arrives here is sent on."""
         self._client = client
         self._next_id = 1
         self.last_stream_id = 0
@@ -268,7 +269,15 @@ class Http2Connection(asyncio.Protocol):
         self._pump()
 
     def data_received(self, data: bytes) -> None:
-        """Take every frame that is whole."""
+        """Take every frame that is whole, and send the result without waiting for the event loop."""
+        partner = self.partner
+        partner._flush_due = True  # noqa: SLF001  # of this class
+        try:
+            self._take_frames(data)
+        finally:
+            partner._flush()  # noqa: SLF001
+
+    def _take_frames(self, data: bytes) -> None:
         if self.closed:
             return
         if self._rest:
@@ -516,6 +525,9 @@ class Http2Connection(asyncio.Protocol):
         size = len(payload)
         stream.send_window -= size
         self._window -= size
+        if 0 < size <= _LARGEST_FRAME:
+            self._write(_DATA, _END_STREAM if end else 0, stream.id, payload)
+            return
         # An empty frame is of use only to end the stream.
         for at in range(0, size or int(end), _LARGEST_FRAME):
             after = at + _LARGEST_FRAME

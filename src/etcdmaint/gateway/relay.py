@@ -275,6 +275,7 @@ class Relay:
         self.metrics = metrics
         self.client = _Client(self)
         self.member = _Member(self, scheme)
+        self.client.partner, self.member.partner = self.member, self.client
         self.draining = False
         self.closed = asyncio.Event()
         self.why = ""

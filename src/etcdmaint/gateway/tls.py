@@ -118,8 +118,8 @@ class TlsTransport(asyncio.Transport):
         try:
             for _ in range(_RECORDS_AT_ONCE):
                 records.append(record := self._sock.read(_RECORD))
-                if len(record) < _RECORD:
-                    ended = not record
+                if not record:
+                    ended = True
                     break
         except _WOULD_BLOCK:
             pass

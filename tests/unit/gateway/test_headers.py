@@ -49,3 +49,9 @@ def test_a_damaged_block_is_judged_as_hpack_judges_it():
 def test_a_small_block_cannot_stand_for_endless_headers():
     with pytest.raises(hpack.HPACKError, match="too long"):
         BlockDecoder().decode(hpack.Encoder().encode([(b"a", b"b" * 3000)] * 30))
+
+
+def test_the_same_index_means_another_header_after_the_table_has_changed():
+    ours, encoder = BlockDecoder(), hpack.Encoder()
+    for code in (b"0", b"0", b"0", b"14", b"14"):
+        assert ours.decode(encoder.encode([(b"grpc-status", code)])) == ((b"grpc-status", code),)
