@@ -40,4 +40,6 @@ def test_the_mounted_files_give_the_objects_of_the_whole_host(
             mounted = tmp_path / f"pod{file}"
             mounted.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(host.path(file), mounted)
-        assert specs(tmp_path / "pod") == specs(host.root)
+        found = specs(tmp_path / "pod")
+        assert found == specs(host.root)
+        assert "quotaProtection" in found[0]

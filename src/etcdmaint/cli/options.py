@@ -10,7 +10,7 @@ import functools
 import re
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -170,13 +170,16 @@ class Kubernetes:
     kubeconfig: str | None = None
     context: str | None = None
     otherwise: str = ""
+    _loaded: list[ApiAccess] = field(default_factory=list, init=False, repr=False, compare=False)
 
     async def access(self) -> ApiAccess:
-        """Read the kubeconfig. Raises InvalidInput."""
+        """Read the kubeconfig once, so a command logs in once and keeps its context. Raises InvalidInput."""
         from etcdmaint.kube.access import load_access
 
-        chosen = (self.kubeconfig or "", self.context or "")
-        return await load_access(*chosen, otherwise=self.otherwise)
+        if not self._loaded:
+            chosen = (self.kubeconfig or "", self.context or "")
+            self._loaded.append(await load_access(*chosen, otherwise=self.otherwise))
+        return self._loaded[0]
 
     @asynccontextmanager
     async def api(self) -> AsyncIterator[KubeApi]:

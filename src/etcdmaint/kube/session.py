@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from functools import partial
 from urllib.parse import unquote
 
@@ -18,6 +19,18 @@ _SOCKS_ERRORS = (
     aiohttp_socks.ProxyTimeoutError,
     EOFError,
 )
+
+
+class _AbortingResponse(aiohttp.ClientResponse):
+    """Drops the connection of a cancelled request: closing TLS would wait for a stalled server."""
+
+    async def start(self, connection: aiohttp.connector.Connection) -> aiohttp.ClientResponse:
+        try:
+            return await super().start(connection)
+        except asyncio.CancelledError:
+            if connection.protocol is not None:
+                connection.protocol.abort()
+            raise
 
 
 def open_session(
@@ -41,6 +54,7 @@ def open_session(
         connector = aiohttp.TCPConnector(limit=limit, ssl=access.ssl_context())
     return aiohttp.ClientSession(
         connector=connector,
+        response_class=_AbortingResponse,
         headers=access.login.context.headers if access.login else None,
         proxy=proxy.geturl() if proxy else None,
         middlewares=(*middlewares, partial(_authenticate, access), _connection_errors),

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import socket
+import ssl
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
@@ -17,6 +19,7 @@ from kubernetes.aio.config import incluster_config
 
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import Resource
+from etcdmaint.cli.options import Kubernetes
 from etcdmaint.errors import InvalidInput
 from etcdmaint.kube import access
 from etcdmaint.kube.access import load_access
@@ -402,3 +405,31 @@ async def test_the_token_of_an_oidc_provider_is_used(tmp_path):
     user = {"auth-provider": {"name": "oidc", "config": {"id-token": "e30.e30.c2ln"}}}
     found = await load_access(write_config(tmp_path / "config", "https://api.invalid", user))
     assert await found.authorization() == "Bearer e30.e30.c2ln"
+
+
+async def test_a_command_stays_with_its_cluster_when_the_kubeconfig_changes(tmp_path):
+    command = Kubernetes(write_config(tmp_path / "config", "https://one.invalid", {}))
+    await command.access()
+    write_config(tmp_path / "config", "https://other.invalid", {})
+    assert (await command.access()).server == "https://one.invalid"
+
+
+async def test_a_cancelled_request_frees_its_socket_although_the_server_stands_still(tmp_path):
+    authority, tls = CertificateAuthority(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(*authority.issue("server").write(tmp_path, "server"))
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        url = f"https://127.0.0.1:{listener.getsockname()[1]}"
+        found = await load_access(write_config(tmp_path / "config", url, {}))
+        found.configuration.ssl_ca_cert = str(authority.write(tmp_path))
+        api = KubeApi(found, timeout=60)
+        request = asyncio.create_task(api.server_version())
+        with await asyncio.to_thread(lambda: tls.wrap_socket(listener.accept()[0], True)) as peer:
+            await asyncio.to_thread(peer.recv)
+            request.cancel()
+            await asyncio.wait([request])
+            await api.close()
+            peer.settimeout(10)
+            # Below TLS: the connection itself has to end.
+            with contextlib.suppress(ConnectionResetError):
+                while await asyncio.to_thread(socket.socket.recv, peer, 4096):
+                    pass
