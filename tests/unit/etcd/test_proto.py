@@ -26,7 +26,10 @@ def described() -> dict[str, Field]:
             by_name = field.message_type or field.enum_type
             kind = by_name.name if by_name else SCALARS[field.type]
             name = f"{plain(message.name)}.{plain(field.name)}"
-            found[name] = Field(field.number, kind, field.is_repeated)
+            # protobuf 5 has only `label`, and 7 only `is_repeated`.
+            old = not hasattr(field, "is_repeated")
+            repeated = field.label == field.LABEL_REPEATED if old else field.is_repeated
+            found[name] = Field(field.number, kind, repeated)
         for enum in message.enum_types:
             found |= values(enum)
     for enum in descriptor.enum_types_by_name.values():
