@@ -327,3 +327,32 @@ async def test_a_members_pod_is_found_wherever_it_may_be_read(plane):
         member = Member(1, "first", client_urls=(f"http://{address}:2379",))
         async with Kubernetes(str(plane.kubeconfig(user))).api() as api:
             assert bool(await find_pod(api, member, namespace)) == found, address
+
+
+def test_an_etcd_for_events_gets_its_own_connection(host, plane, tmp_path):
+    def by_name(_, url):
+        return [url.replace("127.0.0.1", HOST)]
+
+    with EtcdCluster(tmp_path / "events", size=1, tls=host.etcd.tls, advertise=by_name) as events:
+        (member,) = events.members
+        with (tmp_path / "addresses").open("a") as addresses:
+            addresses.write(f"{member.advertised[0]} {member.client_url}\n")
+        server = pod("kube-apiserver", None)
+        server["spec"]["containers"][0]["args"] = [
+            f"--etcd-servers={host.etcd.client_urls[0]}",
+            f"--etcd-servers-overrides=/events#{member.client_url}",
+        ]
+        (manifests := tmp_path / "etc/kubernetes/manifests").mkdir()
+        (manifests / "kube-apiserver.yaml").write_text(yaml.safe_dump(server))
+        assert (
+            "EtcdDefragPolicy kube-system/kube-etcd-events created" in host.connect("--policy").out
+        )
+        said = host.run("operator", "status", f"--connection={NAMESPACE}/kube-etcd-events")
+        assert said.code == 0, said.err
+        assert "etcd-1" not in said.out
+    plane.kubectl(
+        "delete", "--namespace", NAMESPACE, "etcdconnection,etcddefragpolicy", "kube-etcd-events"
+    )
+    said = host.connect()
+    assert said.code == 0
+    assert f"/events at {member.client_url} is not connected" in said.err
