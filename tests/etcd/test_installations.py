@@ -104,7 +104,9 @@ def test_an_installation_is_connected_diagnosed_defragmented_and_rescued(
         report = json.loads(etcdmaint("diagnose", *flags, "-o", "json").out)
         checks = {check["name"]: check for check in report["checks"]}
         assert checks["Alarms"]["result"] == "failed"
-        assert checks["Space"]["message"].count("of 8Mi") == row.size
+        assert "of 8Mi" in checks["Space"]["message"]
+        members = json.loads(etcdmaint("status", *flags, "-o", "json").out)["members"]
+        assert [member["quota"] for member in members] == [QUOTA] * row.size
 
         said = etcdmaint("rescue", "--yes", *flags)
         assert said.code == 0, said.everything
