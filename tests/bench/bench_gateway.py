@@ -139,11 +139,11 @@ def through_api_servers(
         ) as one,
         ControlPlane(folder / "behind", etcd=cluster, etcd_urls=gateway.urls) as two,
     ):
-        planes, turns = {DIRECT: one, GATEWAY: two}, 3 if quick else 7
+        planes, turns = {DIRECT: one, GATEWAY: two}, 3 if quick else 31
         found: dict[str, dict[str, list[float]]] = {name: {} for name in planes}
         for turn in range(turns):
             for name in sorted(planes, reverse=bool(turn % 2)):
-                for what, rate in requests(planes[name], turn, 100 if quick else 300).items():
+                for what, rate in requests(planes[name], turn, 100 if quick else 40).items():
                     found[name].setdefault(what, []).append(rate)
     rows = []
     for what in found[DIRECT]:
