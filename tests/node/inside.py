@@ -22,7 +22,8 @@ from tests.node.machine import CGROUPS, CNI
 _CONTAINERD = "/run/containerd/containerd.sock"
 _PODS = "10.244.0.0/24"
 _RESTART_SECONDS = 1.0
-_SHARES = 16 * 1024
+# Much more would starve the servers of other tests while three API servers start here.
+_SHARES = 4 * 1024
 
 
 def main(folder: Path, cgroup: str) -> None:
