@@ -77,7 +77,10 @@ def environment() -> dict[str, str]:
     }
     env |= {
         "CGO_ENABLED": "0",
-        "GOFLAGS": "-mod=readonly",
+        # Quicker builds of the same code: no tables for debuggers, and fewer garbage collections.
+        "GOFLAGS": "-mod=readonly -gcflags=all=-dwarf=false",
+        "GOGC": "400",
+        "GOMEMLIMIT": "3GiB",
         "GOTOOLCHAIN": "local",
         "GOWORK": "off",
     }
