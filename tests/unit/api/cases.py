@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from itertools import product
 from typing import Any, Final
 
 import pytest
@@ -254,6 +255,24 @@ NO_ENDPOINTS: Final[tuple[Any, ...]] = (
 )
 
 
+_DURATIONS: Final = (
+    "controlPlane.renewDeadline",
+    "quotaProtection.minHistory",
+    "quotaProtection.minHistoryWhenCritical",
+)
+_SWITCHES: Final = (
+    "controlPlane.enforce",
+    "quotaProtection.earlyCompaction",
+    "quotaProtection.rescue",
+)
+
+
+def _with(path: str, value: Any) -> dict[str, Any]:
+    part, _, name = path.partition(".")
+    required = {"renewDeadline": "10s"} if part == "controlPlane" else {}
+    return connection(**{part: {**required, name: value} if name else value})
+
+
 def _connection_accepted() -> Iterator[Case]:
     for endpoint in ENDPOINTS:
         yield Case(f"endpoint {endpoint}", {"endpoints": [endpoint]})
@@ -290,6 +309,10 @@ def _connection_accepted() -> Iterator[Case]:
         yield Case(f"quotaBackendBytes {size}", connection(quotaBackendBytes=size))
     for turn in TURNS:
         yield Case(f"maxTurn {turn!r}", connection(maxTurn=turn))
+    yield Case("quotaProtection", connection(quotaProtection={}))
+    for paths, values in ((_DURATIONS, TURNS), (_SWITCHES, (True, False, None))):
+        for path, value in product(paths, values):
+            yield Case(f"{path} {value!r}", _with(path, value))
     for interval in (
         *("0", "0s", 0, "10s", "5m", "1h30m", "24h", "1440m", "10000ms", "+5m", "1.5h", ".5h"),
         *("10000000\u00b5s", "10000000\u03bcs", "10000000us", "10000000000ns", "1.m", "00005m"),
@@ -309,6 +332,15 @@ def _connection_accepted() -> Iterator[Case]:
 
 def _connection_refused() -> Iterator[Case]:
     yield Case("no spec", ABSENT, "spec", "equired")
+    spec = connection(controlPlane={"enforce": True})
+    yield Case("no renewDeadline", spec, "spec.controlPlane.renewDeadline", "equired")
+    for paths, values in (
+        (("controlPlane", "quotaProtection"), NO_OBJECTS),
+        (_DURATIONS, NO_TURNS),
+        (_SWITCHES, ("true", "false", "", 0, 1, [], {})),
+    ):
+        for path, value in product(paths, values):
+            yield Case(f"{path} {value!r:.80}", _with(path, value), f"spec.{path}")
     yield Case("no endpoints", {}, "spec.endpoints", "equired")
     yield Case("endpoints null", {"endpoints": None}, "spec.endpoints", "equired")
     yield Case("endpoint null", {"endpoints": ["etcd", None]}, "spec.endpoints[1]")
