@@ -1,6 +1,7 @@
 """Composes the operator: what gets what, what starts before what, and what ends the process.
 
-Probes are served first, then the replica waits for its Lease, then it works. What it does is in handlers/.
+Probes, watches and quota protection run in every replica. The other controllers run while it holds the Lease,
+and are built anew for each such term. What they do is in handlers/.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import platform
 import signal
 from collections.abc import Coroutine
 from contextlib import AsyncExitStack
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from importlib import metadata
 from typing import Any
 
@@ -34,11 +35,12 @@ from etcdmaint.handlers.compression import (
 )
 from etcdmaint.handlers.compression_frames import FrameController
 from etcdmaint.handlers.connection import ConnectionController
-from etcdmaint.handlers.controller import Controller
+from etcdmaint.handlers.controller import Controller, watch_kind
 from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.kopf_setup import make_settings, register_login
 from etcdmaint.handlers.policy import PolicyController
+from etcdmaint.handlers.protection import ClusterProtection, ConnectionProtection
 from etcdmaint.kube.access import ApiAccess, load_access
 from etcdmaint.kube.authority import Authority
 from etcdmaint.kube.client import KubeApi
@@ -94,7 +96,7 @@ class OperatorOptions:
 
 
 async def run_operator(options: OperatorOptions) -> int:
-    """Work until SIGTERM or SIGINT; the exit code: 0 for a clean stop, 1 when leadership was lost.
+    """Work until SIGTERM or SIGINT; the exit code: 0 for a clean stop, 1 when a part has failed.
 
     Raises InvalidInput for an option that cannot be used.
     """
@@ -118,6 +120,32 @@ async def run_operator(options: OperatorOptions) -> int:
         return await operator.run()
 
 
+class _Term:
+    """The controllers that need the Lease, for as long as this replica holds it."""
+
+    def __init__(
+        self, deps: Dependencies, options: OperatorOptions, protection: ConnectionProtection
+    ) -> None:
+        deps = replace(deps, queue=RunQueue(options.max_concurrent_runs))
+        self.defrags = DefragController(deps)
+        self.compactors = Compactors(deps.clock, count_round)
+        policies = PolicyController(deps, self.defrags)
+        measured = (deps, self.compactors, policies, options.connection_intervals)
+        connections, clusters = ConnectionController(*measured), ClusterController(*measured)
+        policies.know_clusters(connections, clusters)
+        connections.protection, protection.on_condition = protection, connections.wake
+        compression = CompressionController(deps, options.compression_intervals, options.migration_object)
+        self.controllers: tuple[Controller[Any], ...] = (
+            self.defrags,
+            policies,
+            connections,
+            clusters,
+            compression,
+            FrameController(deps, options.compression_intervals, compression),
+        )
+        self.begun = False
+
+
 class Operator:
     """One replica, from its first attempt to lead to its end."""
 
@@ -135,6 +163,7 @@ class Operator:
         self._stop = asyncio.Event()
         self._hurry = asyncio.Event()
         self._stop_kopf = asyncio.Event()
+        self._failed = False
         metrics.BUILD_INFO.labels(
             _version(),
             os.environ.get("ETCDMAINT_REVISION", ""),
@@ -162,7 +191,7 @@ class Operator:
     def _build(self, address_map: AddressMap) -> None:
         options, api, clock = self._options, self._api, self._clock
         self._events = EventSink(api, clock, instance=self._identity)
-        deps = Dependencies(
+        self._deps = Dependencies(
             api=api,
             clusters=Clusters(api, address_map),
             events=self._events,
@@ -177,33 +206,24 @@ class Operator:
             clock=clock,
             observer=count_rpc,
             instrumentation=Defragmentations(),
-            queue=RunQueue(options.max_concurrent_runs),
             timing=options.timing or Timing(deadline_floor=options.active_deadline),
             namespaces=options.namespaces,
             list_interval=options.list_interval,
         )
-        self._defrags = DefragController(deps)
-        self._compactors = Compactors(clock, count_round)
-        policies = PolicyController(deps, self._defrags)
-        measured = (deps, self._compactors, policies, options.connection_intervals)
-        clusters = ConnectionController(*measured), ClusterController(*measured)
-        policies.know_clusters(*clusters)
-        compression = CompressionController(
-            deps, options.compression_intervals, options.migration_object
+        self._protections = (
+            ConnectionProtection(self._deps, options.connection_intervals),
+            ClusterProtection(self._deps, options.connection_intervals),
         )
-        self._controllers: tuple[Controller[Any], ...] = (
-            self._defrags,
-            policies,
-            *clusters,
-            compression,
-            FrameController(deps, options.compression_intervals, compression),
-        )
+        self._term = _Term(self._deps, options, self._protections[0])
         metrics.StateCollector(self._show_state)
 
+    def _controllers(self) -> tuple[Controller[Any], ...]:
+        return (*self._protections, *(self._term.controllers if self._term.begun else ()))
+
     def _show_state(self) -> None:
-        for controller in self._controllers:
+        for controller in (*self._protections, *self._term.controllers):
             controller.show_metrics()
-        show_compactors(self._compactors)
+        show_compactors(self._term.compactors)
 
     def _unreachable(self) -> str | None:
         # Leader and standby ask for the Lease all the time, and for nothing else whatever happens.
@@ -217,18 +237,38 @@ class Operator:
         await self._lease_api.close()
 
     async def run(self) -> int:
-        """Stand by, lead, and end."""
+        """Stand by and lead in turns, until asked to stop or until a part fails."""
         self._handle_signals()
-        async with asyncio.TaskGroup() as group:
-            beating = group.create_task(self._heartbeat.run(), name="heartbeat")
-            try:
+        # All of these begin before kopf does: it cancels at its end what began after it.
+        parts = [
+            self._start("heartbeat", self._heartbeat.run()),
+            self._start("events", self._events.run()),
+            self._start("vacancy", self._follow_vacancy()),
+        ]
+        protecting = [self._start("protection", each.run()) for each in self._protections]
+        watching = self._start("kopf", self._run_kopf())
+        self.live["kopf"] = lambda: "has ended" if watching.done() else None
+        try:
+            while not self._stop.is_set():
                 log.info("waiting for the leader Lease", extra={"identity": self._identity})
                 if await self._unless_stopped(self._elector.acquire()):
-                    return await self._lead()
-                await self._elector.release()  # it may have become ours at the same moment
-                return 0
-            finally:
-                beating.cancel()
+                    await self._lead()
+            if not self._hurry.is_set():
+                await self._drain()
+            await _cancel(*protecting)
+            await self._events.flush(_FLUSH)
+            await self._elector.release()
+            self._stop_kopf.set()
+            await asyncio.wait([watching], timeout=_KOPF_EXIT)
+            return int(self._failed)
+        finally:
+            await _cancel(*parts, *protecting, watching)
+
+    async def _follow_vacancy(self) -> None:
+        while True:
+            for each in self._protections:
+                each.set_leaderless(self._elector.vacant and not self._term.begun)
+            await self._clock.sleep(1.0)
 
     async def _unless_stopped(self, work: Coroutine[Any, Any, None]) -> bool:
         """Whether the work was done before the process was asked to stop."""
@@ -239,76 +279,66 @@ class Operator:
                 task.cancel()
         return not self._stop.is_set()
 
-    async def _lead(self) -> int:
-        """Work until asked to stop, until a part fails, or until the Lease is lost; the exit code."""
-        # All of these begin before kopf does: it cancels at its end what began after it.
-        posting = self._start("events", self._events.run())
-        working = [self._start("compactors", self._compactors.run())]
-        working += [self._start(each.resource.plural, each.run()) for each in self._controllers]
+    async def _lead(self) -> None:
+        """Do what needs the Lease, until it is lost or the process is to end."""
+        term = self._term
+        term.begun = True
+        for protection in self._protections:
+            protection.set_leaderless(False)
+        working = [self._start("compactors", term.compactors.run())]
+        working += [self._start(each.resource.plural, each.run()) for each in term.controllers]
         holding = self._start("lease", self._elector.hold())
-        watching = self._start("kopf", self._run_kopf())
-        parts = [posting, *working, holding, watching]
         stopping = asyncio.create_task(self._stop.wait(), name="stop")
-        self.live["kopf"] = lambda: "has ended" if watching.done() else None
         try:
-            await asyncio.wait([*parts, stopping], return_when=asyncio.FIRST_COMPLETED)
-            sound = not any(task.done() for task in parts)
+            await asyncio.wait([holding, stopping], return_when=asyncio.FIRST_COMPLETED)
             # Also where a part has failed: this process knows best what becomes of a member in flight, and
             # the other replica need not wait for the Lease.
             if not holding.done():
                 await self._drain(holding)
-            held = not holding.done()
-            for task in working:
-                task.cancel()
-            await asyncio.gather(*working, return_exceptions=True)
-            self._stop_kopf.set()
-            await asyncio.wait([watching], timeout=_KOPF_EXIT)
-            if held:
-                await self._events.flush(_FLUSH)
-                holding.cancel()
-                await asyncio.gather(holding, return_exceptions=True)
-                await self._elector.release()
-            return 0 if held and sound else 1
         finally:
-            everything: list[asyncio.Task[Any]] = [*parts, stopping]
-            for each in everything:
-                each.cancel()
-            await asyncio.gather(*everything, return_exceptions=True)
+            await _cancel(*working, holding, stopping)
+            self._term = _Term(self._deps, self._options, self._protections[0])
 
     def _start(self, name: str, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """A part of the operator, which never ends by itself: if it does, that is logged at once."""
+        """A part of the operator, which never ends by itself: if it does, the process ends."""
 
         def report(task: asyncio.Task[None]) -> None:
             if task.cancelled() or self._stop_kopf.is_set():
                 return
             error = task.exception()
-            if isinstance(error, LeadershipLost):
-                log.error("the Lease is lost: the operator ends", extra={"why": str(error)})
+            if name == "lease" and isinstance(error, LeadershipLost):
+                log.warning("the Lease is lost: this replica stands by", extra={"why": str(error)})
             else:
                 log.error("a part of the operator has failed", exc_info=error, extra={"part": name})
+                self._failed = True
+                self._stop.set()
 
         task = asyncio.create_task(work, name=name)
         task.add_done_callback(report)
         return task
 
-    async def _drain(self, holding: asyncio.Task[None]) -> None:
+    async def _drain(self, *holding: asyncio.Task[None]) -> None:
         """Let the members in flight finish, unless asked to stop again, or the Lease is lost."""
-        log.info("waiting for members in flight", extra={"drain_seconds": self._options.drain})
-        draining = asyncio.create_task(self._defrags.drain(self._options.drain))
-        hurrying = asyncio.create_task(self._hurry.wait())
-        watched = [draining, hurrying, holding]
-        await asyncio.wait(watched, return_when=asyncio.FIRST_COMPLETED)
+        seconds = self._options.drain
+        log.info("waiting for members in flight", extra={"drain_seconds": seconds})
+
+        async def drained() -> bool:
+            rescues = (each.drain(seconds) for each in self._protections)
+            return all(await asyncio.gather(self._term.defrags.drain(seconds), *rescues))
+
+        draining, hurrying = asyncio.create_task(drained()), asyncio.create_task(self._hurry.wait())
+        await asyncio.wait([draining, hurrying, *holding], return_when=asyncio.FIRST_COMPLETED)
         if not (draining.done() and draining.result()):
             log.warning("a member is still in flight: the next leader waits for it")
-        for task in (draining, hurrying):
-            task.cancel()
+        self._hurry.set()
+        await _cancel(draining, hurrying)
 
     async def _run_kopf(self) -> None:
         options = self._options
         registry = kopf.OperatorRegistry()
         register_login(registry, self._access)
-        for controller in self._controllers:
-            controller.watch(registry)
+        for kind in {controller.resource for controller in self._term.controllers}:
+            watch_kind(registry, kind, self._controllers)
         existing = asyncio.all_tasks()
         tasks = await kopf.spawn_tasks(
             registry=registry,
@@ -333,6 +363,12 @@ class Operator:
         if self._stop.is_set():
             self._hurry.set()
         self._stop.set()
+
+
+async def _cancel(*tasks: asyncio.Task[Any]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 def _version() -> str:

@@ -22,6 +22,7 @@ from tests.cluster.operators import until
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
+from tests.etcd.protecting import QUOTA, fill
 
 pytestmark = pytest.mark.cluster
 
@@ -29,12 +30,14 @@ pytestmark = pytest.mark.cluster
 class Cozystack:
     """Objects as the other operator would have written them, for a cluster that really runs."""
 
-    def __init__(self, plane: ControlPlane, namespace: str, factory: EtcdClusterFactory) -> None:
+    def __init__(
+        self, plane: ControlPlane, namespace: str, factory: EtcdClusterFactory, **options: Any
+    ) -> None:
         self.plane = plane
         self.namespace = namespace
         self.names = [f"etcd-{suffix}" for suffix in ("abcde", "fghij", "klmno")]
         self._scope = f"/apis/{DEFRAG_API}/namespaces/{namespace}"
-        self.etcd: EtcdCluster = factory(advertise=self._advertised)
+        self.etcd: EtcdCluster = factory(advertise=self._advertised, **options)
         self.etcd.fill(bytes_live=6_000_000, bytes_deleted=4_000_000)
         self._create()
 
@@ -251,3 +254,28 @@ def test_another_controller_for_this_kind_is_left_to_its_work(
     start_operator(etcd_address_map=addresses, take_over=True)
     until(lambda: phase_of(plane, namespace) == "Complete", "complete")
     assert defragmentations(cozystack.etcd) == [1, 1, 1]
+
+
+def test_an_annotation_has_an_etcdcluster_rescued(
+    plane, namespace, etcd_cluster_factory, start_operator, tmp_path
+):
+    found = Cozystack(plane, namespace, etcd_cluster_factory, quota_backend_bytes=2 * QUOTA)
+
+    def annotate(text):
+        found.patch(
+            "etcdclusters",
+            "etcd",
+            {"metadata": {"annotations": {"etcdmaint.io/quota-protection": text}}},
+        )
+
+    annotate("resque")
+    operator = start_operator(
+        etcd_address_map=found.address_map(tmp_path), connection_intervals={"interval": 1.0}
+    )
+    until(lambda: "InvalidQuotaProtection" in events_of(plane, namespace, "etcd"), "it is refused")
+    annotate("rescue")
+    until(lambda: 'reason="Protected"} 1' in operator.metrics(), "the tickets are there")
+    fill(found.etcd)
+    until(lambda: 'type="NoSpace"' in operator.metrics(), "it is rescued")
+    until(lambda: "NoSpace" in events_of(plane, namespace, "etcd"), "an Event says so")
+    assert [member.defrag_count() for member in found.etcd.members] == [1, 1, 1]

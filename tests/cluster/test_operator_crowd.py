@@ -196,7 +196,7 @@ def test_an_api_server_that_is_away_for_30_s_in_mid_sweep_costs_nothing_but_time
         assert operator.leads()
 
 
-def test_an_operator_that_loses_its_lease_ends_with_1_and_leaves_etcd_alone(
+def test_an_operator_that_loses_its_lease_leaves_etcd_alone_until_it_leads_again(
     own_plane: ControlPlane, tmp_path: Path, etcd_cluster_factory: EtcdClusterFactory
 ) -> None:
     """D37: nothing is begun, disarmed or released by a process that may not act any more."""
@@ -204,11 +204,11 @@ def test_an_operator_that_loses_its_lease_ends_with_1_and_leaves_etcd_alone(
     names = {member.name: member.id_hex for member in etcd.members}
     connect(own_plane, "work", etcd)
     lease = {"lease_duration": 16.0, "renew_deadline": 12.0, "retry_period": 1.0}
-    with ApiProxy(own_plane, tmp_path) as proxy:
-        with (
-            OperatorProcess(tmp_path, own_plane, kubeconfig=proxy.kubeconfig, **lease) as operator,
-            first_turn_stalled(proxy, etcd) as held,
-        ):
+    with (
+        ApiProxy(own_plane, tmp_path) as proxy,
+        OperatorProcess(tmp_path, own_plane, kubeconfig=proxy.kubeconfig, **lease) as operator,
+    ):
+        with first_turn_stalled(proxy, etcd) as held:
             ask(own_plane, "work")
             in_flight(held)
             other = next(member for member in etcd.members if member is not held[0])
@@ -216,11 +216,11 @@ def test_an_operator_that_loses_its_lease_ends_with_1_and_leaves_etcd_alone(
             before = etcd.etcdctl(*lock, member=other).stdout
             assert names[held[0].name] in before
             own_plane.server.kill()
-            assert operator.wait_exit() == 1
-            assert etcd.etcdctl(*lock, member=other).stdout == before
+            until(lambda: not operator.leads(), "it stands by")
         until(lambda: held[0].defrag_count() == 1, "the member finishes by itself")
+        assert etcd.etcdctl(*lock, member=other).stdout == before
+        assert operator.probe("healthz") == 200
         own_plane.server.start()
         own_plane.wait_ready()
-        with OperatorProcess(tmp_path, own_plane, **lease):
-            until(lambda: phase_of(own_plane, "work") == "Complete", "its heir ends it")
+        until(lambda: phase_of(own_plane, "work") == "Complete", "its next term ends the run")
     assert defragmentations(etcd) == [1, 1, 1]

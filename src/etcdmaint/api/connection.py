@@ -6,7 +6,7 @@ The CRD has all its rules: no object comes past them, since no other operator in
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 from pydantic import BeforeValidator, Field
 
@@ -155,6 +155,10 @@ class EtcdConnectionStatus(ResourceStatus):
     forecast: ForecastStatus | None = None
     sizes: Annotated[tuple[SizeSample, ...], readable(SizeSample, "hour")] = ()
     incidents: Annotated[tuple[Incident, ...], readable(Incident, "type", "first_seen_at")] = ()
+
+    def to_wire(self) -> dict[str, Any]:
+        """As the Kubernetes API has it; without the list of incidents while there are none."""
+        return {k: value for k, value in super().to_wire().items() if value or k != "incidents"}
 
 
 class EtcdConnection(CustomResource):

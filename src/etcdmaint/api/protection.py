@@ -29,11 +29,6 @@ class QuotaProtectionSpec(Spec):
     min_history_when_critical: _History | None = None
 
     @property
-    def enabled(self) -> bool:
-        """Whether any action is allowed."""
-        return self.early_compaction or self.rescue
-
-    @property
     def keep(self) -> float:
         """The seconds of history that an early compaction keeps at least."""
         return self.min_history or max(MIN_HISTORY, self.keep_when_critical)

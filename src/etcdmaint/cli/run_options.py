@@ -187,6 +187,15 @@ _OPTIONS = (
 )
 
 
+def with_limits(command: Command) -> Command:
+    """Give a click command only what etcd does not tell of the members' machines, as argument `limits`."""
+
+    def given(**values: Any) -> dict[str, Any]:
+        return {name: value for name, value in values.items() if value is not None}
+
+    return grouped("limits", given, *(each for each in _OPTIONS if each.name in _LIMITS))(command)
+
+
 def _options(
     *, accept_down: tuple[str, ...], yes: bool, break_lock: bool, **others: Any
 ) -> RunOptions:

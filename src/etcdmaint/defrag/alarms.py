@@ -22,6 +22,8 @@ from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_bytes
 
+DISARMED = "NOSPACE was disarmed"
+
 
 def why_kept(
     alarms: Collection[Alarm],
@@ -117,7 +119,7 @@ async def _settle(lock: RunLock) -> bool:
     if disarmed:
         names = ", ".join(disarmed)
         record.event(Severity.NORMAL, "AlarmDisarmed", f"NOSPACE disarmed for {names}")
-        record.note(f"NOSPACE was disarmed for {names}")
+        record.note(f"{DISARMED} for {names}")
     unknown = [m.id for m in seen.voters if quotas.get(m.id) == UNKNOWN_QUOTA]
     if unknown:
         record.note(

@@ -22,6 +22,7 @@ from etcdmaint.errors import (
     ClusterNotHealthy,
     ConnectionLost,
     EtcdError,
+    LockLost,
     MemberUnreachable,
     NoDiskSpace,
     StopRequested,
@@ -84,8 +85,8 @@ class Defragmenter:
                     self._deps.leadership.assert_held()
                     sent = True
                     done = await self._send(turn)
-        except (MemberUnreachable, WrongMember):
-            # Who the member is could not be proven, so nothing was sent (D34).
+        except (MemberUnreachable, WrongMember, LockLost):
+            # Who the member is, or that the lock is ours, could not be proven, so nothing was sent (D34).
             sent = False
             raise
         finally:
@@ -101,9 +102,7 @@ class Defragmenter:
         asked, self._asked = _Asked(turn, clock.monotonic()), None
         self._lock.expect(row.member_id)
         try:
-            await client.defragment(
-                turn.timeout_seconds, last_check=self._deps.leadership.assert_held
-            )
+            await client.defragment(turn.timeout_seconds, last_check=self._lock.assert_fresh)
         except (MemberUnreachable, WrongMember):
             raise
         except EtcdError as error:
@@ -123,7 +122,10 @@ class Defragmenter:
         False when the member is not any more what it was when its turn was decided on (D30, D39).
         """
         row = turn.row
-        if not self._lock.locked:
+        if self._lock.tickets.held:
+            # Earlier releases do not see tickets.
+            observation = await self._lock.gate()
+        elif not self._lock.locked:
             # Nobody can see us: two who start at the same moment part ways by chance (D64).
             pause = random.uniform(0, self._deps.timing.lockless_pause)  # noqa: S311 - no secret
             await self._deps.clock.sleep(pause)

@@ -13,15 +13,17 @@ import json
 import os
 import re
 import socket
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import Self
 
 from etcdmaint.api.vocabulary import LOCK_KEY as LOCK_KEY
-from etcdmaint.errors import EtcdError
+from etcdmaint.errors import EtcdError, SpaceExceeded
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.types import Compare, DeleteOp
 
 VERSION = 1
 
@@ -101,6 +103,24 @@ async def read_lock(client: MemberClient, *, timeout: float | None = None) -> He
     for found in result.kvs:
         return HeldLock(LockValue.decode(found.value), found.mod_revision, found.lease)
     return None
+
+
+async def delete_if(
+    client: MemberClient, unchanged: Sequence[Compare], keys: DeleteOp, *, timeout: float, count: int = 1
+) -> bool:
+    """Delete `count` keys if the conditions on revisions hold; whether this call did. Works under NOSPACE.
+
+    A member of etcd 3.4 or early 3.5 that is over its quota refuses even a Txn that only deletes. Nothing can be
+    put then, so the conditions are read first, and the number of deleted keys tells who came first.
+    """
+    try:
+        return (await client.txn(unchanged, [keys], timeout=timeout)).succeeded
+    except SpaceExceeded:
+        for condition in unchanged:
+            found = await client.range(condition.key, timeout=timeout)
+            if sum(each.mod_revision for each in found.kvs) != condition.operand:
+                return False
+        return (await client.delete_range(keys.key, keys.range_end, timeout=timeout)).deleted == count
 
 
 def blocked_by(held: HeldLock | None, holder: str, uid: str) -> LockValue | None:

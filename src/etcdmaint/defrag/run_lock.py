@@ -1,7 +1,7 @@
 """The lock of a cluster, as one run has it: takes it, keeps it alive, and gives it back (D60 to D64).
 
-Where etcd takes no write and nobody has the lock, the run goes without one. It is given back only when no
-member can be defragmenting any more: whoever takes it next starts another.
+Where etcd takes no write, the run takes a ticket instead, or goes without a lock if there are none. Either is
+given back only when no member can be defragmenting any more: whoever takes it next starts another.
 """
 
 from __future__ import annotations
@@ -12,10 +12,11 @@ from dataclasses import replace
 
 from etcdmaint.defrag.connection import ClusterView
 from etcdmaint.defrag.evidence import shrank_unasked
-from etcdmaint.defrag.lock import LOCK_KEY, HeldLock, LockValue, age, blocked_by, read_lock, shown
+from etcdmaint.defrag.lock import LOCK_KEY, HeldLock, LockValue, age, blocked_by, delete_if, read_lock, shown
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
+from etcdmaint.defrag.tickets import TicketLock, Tickets
 from etcdmaint.errors import (
     EtcdError,
     ForeignDefragmentation,
@@ -26,19 +27,27 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.types import Compare, DeleteOp, PutOp
+from etcdmaint.etcd.types import AlarmKind, Compare, DeleteOp, PutOp
 from etcdmaint.health.observation import Observation
 
 
 class RunLock:
-    """What keeps others off the cluster, for one run."""
+    """What keeps others off the cluster, for one run. A caller that gives its `tickets` releases them."""
 
     def __init__(
-        self, deps: RunDependencies, record: RecordWriter, view: ClusterView, *, break_lock: bool
+        self,
+        deps: RunDependencies,
+        record: RecordWriter,
+        view: ClusterView,
+        *,
+        break_lock: bool,
+        tickets: TicketLock | None = None,
     ) -> None:
         self.deps = deps
         self.record = record
         self.view = view
+        self.tickets = tickets or TicketLock(deps.clock, deps.timing)
+        self._own_tickets = tickets is None
         self._break_lock = break_lock
         self._mine = LockValue(
             holder=deps.leadership.holder,
@@ -95,9 +104,11 @@ class RunLock:
     async def take(self) -> None:
         """Take the lock, or take it over from a predecessor of ours, by one compare-and-swap (D61, D62).
 
-        Raises LockHeld when another client has it. Where nobody has it and etcd takes no write, there is none.
+        Raises LockHeld when another client has it. Where etcd takes no write, a ticket stands in for it.
         """
         self.deps.leadership.assert_held()
+        if self.tickets.held:
+            return
         client = self.client()
         held = await read_lock(client, timeout=self._timeout)
         # What is broken is the lock that its owner has looked at, not that of whoever comes later.
@@ -113,6 +124,8 @@ class RunLock:
             if not await self._swap(client, DeleteOp(LOCK_KEY), held.mod_revision):
                 raise _taken(LockHeld)
             held = None
+        tickets = await self.tickets.free(client, break_lock=break_lock)
+        revision = held.mod_revision if held else 0
         # A member in flight of which the lock has no mark: nothing is known of it, which is not the same as
         # that it was not asked. What a predecessor has marked must survive until that member is dealt with.
         busy = self.record.state.in_flight
@@ -124,19 +137,40 @@ class RunLock:
         try:
             lease, ttl = await self._grant(client, max(self.view.timeouts.values(), default=0.0))
             try:
-                taken = await self._put(client, value, lease, held.mod_revision if held else 0)
+                taken = await self._put(client, value, lease, revision, tickets.unchanged)
             except BaseException:
                 # The key may be ours: only the answer was lost. A mark that we took over must not go then.
                 if not ours:
                     await self._revoke(client, lease)
                 raise
         except SpaceExceeded:
+            await self._take_ticket(client, tickets, revision)
             return
         if not taken:
             await self._revoke(client, lease)
             raise _taken(LockHeld)
         # The lease that the key hung on is not ours to revoke; it expires, and the key stays.
         self.locked, self._ttl = True, ttl
+
+    async def _take_ticket(self, client: MemberClient, found: Tickets, lock_revision: int) -> None:
+        if not self.tickets.suffice(found):
+            if self.tickets.automatic:
+                raise LockHeld("there are not enough tickets")
+            return
+        # A run whose record lies in this etcd fails here, and leaves the tickets to the rescue.
+        await self.record.save(message=f"etcd is full: taking ticket {found.lowest}")
+        if lock_revision:
+            # That of a predecessor, which cannot be rewritten and would expire.
+            await self._swap(client, DeleteOp(LOCK_KEY), lock_revision)
+        await self.tickets.take(client, found)
+
+    async def blocks_rescue(self) -> bool:
+        """Whether this run holds a cluster that is full."""
+        if self.locked or self.tickets.held:
+            with contextlib.suppress(EtcdError):
+                alarms = await self.client().alarms(timeout=self._timeout)
+                return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
+        return False
 
     async def mark(
         self, member_id: int, metrics: MemberMetrics | None, client: MemberClient, timeout: float
@@ -181,7 +215,14 @@ class RunLock:
         self.deps.leadership.assert_held()
         if self.locked:
             await self._read_own(client)
-            self.deps.leadership.assert_held()
+        else:
+            await self.tickets.renew(client)
+        self.assert_fresh()
+
+    def assert_fresh(self) -> None:
+        """The last check before such an RPC is sent, by the clock alone."""
+        self.deps.leadership.assert_held()
+        self.tickets.assert_fresh()
 
     async def refresh_sizes(self, took: float) -> None:
         """Have the members tell their sizes anew, not those of an idle hour ago (D23).
@@ -200,13 +241,16 @@ class RunLock:
     async def release(self) -> str:
         """Give the lock back; the sentence that says why it stays until it expires, or ""."""
         busy = self.record.state.in_flight
-        if not self.locked:
+        if not (self.locked or self.tickets.held):
             return ""
         if busy is not None:
+            self.tickets.abandon()
             return f"the cluster's lock stays until it expires, since {busy.name} may still be defragmenting"
         self.locked = False
         try:
             client = self.view.client()
+            if self._own_tickets:
+                await self.tickets.release(client)
             held = await read_lock(client, timeout=self._timeout)
             if held is not None and self._owns(held.value):
                 await client.lease_revoke(held.lease, timeout=self._timeout)
@@ -253,18 +297,20 @@ class RunLock:
         return await client.lease_grant(ttl, timeout=self._timeout)
 
     async def _put(
-        self, client: MemberClient, value: LockValue, lease: int, mod_revision: int
+        self, client: MemberClient, value: LockValue, lease: int, mod_revision: int, *also: Compare
     ) -> bool:
         since = self.deps.clock.now().isoformat(timespec="seconds")
         change = PutOp(LOCK_KEY, replace(value, since=since).encode(), lease=lease)
-        return await self._swap(client, change, mod_revision)
+        return await self._swap(client, change, mod_revision, *also)
 
     async def _swap(
-        self, client: MemberClient, change: PutOp | DeleteOp, mod_revision: int
+        self, client: MemberClient, change: PutOp | DeleteOp, mod_revision: int, *also: Compare
     ) -> bool:
         """Carry out a change, unless the lock has been written since; whether it was."""
         unchanged = Compare.mod_revision(LOCK_KEY, mod_revision)
-        return (await client.txn([unchanged], [change], timeout=self._timeout)).succeeded
+        if isinstance(change, DeleteOp):
+            return await delete_if(client, [unchanged], change, timeout=self._timeout)
+        return (await client.txn([unchanged, *also], [change], timeout=self._timeout)).succeeded
 
     async def _revoke(self, client: MemberClient, lease: int) -> None:
         with contextlib.suppress(EtcdError):

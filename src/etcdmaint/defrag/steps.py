@@ -146,7 +146,7 @@ class Steps:
             await leader.move_leader(
                 target,
                 timeout=self._deps.timing.transfer_timeout,
-                last_check=self._deps.leadership.assert_held,
+                last_check=self._lock.assert_fresh,
             )
         except EtcdError as error:
             failure = str(error)

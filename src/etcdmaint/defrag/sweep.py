@@ -18,6 +18,7 @@ from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.defrag.steps import Steps, ending_of
+from etcdmaint.defrag.tickets import TicketLock
 from etcdmaint.errors import (
     AuthenticationFailed,
     AuthenticationRequired,
@@ -47,12 +48,13 @@ class Sweep:
         observer: RpcObserver | None = None,
         break_lock: bool = False,
         connect: Connect = ClusterClient.connect,
+        tickets: TicketLock | None = None,
     ) -> None:
         self._deps = deps
         self._queue = queue or RunQueue()
         self._record = RecordWriter(deps)
         self._view = ClusterView(deps, self._record, observer, connect)
-        self._lock = RunLock(deps, self._record, self._view, break_lock=break_lock)
+        self._lock = RunLock(deps, self._record, self._view, break_lock=break_lock, tickets=tickets)
         self._told = -math.inf
         """When the record was last written because of a wait."""
 
@@ -61,7 +63,8 @@ class Sweep:
 
         Raises LeadershipLost when this process may not act any more: the lock then waits for a successor.
         Raises RunGone when the object that asked for the run is not there, and KubeError when the record
-        could not be written for long: then the lock is given back, unless a member may be at it.
+        could not be written for long, or under NOSPACE:
+        then the lock is given back, unless a member may be at it.
         """
         state = state or RunState()
         if state.phase.terminal:
@@ -120,7 +123,11 @@ class Sweep:
                 deferred = clock.monotonic() if deferred is None else deferred
                 waited = clock.monotonic() - deferred
                 unwritten = record.unsaved and isinstance(error, KubeError)
-                if unwritten and not record.state.in_flight and waited >= limit:
+                if (
+                    unwritten
+                    and not record.state.in_flight
+                    and (waited >= limit or await self._lock.blocks_rescue())
+                ):
                     # Others may have the cluster. What is known is found out again, as after a crash.
                     raise
                 if steps.over is None and (hopeless := self._hopeless(error, waited)):

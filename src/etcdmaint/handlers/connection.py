@@ -27,6 +27,7 @@ from etcdmaint.etcd.access import Tls
 from etcdmaint.handlers.cluster_object import ClusterObject, ClusterObjectController
 from etcdmaint.handlers.compaction import TOO_SHORT
 from etcdmaint.handlers.measurement import Measurement
+from etcdmaint.handlers.protection import ProtectionController
 from etcdmaint.kube.client import Json
 
 _STALE = timedelta(minutes=10)
@@ -39,6 +40,7 @@ class ConnectionController(ClusterObjectController):
     """Knows all EtcdConnections and what was measured of each."""
 
     resource = ETCD_CONNECTIONS
+    protection: ProtectionController | None = None
 
     async def reconcile(self, it: ClusterObject) -> float:
         """One measurement, the part in the compaction and, where it is worth one, one write."""
@@ -50,6 +52,8 @@ class ConnectionController(ClusterObjectController):
             await self._compact(it, found)
         except (EtcdError, InvalidInput) as error:
             found.compacting = Condition(False, error.reason, str(error))
+        if self.protection is not None:
+            found.protected = self.protection.condition_of(it.ref.uid)
         it.measurement = found
         api_server = bool(part_of(it.obj, "spec").get("kubernetesStorage"))
         compacted = api_server or it.compaction.stalled is not None
@@ -120,6 +124,8 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
             conditions[ConnectionCondition.READY] = ready(
                 found.reachable, found.healthy, found.compacting
             )
+    if found.protected is not None:
+        conditions[ConnectionCondition.PROTECTED] = found.protected
     if found.certificate_expires is not None:
         ref = part_of(obj, "spec", "tls", "clientCertSecretRef")
         secret = f"{obj['metadata']['namespace']}/{ref.get('name')}"
@@ -136,6 +142,7 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         compaction=found.compaction,
         conditions=tuple(set_conditions(kept, conditions, generation_of(obj), now)),
         forecast=old.forecast,
+        incidents=old.incidents,
         sizes=old.sizes if found.cluster_id in (None, old.cluster_id) else (),
     )
     return _with_forecast(new, found, now).to_wire() if _worth_writing(old, new, now) else None

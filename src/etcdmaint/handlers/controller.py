@@ -11,7 +11,7 @@ import asyncio
 import logging
 import random
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Coroutine, Iterator
+from collections.abc import Callable, Collection, Coroutine, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, Generic, TypeVar
 
@@ -135,15 +135,13 @@ class Controller(ABC, Generic[T]):
         return iter(tuple(self._tracked.values()))
 
     def watch(self, registry: kopf.OperatorRegistry) -> None:
-        """Have kopf hand over what it sees. A daemon or a timer of kopf's would add a finalizer."""
-        kind = self.resource
+        """Have kopf hand over what it sees."""
+        watch_kind(registry, self.resource, lambda: (self,))
 
-        @kopf.on.event(kind.group, kind.version, kind.plural, id="watch", registry=registry)
-        async def note(type: str | None, body: kopf.Body, uid: str, **_: object) -> None:  # noqa: A002  # kopf's own name
-            if type == "DELETED":
-                self.on_delete(uid)
-            else:
-                self.on_update({key: body[key] for key in body})
+    def wake(self, uid: str) -> None:
+        """Have the object reconciled at once, if it is known."""
+        if (it := self._tracked.get(uid)) is not None:
+            it.changed.set()
 
     def on_update(self, obj: Json) -> T:
         """Keep this version of the object unless a newer one is known, and start a task for a new object."""
@@ -304,6 +302,22 @@ class Controller(ABC, Generic[T]):
             raise refused[0]
         self._installed = True
         return found
+
+
+def watch_kind(
+    registry: kopf.OperatorRegistry,
+    kind: Resource,
+    controllers: Callable[[], Iterable[Controller[Any]]],
+) -> None:
+    """Have kopf hand what it sees to the present controllers. A daemon or timer would add a finalizer."""
+
+    @kopf.on.event(kind.group, kind.version, kind.plural, id="watch", registry=registry)
+    async def note(type: str | None, body: kopf.Body, uid: str, **_: object) -> None:  # noqa: A002  # kopf's own name
+        for controller in (each for each in controllers() if each.resource == kind):
+            if type == "DELETED":
+                controller.on_delete(uid)
+            else:
+                controller.on_update({key: body[key] for key in body})
 
 
 def _is_older(obj: Json, known: Json) -> bool:

@@ -36,6 +36,7 @@ class Measurement:
     compacting: Condition | None = None
     compaction: CompactionStatus | None = None
     checks: tuple[Check, ...] = ()
+    protected: Condition | None = None
 
     @property
     def checks_passed(self) -> Condition:

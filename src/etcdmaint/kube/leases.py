@@ -15,11 +15,20 @@ import secrets
 import socket
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from datetime import datetime
 from typing import NoReturn
 
 from etcdmaint.clock import Clock
 from etcdmaint.errors import InvalidInput, LeadershipLost
-from etcdmaint.kube.client import Conflict, Json, KubeApi, KubeError, NotFound, format_micro_time
+from etcdmaint.kube.client import (
+    Conflict,
+    Json,
+    KubeApi,
+    KubeError,
+    NotFound,
+    format_micro_time,
+    read_time,
+)
 from etcdmaint.kube.resources import LEASES
 
 log = logging.getLogger(__name__)
@@ -89,6 +98,8 @@ class Elector:
         self._seen_at = 0.0
         self._free_at = 0.0
         """When another replica's Lease may be taken, unless it changes before."""
+        self._tried = False
+        self._other_renewed: datetime | None = None
         self._trouble = ""
         self._request_timeout = max(1.0, min(_LONGEST_REQUEST, timing.renew_deadline / 4))
 
@@ -107,6 +118,16 @@ class Elector:
         """Whether this process may act at this instant."""
         return self._counts(self._renewed_at)
 
+    @property
+    def vacant(self) -> bool:
+        """Whether no replica seems to lead. It compares two machines' clocks, so only metrics rest on it."""
+        if self.leading or not self._tried:
+            return False
+        if self._other_renewed is None:
+            return True
+        age = self._api.server_now() - self._other_renewed
+        return age.total_seconds() >= self._timing.renew_deadline
+
     def assert_held(self) -> None:
         """Raise LeadershipLost unless this process may act at this instant."""
         if not self.leading:
@@ -114,7 +135,9 @@ class Elector:
 
     async def acquire(self) -> None:
         """Return when this process leads; waits as long as it takes."""
+        self._token = secrets.token_hex(4)
         while not await self._try(self._claim):
+            self._tried = True
             await self._clock.sleep(self._pause())
         log.info("leads", extra={"lease": self._name, "holder": self._identity})
         self._changed(True)
@@ -152,7 +175,7 @@ class Elector:
         return renewed_at is not None and self._clock.monotonic() - renewed_at < deadline
 
     def _lost(self, how: str) -> NoReturn:
-        self._renewed_at = None
+        self._renewed_at, self._tried = None, True
         raise LeadershipLost(f"the leader Lease {self._namespace}/{self._name} {how}")
 
     async def _renew(self) -> bool:
@@ -203,6 +226,8 @@ class Elector:
         spec = lease.get("spec") or {}
         holder = spec.get("holderIdentity") or ""
         seen = (lease["metadata"].get("uid"), holder, spec.get("renewTime"))
+        other = holder not in ("", self._identity)
+        self._other_renewed = read_time(spec.get("renewTime")) if other else None
         if seen != self._seen:
             self._seen, self._seen_at = seen, self._clock.monotonic()
         duration = float(spec.get("leaseDurationSeconds") or self._timing.duration)

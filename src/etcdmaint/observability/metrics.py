@@ -327,6 +327,21 @@ COMPACTION_INVALID_INTERVAL = StateGauge(
     _CLUSTER,
 )
 
+# --- quota protection -----------------------------------------------------------------------------
+
+PROTECTION_READY = StateGauge(
+    "etcdmaint_quota_protection_ready",
+    "Whether this process can protect the etcd cluster behind this object: 1 or 0, with the reason of the "
+    "condition Protected.",
+    [*_CLUSTER, "reason"],
+)
+PROTECTION_LAST_ACTION = StateGauge(
+    "etcdmaint_quota_protection_last_action_timestamp_seconds",
+    "When this process last compacted that cluster early (EarlyCompaction) or rescued it (NoSpace), as "
+    "Unix time.",
+    [*_CLUSTER, "type"],
+)
+
 # --- what is stored: nothing by resource, and no ratio, which would tell of the content -----------
 
 COMPRESSION_CONFIGURATIONS = StateGauge(

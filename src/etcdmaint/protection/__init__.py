@@ -1,1 +1,1 @@
-"""Makes an etcd cluster that has reached its quota accept writes again."""
+"""Keeps an etcd cluster below its quota, and makes one that has reached it accept writes again."""

@@ -1,4 +1,4 @@
-"""Makes a full etcd accept writes again, when the Kubernetes API can write nothing and no operator can help.
+"""Makes a full etcd accept writes again, for a person or for quota protection.
 
 It compacts history, defragments every member and disarms the alarm. Compaction comes first because a
 defragmentation copies all that is in use, and a copy that fills the disk stops the member. Only copies that are
@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import Any, Protocol
 
+from etcdmaint.defrag.alarms import DISARMED
 from etcdmaint.defrag.connection import ClusterConnection, Connect
 from etcdmaint.defrag.lock import age, blocked_by, read_lock, shown
 from etcdmaint.defrag.record import Ending, MemberRow, RunOver, RunResult
@@ -19,7 +20,17 @@ from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.defrag.steps import only_skipped
 from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.errors import EtcdError, LockHeld, RPCTimeout, StopRequested, UnsafeEtcdVersion
+from etcdmaint.defrag.tickets import TicketLock
+from etcdmaint.errors import (
+    EtcdError,
+    EtcdmaintError,
+    LockHeld,
+    LockLost,
+    RPCTimeout,
+    SpaceExceeded,
+    StopRequested,
+    UnsafeEtcdVersion,
+)
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
@@ -62,7 +73,7 @@ class Findings:
     `full`: the members whose NOSPACE alarm is armed. `holder`: who has the cluster's lock, which is to be
     broken. `untold`: the last step of an earlier rescue is missing. `head` is the newest revision, and
     history is compacted to `compacted`; `live_keys` (0 if not counted) keep their newest revision.
-    `unsafe_versions`: the members' releases that may not be defragmented.
+    `unsafe_versions`: the members' releases that may not be defragmented. `lockable`: there are tickets.
     """
 
     rows: tuple[MemberRow, ...] = ()
@@ -73,6 +84,7 @@ class Findings:
     live_keys: int = 0
     untold: bool = False
     unsafe_versions: tuple[str, ...] = ()
+    lockable: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +98,11 @@ class Rescued:
     compacted: int = 0
     unsafe_versions: tuple[str, ...] = ()
 
+    @property
+    def disarmed(self) -> bool:
+        """Whether this rescue disarmed the alarm. A fast writer may have raised it again since."""
+        return any(DISARMED in run.state.alarm_notes for run in self.sweeps)
+
 
 @dataclass(slots=True)
 class Rescue:
@@ -98,9 +115,16 @@ class Rescue:
     reporter: ProgressReporter
     break_lock: bool = False
     connect: Connect = ClusterClient.connect
+    tickets: TicketLock | None = None
+    """The first sweep takes a ticket, which is held until the rescue ends."""
     _sweeps: list[RunResult] = field(default_factory=list, init=False)
     _compacted: int = field(default=0, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
+
+    @property
+    def _tickets(self) -> TicketLock:
+        self.tickets = self.tickets or TicketLock(self.deps.clock, self.deps.timing)
+        return self.tickets
 
     async def look(self) -> Findings:
         """Check the cluster, the alarms and the members by the rule; change nothing.
@@ -113,7 +137,8 @@ class Rescue:
         ) as connection:
             await connection.connect(await self.deps.environment.look())
             full, client = await self._armed(connection), connection.client()
-            holder = await self._holder(client) if full else ""
+            tickets = await self._tickets.read(client)
+            holder = (await self._holder(client) or self._tickets.holder(tickets)) if full else ""
             if holder and not self.break_lock:
                 raise RunOver(Ending.HELD, LockHeld.reason, f"the cluster is held by {holder}")
             if full and await self._may_defragment_first(connection):
@@ -133,6 +158,7 @@ class Rescue:
                 live_keys=keys.count,
                 untold=not await self.history.is_told(client, compacted),
                 unsafe_versions=tuple(self._unsafe),
+                lockable=self._tickets.suffice(tickets),
             )
 
     async def carry_out(self, keep: float) -> Rescued:
@@ -145,11 +171,24 @@ class Rescue:
         ) as connection:
             try:
                 await connection.connect(await self.deps.environment.look())
-                return await self._heal(connection, keep)
+                return await self._heal_and_release(connection, keep)
             except RunOver as stopped:
                 return self._ended(stopped.ending, stopped.reason, str(stopped))
             except MembersDiffer as error:
                 return self._ended(Ending.DEFERRED, error.reason, str(error))
+            except LockLost as lost:
+                return self._ended(Ending.HELD, lost.reason, str(lost))
+
+    async def _heal_and_release(self, connection: ClusterConnection, keep: float) -> Rescued:
+        try:
+            return await self._heal(connection, keep)
+        except BaseException as error:
+            if not isinstance(error, EtcdmaintError):
+                self._tickets.abandon()  # cut off, perhaps with a member in flight
+            raise
+        finally:
+            if self._tickets.held:
+                await self._tickets.release(connection.client())
 
     async def _heal(self, connection: ClusterConnection, keep: float) -> Rescued:
         if await self._armed(connection):
@@ -172,10 +211,14 @@ class Rescue:
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", told)
         client = connection.client()
         compacted = await self.history.compacted(client)
-        if compacted and await self.history.publish(client, compacted):
-            self.reporter.say(
-                f"wrote revision {compacted} to compact_rev_key, for the other compactors"
-            )
+        try:
+            if compacted and await self.history.publish(client, compacted):
+                self.reporter.say(
+                    f"wrote revision {compacted} to compact_rev_key, for the other compactors"
+                )
+        except SpaceExceeded:
+            again = "NOSPACE was disarmed, but a client has filled etcd again"
+            return self._ended(Ending.ALARM_LEFT, "AlarmArmed", again)
         healed = "NOSPACE is disarmed, etcd takes writes again"
         return self._ended(Ending.DONE, "Complete", healed)
 
@@ -216,6 +259,7 @@ class Rescue:
             for member in cluster.members
             if not member.is_learner and member.id not in connection.down
         ]
+        await self._tickets.renew(client)
         await self.history.compact(voters, head)
         self._compacted = head
         return True
@@ -242,7 +286,9 @@ class Rescue:
     async def _run(self, *, break_lock: bool = False, **changes: Any) -> RunResult:
         """Run a sweep, with these changes to the request."""
         deps = replace(self.deps, request=replace(self.deps.request, **changes))
-        return await Sweep(deps, break_lock=break_lock, connect=self.connect).run()
+        return await Sweep(
+            deps, break_lock=break_lock, connect=self.connect, tickets=self._tickets
+        ).run()
 
     async def _armed(self, connection: ClusterConnection) -> tuple[str, ...]:
         """Name the members whose NOSPACE alarm is armed, and note which ones are accepted as down."""

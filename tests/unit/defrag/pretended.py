@@ -20,6 +20,7 @@ from etcdmaint.defrag.record import Outcome, RunGone, RunState, Severity
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import MemberTurn, RunDependencies, RunRequest, Target
 from etcdmaint.defrag.sweep import Sweep
+from etcdmaint.defrag.tickets import TICKETS_KEY
 from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.errors import (
     ConnectionLost,
@@ -159,8 +160,10 @@ class World:
     keys: dict[bytes, KeyValue] = field(default_factory=dict)
     leases: dict[int, tuple[float, float]] = field(default_factory=dict)
     longest_ttl: int = 0
+    ticket_holder: Process | None = None
     state: RunState = field(default_factory=RunState)
     awaits: int = 0
+    awaited: list[str] = field(default_factory=list)
     stops: list[asyncio.Event] = field(default_factory=list)
     """What tells a process to stop, one for each loop."""
     trail: list[str] = field(default_factory=list)
@@ -192,6 +195,7 @@ class World:
         """What happens at this await; what comes from outside has then happened."""
         fault = self.strikes.pop(what, None) or self.faults.get(self.awaits)
         self.awaits += 1
+        self.awaited.append(what)
         if fault is None:
             return None
         self.trail.append(f"{now():.1f}: {process.epoch} {what}: {fault.name}")
@@ -253,7 +257,12 @@ class World:
             ours = other.sender is not None and other.sender.state is process.state
             assert not ours or other.lags_until <= now(), f"{other.id} lags\n{told}"
         lock = self.lock()
-        assert lock is not None or self.was_full, f"sent without the lock\n{told}"
+        if TICKETS_KEY in self.keys:
+            assert self.ticket_holder is (None if lock else process), (
+                f"sent without a ticket\n{told}"
+            )
+        else:
+            assert lock is not None or self.was_full, f"sent without the lock\n{told}"
         if lock is not None:
             # Under NOSPACE the lock of our own predecessor cannot be rewritten; the Lease keeps it away.
             assert lock.holder == process.holder, f"sent under another client's lock\n{told}"
@@ -608,6 +617,7 @@ class PretendedClient:
         key: bytes,
         range_end: bytes = b"",
         *,
+        limit: int = 0,
         revision: int = 0,
         serializable: bool = False,
         count_only: bool = False,
@@ -620,6 +630,10 @@ class PretendedClient:
             # It keeps no history, which is therefore the same on all members.
             found = None if revision else self._world.keys.get(key)
             header = Header(CLUSTER_ID, 1, self._world.revision - self._member.lost_writes)
+            if limit:
+                within = sorted(k for k in self._world.keys if key <= k < range_end)
+                first = tuple(self._world.keys[k] for k in within[:limit])
+                return RangeResult(header, first, count=len(within))
             return RangeResult(header, (found,) if found else ())
 
         return await self._process.at("range", read, sent=True)
@@ -629,25 +643,28 @@ class PretendedClient:
     ) -> TxnResult:
         await self._free(timeout)
         world = self._world
-        (condition,) = compare
-        (act,) = success
 
         def carry_out() -> TxnResult:
-            if world.nospace and isinstance(act, PutOp):
+            if world.nospace and any(isinstance(act, PutOp) for act in success):
                 raise SpaceExceeded("NOSPACE")
             world.lock()
-            found = world.keys.get(condition.key)
-            if (found.mod_revision if found else 0) != condition.operand:
-                return TxnResult(Header(CLUSTER_ID, 1), succeeded=False)
+            for condition in compare:
+                found = world.keys.get(condition.key)
+                if (found.mod_revision if found else 0) != condition.operand:
+                    return TxnResult(Header(CLUSTER_ID, 1), succeeded=False)
             world.revision += 1
-            if isinstance(act, PutOp):
-                if act.lease and act.lease not in world.leases:
-                    raise LeaseNotFound("no such lease")
-                world.keys[act.key] = KeyValue(
-                    act.key, act.value, 1, world.revision, world.revision, act.lease
-                )
-            else:
-                world.keys.pop(condition.key, None)
+            for act in success:
+                if isinstance(act, PutOp):
+                    if act.lease and act.lease not in world.leases:
+                        raise LeaseNotFound("no such lease")
+                    world.keys[act.key] = KeyValue(
+                        act.key, act.value, 1, world.revision, world.revision, act.lease
+                    )
+                    continue
+                for key in [k for k in world.keys if k == act.key or act.key < k < act.range_end]:
+                    del world.keys[key]
+                if act.key.startswith(TICKETS_KEY):
+                    world.ticket_holder = self._process if int(act.range_end[-1:]) % 2 else None
             return TxnResult(Header(CLUSTER_ID, 1), succeeded=True)
 
         return await self._process.at("txn", carry_out, sent=True)

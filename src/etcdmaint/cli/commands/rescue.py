@@ -1,4 +1,4 @@
-"""`etcdmaint rescue`: makes an etcd that is full accept writes again, when no operator can."""
+"""`etcdmaint rescue`: makes an etcd that is full accept writes again."""
 
 from __future__ import annotations
 
@@ -126,7 +126,7 @@ def rescue(
 def _agreed(findings: Findings) -> bool:
     if not confirm("Go on?"):
         return False
-    if not findings.full:
+    if findings.lockable or not findings.full:
         return True
     print_note(
         "etcd takes no writes now, so this command cannot lock the cluster: make sure that no other "

@@ -1,0 +1,85 @@
+"""`etcdmaint protect`: runs the operator's quota protection as a service, without Kubernetes."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import Any
+
+import click
+
+from etcdmaint.cli.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.options import DURATION
+from etcdmaint.cli.run_options import with_limits
+from etcdmaint.errors import InvalidInput
+
+_USUAL_INTERVAL = 300.0
+
+
+@click.command("protect")
+@partial(with_connection, changes=True, without="connection")
+@with_limits
+@click.option(
+    "--keep",
+    type=DURATION,
+    required=True,
+    help="The least history that an early compaction keeps. Choose more than your watchers lag.",
+)
+@click.option(
+    "--keep-when-critical",
+    type=DURATION,
+    show_default="--keep",
+    help="The least history that an early compaction keeps above 90% of the quota.",
+)
+@click.option(
+    "--no-rescue",
+    is_flag=True,
+    help="Leave an etcd that is full as it is. A rescue drops all history, whatever --keep says.",
+)
+@click.option(
+    "--compaction-interval",
+    type=DURATION,
+    help="Also compact regularly, and keep one to two such intervals of history.",
+)
+@click.option("--listen-address", metavar="HOST:PORT", help="Serve /metrics and /healthz here.")
+@click.option("--name", default="etcd", help="The name of this cluster in metrics and the log.")
+@click.option(
+    "--log-format",
+    type=click.Choice(["text", "json"]),
+    default="text",
+    help="How to write the log.",
+)
+def protect(
+    connection: ConnectionOptions,
+    limits: dict[str, Any],
+    *,
+    keep: float,
+    keep_when_critical: float | None,
+    no_rescue: bool,
+    compaction_interval: float | None,
+    listen_address: str | None,
+    name: str,
+    log_format: str,
+) -> int:
+    """Keep etcd from filling up with history, and heal it if it does. Runs until SIGTERM or Ctrl-C.
+
+    When etcd nears its quota, history is compacted early. Under NOSPACE, all history is dropped, the
+    members are defragmented one at a time, and the alarm is disarmed. No live data is deleted. Several
+    copies can run for one cluster.
+    """
+    from etcdmaint.cli.protecting import serve
+    from etcdmaint.observability.logging import LogFormat, configure
+    from etcdmaint.protection.growth import Retention
+    from etcdmaint.protection.protector import Protection
+
+    if keep_when_critical and keep_when_critical > keep:
+        raise InvalidInput("--keep-when-critical", "must not be longer than --keep")
+    if compaction_interval and compaction_interval < keep:
+        raise InvalidInput("--compaction-interval", "must not be shorter than --keep")
+    configure(LogFormat(log_format))
+    retention = Retention(keep, keep_when_critical or keep, compaction_interval or _USUAL_INTERVAL)
+    allowed = Protection(retention, rescue=not no_rescue)
+    interval = compaction_interval or 0.0
+    stopped = asyncio.run(serve(connection, limits, allowed, interval, listen_address, name))
+    return ExitCode.DONE if stopped else ExitCode.INTERRUPTED

@@ -1,0 +1,207 @@
+"""The lock that works under NOSPACE: a counter made of deletions.
+
+A full etcd refuses every put, but it deletes. So numbered keys are written in advance, and the lowest is the
+state: even is free, odd is held. Each move deletes the lowest tickets in one transaction, which only one client
+can win. docs/concepts/lock.md has the protocol.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import math
+from dataclasses import dataclass
+from typing import Final
+
+from etcdmaint.api.vocabulary import LOCK_KEY
+from etcdmaint.clock import Clock
+from etcdmaint.defrag.lock import delete_if
+from etcdmaint.defrag.run import Timing
+from etcdmaint.errors import EtcdError, LockHeld, LockLost
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.types import Compare, DeleteOp, PutOp
+from etcdmaint.quantities import format_duration
+
+TICKETS_KEY: Final = b"etcdmaint.io/ticket/"
+"""The prefix of the tickets. The key itself holds the takeover time."""
+SUPPLY: Final = 256
+RESERVE: Final = 32
+"""Tickets that automation leaves for a person."""
+
+_END = TICKETS_KEY + b":"
+_BATCH = 64
+"""etcd allows 128 operations in a transaction by default."""
+_UNKNOWN_TAKEOVER = 3600.0
+_NO_LOCK = Compare.mod_revision(LOCK_KEY, 0)
+
+
+@dataclass(frozen=True, slots=True)
+class Tickets:
+    """The tickets as they stand in etcd; `takeover` in seconds."""
+
+    lowest: int = 0
+    count: int = 0
+    takeover: float = _UNKNOWN_TAKEOVER
+    lowest_revision: int = 0
+    supply_revision: int = 0
+    """When tickets were last added; 0 for never."""
+
+    @property
+    def held(self) -> bool:
+        """Whether a client holds the lock."""
+        return self.lowest % 2 == 1
+
+    @property
+    def unchanged(self) -> Compare:
+        """The condition that no move was made since. Tickets are only ever added above the highest."""
+        if not self.count:
+            return Compare.mod_revision(TICKETS_KEY, self.supply_revision)
+        return Compare.mod_revision(_key(self.lowest), self.lowest_revision)
+
+
+def _key(number: int) -> bytes:
+    return b"%s%020d" % (TICKETS_KEY, number)
+
+
+async def read_tickets(client: MemberClient, *, timeout: float, revision: int = 0) -> Tickets:
+    """Read the tickets, linearizably (RPC Range). Raises EtcdError."""
+    found = await client.range(TICKETS_KEY, _END, limit=2, revision=revision, timeout=timeout)
+    keys, count, takeover, supplied = list(found.kvs), found.count, _UNKNOWN_TAKEOVER, 0
+    if keys and keys[0].key == TICKETS_KEY:
+        settings, count = keys.pop(0), count - 1
+        supplied = settings.mod_revision
+        with contextlib.suppress(ArithmeticError, KeyError, RecursionError, TypeError, ValueError):
+            takeover = float(max(1, int(json.loads(settings.value)["takeoverSeconds"])))
+    number = keys[0].key.removeprefix(TICKETS_KEY) if keys else b""
+    if not (len(number) == 20 and number.isdigit()):
+        return Tickets(takeover=takeover, supply_revision=supplied)
+    return Tickets(int(number), count, takeover, keys[0].mod_revision, supplied)
+
+
+async def refill(client: MemberClient, takeover: float, *, timeout: float) -> Tickets:
+    """Add tickets up to the full supply, and store a takeover time that has become longer.
+
+    Writes nothing where both are in order. Raises EtcdError, and SpaceExceeded under NOSPACE.
+    """
+    for _ in range(2 * SUPPLY // _BATCH):
+        found = await read_tickets(client, timeout=timeout)
+        if found.count >= SUPPLY and found.supply_revision and found.takeover >= takeover:
+            break
+        first = found.lowest + found.count
+        if not found.count:
+            # A move takes a revision and at most two tickets, so no earlier holder has had this number.
+            first = 2 * (await client.range(TICKETS_KEY, timeout=timeout)).header.revision
+        seconds = math.ceil(max(takeover, found.takeover if found.supply_revision else 0))
+        settings = json.dumps({"v": 1, "takeoverSeconds": seconds}).encode()
+        added = range(first, first + min(_BATCH, SUPPLY - found.count))
+        await client.txn(
+            [found.unchanged, Compare.mod_revision(TICKETS_KEY, found.supply_revision)],
+            [PutOp(TICKETS_KEY, settings), *(PutOp(_key(number), b"") for number in added)],
+            timeout=timeout,
+        )
+    return found
+
+
+class TicketLock:
+    """One client's part in the protocol. Its methods raise EtcdError.
+
+    An `automatic` client leaves the reserve, and changes a full etcd only while it holds a ticket.
+    """
+
+    def __init__(self, clock: Clock, timing: Timing, *, automatic: bool = False) -> None:
+        self.automatic = automatic
+        self.taken = 0
+        """How often this client has taken the lock."""
+        self._clock = clock
+        self._timeout = timing.rpc_timeout
+        self._validity = timing.lock_margin / 2
+        self._reserve = RESERVE if automatic else 1
+        self._number: int | None = None
+        self._renewed_at = -math.inf
+        self._seen: Compare | None = None
+        self._seen_at = 0.0
+
+    @property
+    def held(self) -> bool:
+        """Whether this client held the lock at its last move."""
+        return self._number is not None
+
+    def suffice(self, found: Tickets) -> bool:
+        """Whether there are tickets to take over, take, renew once and release."""
+        return found.count >= self._reserve + 5
+
+    async def read(self, client: MemberClient) -> Tickets:
+        """Read the tickets, and note since when they have not changed."""
+        found = await read_tickets(client, timeout=self._timeout)
+        if found.unchanged != self._seen:
+            self._seen, self._seen_at = found.unchanged, self._clock.monotonic()
+        return found
+
+    def holder(self, found: Tickets) -> str:
+        """Describe another client that holds the lock; "" if there is none, or its time has run out."""
+        if not found.held or self._clock.monotonic() - self._seen_at >= found.takeover:
+            return ""
+        return (
+            "a rescue or defragmentation that began under NOSPACE (a waiting client takes over after "
+            f"{format_duration(found.takeover)} without progress)"
+        )
+
+    async def free(self, client: MemberClient, *, break_lock: bool = False) -> Tickets:
+        """Return tickets that no client holds, after ending a hold that has run out. Raises LockHeld."""
+        found = await self.read(client)
+        if found.held and (break_lock or not self.holder(found)):
+            await self._move(client, found, 1)
+            found = await self.read(client)
+        if found.held:
+            raise LockHeld(f"the cluster is held by {self.holder(found)}")
+        return found
+
+    async def take(self, client: MemberClient, found: Tickets) -> None:
+        """Take the lock, if these tickets are unchanged and there is no ordinary one. Raises LockHeld."""
+        began = self._clock.monotonic()
+        if not await self._move(client, found, 1, _NO_LOCK):
+            raise LockHeld("another client has just taken the lock of the cluster")
+        self._number, self._renewed_at = found.lowest + 1, began
+        self.taken += 1
+
+    async def renew(self, client: MemberClient) -> None:
+        """Directly before an RPC that changes etcd: restart the takeover time. Raises LockLost.
+
+        It can be repeated after a lost answer: if that move was made, the number is no longer ours.
+        """
+        if self._number is None:
+            if self.automatic:
+                raise LockLost("etcd is full, and this client holds no ticket")
+            return
+        found = await self.read(client)
+        # One more is for the release. A person goes on without moves: no automation runs with so few.
+        step = 2 if found.count >= self._reserve + 3 else 0
+        if self.automatic and not step:
+            raise LockLost(f"the last {RESERVE} tickets are left for `etcdmaint rescue`")
+        began = self._clock.monotonic()
+        if found.lowest != self._number or (step and not await self._move(client, found, step, _NO_LOCK)):
+            raise LockLost("another client has taken the lock of the cluster")
+        self._number, self._renewed_at = found.lowest + step, began
+
+    def assert_fresh(self) -> None:
+        """Raise LockLost if the process has stood still since the last renewal."""
+        if self.held and self._clock.monotonic() - self._renewed_at > self._validity:
+            raise LockLost("this process stood still, and another client may have taken over")
+
+    def abandon(self) -> None:
+        """Leave the lock to run out, because a member may still be defragmenting."""
+        self._number = None
+
+    async def release(self, client: MemberClient) -> None:
+        """Give the lock back if it is ours. If that fails twice, it is left to run out."""
+        number, self._number = self._number, None
+        for _ in range(2 if number else 0):
+            with contextlib.suppress(EtcdError):
+                found = await self.read(client)
+                if found.lowest == number:
+                    await self._move(client, found, 1)
+                return
+
+    async def _move(self, client: MemberClient, found: Tickets, step: int, *also: Compare) -> bool:
+        lowest = DeleteOp(_key(found.lowest), _key(found.lowest + step))
+        return await delete_if(client, [found.unchanged, *also], lowest, timeout=self._timeout, count=step)

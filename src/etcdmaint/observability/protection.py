@@ -1,0 +1,30 @@
+"""Shows quota protection on /metrics, for the operator and for `etcdmaint protect`."""
+
+from __future__ import annotations
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.types import AlarmKind, format_id
+from etcdmaint.observability import metrics
+from etcdmaint.protection.protector import Protector
+from etcdmaint.protection.sampler import Sampler
+
+
+def show_protection(protector: Protector, condition: Condition, *labels: str) -> None:
+    """Show whether the protection can act, and when it last did."""
+    metrics.PROTECTION_READY.show(condition.status is not False, *labels, condition.reason)
+    for kind, moment in protector.acted_at.items():
+        metrics.PROTECTION_LAST_ACTION.show(moment, *labels, kind)
+
+
+def show_sizes(sampler: Sampler, cluster: ClusterClient | None, *labels: str) -> None:
+    """Show the sizes, quotas and alarms of the latest samples."""
+    reachable = cluster is not None and len(sampler.sizes) >= len(cluster.members)
+    metrics.CLUSTER_REACHABLE.show(reachable, *labels)
+    for alarm in AlarmKind if sampler.sizes else ():
+        metrics.CLUSTER_ALARM.show(alarm in sampler.alarms, *labels, alarm)
+    for member_id, sizes in sampler.sizes.items():
+        of_member = (*labels, format_id(member_id))
+        metrics.MEMBER_DB_SIZE.show(sizes.db_size, *of_member)
+        metrics.MEMBER_DB_SIZE_IN_USE.show(sizes.db_size_in_use, *of_member)
+        metrics.MEMBER_QUOTA.show(sizes.quota or None, *of_member)

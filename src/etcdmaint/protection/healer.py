@@ -1,0 +1,140 @@
+"""Runs the rescue without a person, and keeps the tickets ready for it.
+
+Any number of healers may look after one cluster: the tickets let one work at a time. None keeps a record. The
+sizes and the alarm show a successor what remains to do.
+"""
+
+from __future__ import annotations
+
+import math
+import uuid
+from dataclasses import replace
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.compaction.election import PHYSICAL_TIMEOUT
+from etcdmaint.compaction.manual import ManualCompaction
+from etcdmaint.defrag.connection import Connect
+from etcdmaint.defrag.lock import blocked_by, read_lock
+from etcdmaint.defrag.record import Ending, Outcome, Severity
+from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.defrag.run import RunDependencies
+from etcdmaint.defrag.tickets import TicketLock, refill
+from etcdmaint.defrag.turn_limit import predict, still_valid
+from etcdmaint.defrag.turns import read_turns
+from etcdmaint.errors import ForeignDefragmentation, NoDiskSpace
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.protection.incidents import RESCUED
+from etcdmaint.protection.live_data import LiveData
+from etcdmaint.protection.rescue import Rescue, Rescued
+from etcdmaint.quantities import format_bytes
+
+_LONGEST_BACKOFF = 900.0
+_SUPPLY_INTERVAL = 300.0
+_HARMFUL = frozenset({"MemberRestarted", NoDiskSpace.reason})
+"""Failures of a member that another attempt would repeat, and that take it down."""
+
+_NO_TICKETS = Condition(
+    False,
+    "NoTickets",
+    "Not rescued: etcd has no tickets for an automatic rescue, and none can be written while it is full. "
+    "Run `etcdmaint rescue`.",
+)
+
+
+class Healer:
+    """Heals one cluster. Its methods raise EtcdmaintError, and can be called again."""
+
+    def __init__(self, deps: RunDependencies, connect: Connect) -> None:
+        self._deps = deps
+        self._connect = connect
+        self._timeout = deps.timing.rpc_timeout
+        self._tickets = TicketLock(deps.clock, deps.timing, automatic=True)
+        self._live = LiveData(deps.clock, self._timeout)
+        self._failures = 0
+        self._retry_at = self._supply_at = -math.inf
+
+    async def prepare(self, member: MemberClient, member_id: int, sizes: MemberSizes) -> None:
+        """While etcd accepts writes: refill the tickets, and release one whose holder is gone."""
+        clock, timing = self._deps.clock, self._deps.timing
+        if clock.monotonic() < self._supply_at:
+            return
+        self._live, self._failures, self._retry_at = LiveData(clock, self._timeout), 0, -math.inf
+        # A full member can have its whole quota in use.
+        size = sizes.quota or sizes.db_size
+        turns = still_valid(await read_turns(member, timeout=self._timeout), clock.now())
+        longest = timing.member_timeout(size, predict(member_id, size, (), turns).seconds)
+        if not (await refill(member, longest + timing.lock_margin, timeout=self._timeout)).held:
+            self._supply_at = clock.monotonic() + _SUPPLY_INTERVAL
+        elif not self._tickets.holder(await self._tickets.read(member)):
+            await self._tickets.free(member)
+
+    async def heal(self, member: MemberClient, sizes: MemberSizes) -> Condition | None:
+        """Under NOSPACE: rescue if that may help now, and say how it ended. None while it waits."""
+        self._supply_at, deps = -math.inf, self._deps
+        tickets = await self._tickets.read(member)
+        if not self._tickets.suffice(tickets):
+            return _NO_TICKETS
+        lock = await read_lock(member, timeout=self._timeout)
+        if self._tickets.holder(tickets) or blocked_by(lock, deps.leadership.holder, ""):
+            return None
+        if size := await self._live.too_large(member, sizes, tickets):
+            return _live_data(size, sizes.quota or 0)
+        if deps.clock.monotonic() < self._retry_at:
+            return None
+        return await self._rescue()
+
+    async def _rescue(self) -> Condition | None:
+        deps, taken = self._deps, self._tickets.taken
+        rescue = Rescue(
+            replace(deps, request=replace(deps.request, uid=str(uuid.uuid4()))),
+            history=ManualCompaction(self._timeout, PHYSICAL_TIMEOUT),
+            reporter=self,
+            connect=self._connect,
+            tickets=self._tickets,
+        )
+        try:
+            rescued = await rescue.carry_out(0.0)
+        finally:
+            # An attempt that the health check refuses costs no ticket, and is soon repeated.
+            self._failures += self._tickets.taken > taken
+            backoff = min(_LONGEST_BACKOFF, 2.0 ** min(self._failures + 2, 10))
+            self._retry_at = deps.clock.monotonic() + backoff
+        failed = (row for run in rescued.sweeps for row in run.state.with_outcome(Outcome.FAILED))
+        if any(row.reason in _HARMFUL for row in failed):
+            self._retry_at = math.inf
+        elif rescued.reason == ForeignDefragmentation.reason:
+            self._retry_at += deps.timing.lock_margin
+        elif rescued.disarmed:
+            self._failures, self._retry_at = 0, -math.inf
+            return Condition(True, RESCUED, _done(rescued))
+        if rescued.ending in (Ending.DONE, Ending.HELD, Ending.STOPPED):
+            return None
+        why = rescued.message.removesuffix("; nothing was touched")
+        return Condition(False, rescued.reason, f"Not rescued: {why}.")
+
+    def say(self, text: str) -> None:
+        """Report a step of the rescue."""
+        self._deps.recorder.event(Severity.NORMAL, "Rescue", text)
+
+    async def count_down(self, seconds: float, what: str) -> None:
+        """Wait before history is dropped."""
+        await self._deps.clock.sleep(seconds)
+
+
+def _live_data(size: int, quota: int) -> Condition:
+    return Condition(
+        False,
+        "LiveDataTooLarge",
+        f"History was dropped, but live data needs about {format_bytes(size)}, more than "
+        f"{100 * HEADROOM_LIMIT} % of the quota of {format_bytes(quota)}. No live data was deleted. Raise "
+        "--quota-backend-bytes or delete objects; the rescue then runs again.",
+    )
+
+
+def _done(rescued: Rescued) -> str:
+    steps = [f"dropped history up to revision {rescued.compacted}"] if rescued.compacted else []
+    if members := sum(run.state.defragmented for run in rescued.sweeps):
+        reclaimed = format_bytes(sum(run.state.reclaimed_bytes for run in rescued.sweeps))
+        steps.append(f"defragmented {members} member{'s' * (members > 1)} ({reclaimed} reclaimed)")
+    return f"{RESCUED}: {', '.join([*steps, 'disarmed NOSPACE'])}."

@@ -1,0 +1,68 @@
+"""Joins what several replicas have seen of one incident, and describes it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import timedelta
+
+from etcdmaint.api.protection import Incident, IncidentType
+from etcdmaint.quantities import format_duration
+
+MOST_INCIDENTS = 5
+RESCUED = "Rescued"
+"""How the action of a rescue begins. It replaces what other replicas said while they waited."""
+SERIES_GAP = timedelta(minutes=5)
+"""Early compactions that are closer than this belong to one incident."""
+
+
+def overlaps(one: Incident, other: Incident) -> bool:
+    """Whether both are about the same incident."""
+    gap = max(one.first_seen_at, other.first_seen_at) - min(one.last_seen_at, other.last_seen_at)
+    allowed = SERIES_GAP if one.type is IncidentType.EARLY_COMPACTION else timedelta(0)
+    return one.type is other.type and gap <= allowed
+
+
+def with_incident(known: Sequence[Incident], news: Incident) -> tuple[Incident, ...]:
+    """Return the last incidents with this one. Adding the same twice changes nothing."""
+    same = [each for each in known if overlaps(each, news)] + [news]
+    first = min(each.first_seen_at for each in same)
+    last = max(each.last_seen_at for each in same)
+    kept = [each.history_kept_seconds for each in same if each.history_kept_seconds is not None]
+    actions = [each.action for each in reversed(same) if each.action]
+    joined = Incident(
+        type=news.type,
+        first_seen_at=first,
+        last_seen_at=last,
+        duration=format_duration((last - first).total_seconds()),
+        action=max(actions, key=lambda action: action.startswith(RESCUED), default=None),
+        history_kept_seconds=min(kept, default=None),
+        cause=next((each.cause for each in same if each.cause), None),
+    )
+    found = [each for each in known if each not in same] + [joined]
+    return tuple(sorted(found, key=lambda each: each.last_seen_at)[-MOST_INCIDENTS:])
+
+
+def news_in(incidents: Sequence[Incident], known: Sequence[Incident]) -> list[Incident]:
+    """Return the incidents whose action is not known yet."""
+    return [
+        each
+        for each in incidents
+        if each.action and not any(overlaps(each, k) and each.action == k.action for k in known)
+    ]
+
+
+def describe(incident: Incident) -> str:
+    """Return the sentences of an Event or a log line."""
+    sentences = ["etcd was about to reach its quota."]
+    if incident.type is IncidentType.NO_SPACE:
+        seconds = (incident.last_seen_at - incident.first_seen_at).total_seconds()
+        span = f" for at least {format_duration(seconds)}" if seconds else ""
+        sentences = [f"etcd refused writes (NOSPACE){span}."]
+    sentences += filter(None, [incident.action])
+    if cause := incident.cause:
+        where = f" in namespace {cause.namespace}" if cause.namespace else ""
+        who = f", written by {cause.writer}" if cause.writer else ""
+        sentences.append(
+            f"{cause.percent} % of the latest bytes were {cause.resource}{where}{who}."
+        )
+    return " ".join(sentences)

@@ -1,0 +1,79 @@
+"""Tells whether another rescue can help after one has left the files too large.
+
+That a rescue was not enough is read from etcd itself, so other replicas and restarted ones do not repeat it.
+"""
+
+from __future__ import annotations
+
+import math
+from contextlib import aclosing
+
+from etcdmaint.clock import Clock
+from etcdmaint.compaction.manual import read_compacted
+from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.defrag.tickets import Tickets, read_tickets
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.ranges import RangeReader
+from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.storage.scan import EVERYTHING
+from etcdmaint.storage.usage import size_of
+
+_REST = 10
+"""Counting reads every value, so it rests for this many times as long as it took."""
+_PACKED = 0.98
+"""At least this share of a file is in use after its defragmentation."""
+
+
+class LiveData:
+    """Measures the live data of a cluster during one period of NOSPACE."""
+
+    def __init__(self, clock: Clock, timeout: float) -> None:
+        self._clock = clock
+        self._timeout = timeout
+        self._tickets: Tickets | None = None
+        self._overhead = 0.0
+        """The size of a defragmented file for each live byte; 0 while no rescue has shown it."""
+        self._live = self._revision = 0
+        self._rest_until = -math.inf
+
+    async def too_large(self, member: MemberClient, sizes: MemberSizes, tickets: Tickets) -> int:
+        """Return the size that a rescue would leave if it is known to be too large, else 0.
+
+        Raises EtcdError.
+        """
+        limit = HEADROOM_LIMIT * (sizes.quota or math.inf)
+        if sizes.db_size <= limit:
+            return 0
+        if tickets != self._tickets:
+            await self._learn(member, sizes, tickets)
+            self._tickets = tickets
+        if self._overhead and self._clock.monotonic() >= self._rest_until:
+            revision = (await member.status(timeout=self._timeout)).header.revision
+            if revision != self._revision:
+                await self._count(member, revision)
+        size = round(self._live * self._overhead)
+        return size if size > limit else 0
+
+    async def _learn(self, member: MemberClient, sizes: MemberSizes, now: Tickets) -> None:
+        """If a rescue has compacted and defragmented, and nothing was written since, measure its result."""
+        if now.held or sizes.db_size_in_use < _PACKED * sizes.db_size:
+            return
+        compacted = await read_compacted(member, timeout=self._timeout)
+        then = await read_tickets(member, timeout=self._timeout, revision=compacted)
+        if not then.held or then.supply_revision != now.supply_revision:
+            return
+        if await self._count(member, 0) <= compacted:
+            await self._count(member, compacted)
+            self._overhead = sizes.db_size / max(self._live, 1)
+
+    async def _count(self, member: MemberClient, revision: int) -> int:
+        """Count the live bytes at a revision; return the revision of the last put."""
+        began, live, newest = self._clock.monotonic(), 0, 0
+        reader = RangeReader(member, low_memory=True)
+        async with aclosing(reader.read(*EVERYTHING, revision)) as chunks:
+            async for chunk in chunks:
+                for entry in chunk.entries:
+                    live, newest = live + size_of(entry), max(newest, entry.mod_revision)
+        self._live, self._revision, ended = live, revision, self._clock.monotonic()
+        self._rest_until = ended + _REST * (ended - began)
+        return newest

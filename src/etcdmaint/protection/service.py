@@ -1,0 +1,77 @@
+"""Keeps quota protection running for one cluster, without Kubernetes, and compacts it regularly if asked."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.clock import wait_for_event
+from etcdmaint.compaction.compactor import Compactors, Participant
+from etcdmaint.defrag.connection import ClusterConnection, Connect
+from etcdmaint.defrag.run import RunDependencies
+from etcdmaint.errors import EtcdmaintError
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.protection.protector import FindCause, Protection, Protector
+
+# Seconds.
+_RETRY = 5.0
+_REFRESH = 60.0
+
+
+class ProtectionService:
+    """Runs until `deps.stop` is set. An etcd that is away is waited for.
+
+    `interval`: seconds between two regular compactions, 0 for none.
+    """
+
+    def __init__(
+        self,
+        deps: RunDependencies,
+        allowed: Protection,
+        *,
+        find_cause: FindCause,
+        compactors: Compactors,
+        interval: float = 0.0,
+        connect: Connect = ClusterClient.connect,
+    ) -> None:
+        self.protector = Protector(deps, find_cause, connect)
+        self._deps = deps
+        self._allowed = allowed
+        self._compactors = compactors
+        self._interval = interval
+        self._connection = ClusterConnection(deps.timing.dial_timeout, None, connect)
+        self._participant: Participant | None = None
+        self._refreshed_at = -math.inf
+
+    @property
+    def cluster(self) -> ClusterClient | None:
+        """The cluster, while it is connected."""
+        return self._connection.cluster if self._connection.connected else None
+
+    async def run(self) -> None:
+        """Take step after step. A rescue that is asked to stop ends after its member."""
+        async with self._connection, asyncio.TaskGroup() as group:
+            compacting = group.create_task(self._compactors.run())
+            while not self._deps.stop.is_set():
+                await wait_for_event(self._deps.clock, await self._step(), self._deps.stop)
+            compacting.cancel()
+
+    async def _step(self) -> float:
+        now = self._deps.clock.monotonic()
+        try:
+            target = await self._deps.environment.look()
+            cluster = await self._connection.connect(target)
+            if now - self._refreshed_at >= _REFRESH or not self.protector.sampler.sizes:
+                await cluster.refresh()
+                self._refreshed_at = now
+        except EtcdmaintError as error:
+            # The next connection also finds a cluster that was restored under another ID.
+            await self._connection.close()
+            self.protector.unreachable(Condition(False, error.reason, str(error)))
+            return _RETRY
+        if self._interval:
+            self._participant = self._participant or Participant(cluster, self._interval)
+            self._participant.cluster = cluster
+            self._compactors.join(self._participant)
+        return await self.protector.step(cluster, target, self._allowed)

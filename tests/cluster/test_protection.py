@@ -1,0 +1,100 @@
+"""Quota protection in the operator, on the etcd of its own API server."""
+
+import base64
+import json
+import re
+
+import pytest
+
+from tests.cluster.objects import condition, connect, events_of, install_crds, path_of
+from tests.cluster.operators import OperatorProcess, grant_everywhere, until
+from tests.controlplane.apiserver import ControlPlane
+from tests.controlplane.etcd import EtcdCluster
+from tests.controlplane.kubeapi import ApiError
+from tests.etcd.protecting import QUOTA, fill, is_full
+
+pytestmark = pytest.mark.cluster
+
+QUICK = {"connection_intervals": {"interval": 1.0, "retry": 1.0}}
+
+
+def protected(plane, namespace):
+    found = plane.api.request("GET", path_of("etcdconnections", namespace, "etcd"))
+    return condition(found, "Protected").get("reason")
+
+
+def incidents(plane, namespace):
+    found = plane.api.request("GET", path_of("etcdconnections", namespace, "etcd"))
+    return [each for each in found["status"].get("incidents", []) if "Rescued:" in str(each)]
+
+
+def rewrite_a_secret(plane):
+    secrets = "/api/v1/namespaces/default/secrets"
+    secret = {"metadata": {"name": "merger-plans"}}
+    plane.api.request("POST", secrets, secret)
+    for number in range(1000):
+        data = {"text": base64.b64encode(b"%d" % number + b"x" * 500_000).decode()}
+        plane.api.request(
+            "PUT", f"{secrets}/merger-plans?fieldManager=syncer", secret | {"data": data}
+        )
+
+
+def test_a_replica_stays_up_without_its_lease_and_a_restarted_one_heals(tmp_path):
+    lease = {"lease_duration": 8.0, "renew_deadline": 6.0, "retry_period": 1.0, **QUICK}
+    with (
+        EtcdCluster(tmp_path / "etcd", size=1, quota_backend_bytes=24 << 20) as etcd,
+        ControlPlane(tmp_path / "plane", etcd=etcd) as plane,
+    ):
+        install_crds(plane)
+        grant_everywhere(plane, "operator", "default")
+        connect(plane, "default", etcd, quotaProtection={"rescue": True})
+        connect(plane, "default", etcd, name="unprotected")
+        with OperatorProcess(tmp_path, plane, pod="a", **lease) as operator:
+            until(lambda: protected(plane, "default") == "Protected", "the tickets are there")
+            etcd.etcdctl("put", "etcdmaint.io/lock", "of another client")
+            with pytest.raises(ApiError, match="database space exceeded"):
+                rewrite_a_secret(plane)
+            until(lambda: not operator.leads(), "the Lease is lost")
+            for name in ("etcd", "unprotected"):
+                labels = f'kind="EtcdConnection",name="{name}",namespace="default"'
+                series = f'etcdmaint_cluster_alarm{{alarm="NOSPACE",{labels}}}'
+                until(lambda series=series: operator.metric(series) == 1, "the alarm shows")
+            assert re.search(
+                r"member_quota_bytes\{.*unprotected.*\} 2.5165824e", operator.metrics()
+            )
+            assert operator.probe("healthz") == operator.probe("readyz") == 200
+            assert etcd.members[0].defrag_count() == 0
+        etcd.etcdctl("del", "etcdmaint.io/lock")
+        with OperatorProcess(tmp_path, plane, pod="a", **lease) as operator:
+            (incident,) = until(lambda: incidents(plane, "default"), "the incident is recorded")
+            operator.wait_leading()
+            until(lambda: "NoSpace" in events_of(plane, "default", "etcd"), "the Event is posted")
+            told = plane.kubectl("describe", "ec", "etcd").stdout + json.dumps(operator.records())
+            assert operator.complaints() == []
+        assert incident["cause"] == {
+            "resource": "secrets",
+            "namespace": "default",
+            "writer": "syncer",
+            "percent": 100,
+        }
+        assert "written by syncer" in told
+        assert "merger-plans" not in told
+
+
+def test_two_replicas_heal_once_and_not_while_paused(
+    plane, namespace, start_operator, etcd_cluster_factory
+):
+    etcd = etcd_cluster_factory(quota_backend_bytes=QUOTA)
+    connect(plane, namespace, etcd, quotaProtection={"rescue": True, "earlyCompaction": True})
+    replicas = [start_operator(**QUICK) for _ in range(2)]
+    until(lambda: protected(plane, namespace) == "Protected", "the tickets are there")
+    plane.kubectl("annotate", "-n", namespace, "ec", "etcd", "etcdmaint.io/paused=true")
+    until(lambda: all('reason="Paused"} 0' in each.metrics() for each in replicas), "both pause")
+    fill(etcd)
+    until(
+        lambda: any(re.search('"NOSPACE".* 1.0', each.metrics()) for each in replicas), "it is seen"
+    )
+    assert is_full(etcd)
+    plane.kubectl("annotate", "-n", namespace, "ec", "etcd", "etcdmaint.io/paused-")
+    assert len(until(lambda: incidents(plane, namespace), "the incident is recorded")) == 1
+    assert [member.defrag_count() for member in etcd.members] == [1, 1, 1]

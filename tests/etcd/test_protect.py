@@ -1,0 +1,112 @@
+"""`etcdmaint protect` on real etcd servers. tests/bench/bench_healer.py strikes at every step."""
+
+import re
+import urllib.request
+
+import pytest
+
+from tests.controlplane.processes import wait_until
+from tests.etcd.commandline import endpoints
+from tests.etcd.compacting import compacted_to, read_key
+from tests.etcd.protecting import QUOTA, fill, heal_through, is_full, protect, wait_said
+
+pytestmark = pytest.mark.etcd
+
+
+@pytest.mark.parametrize("fault", ["SIGKILL:defragment:2", "SIGSTOP:txn:3"])
+def test_another_copy_finishes_for_a_healer_that_is_struck(etcd_cluster_factory, fault):
+    assert heal_through(etcd_cluster_factory(quota_backend_bytes=QUOTA), fault)
+
+
+@pytest.mark.parametrize("version", ["3.4", "3.5"])
+def test_it_heals_names_the_cause_and_shows_metrics(etcd_cluster_factory, version):
+    cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=QUOTA)
+    with protect(cluster, "--listen-address=127.0.0.1:0", "--name=patroni") as service:
+        wait_said(service, "The rescue is on")
+        fill(cluster)
+        wait_said(service, "Rescued: dropped history")
+        said = service.log_text()
+        port = re.search(r"port=(\d+)", said)[1]
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as answer:
+            shown = answer.read().decode()
+    assert not is_full(cluster)
+    assert "100 % of the latest bytes were /service/" in said
+    assert "xxxx" not in said
+    assert (
+        'action_timestamp_seconds{kind="Standalone",name="patroni",namespace="",type="NoSpace"}'
+        in shown
+    )
+
+
+def test_live_data_stops_every_copy_until_it_fits(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1, version="3.6", quota_backend_bytes=QUOTA)
+    (member,) = cluster.members
+    with protect(cluster) as first:
+        wait_said(first, "The rescue is on")
+        written = fill(cluster, lambda number: b"/live/%d/%d" % (number % 2, number))
+        wait_said(first, "live data needs about")
+    with protect(cluster) as restarted:
+        wait_said(restarted, "live data needs about")
+        assert member.defrag_count() == 1
+        keys = cluster.etcdctl("get", "--prefix", "--keys-only", "/live/").stdout.encode().split()
+        assert set(keys) >= set(written)
+        cluster.etcdctl("del", "--prefix", "/live/0/")
+        wait_said(restarted, "Rescued:")
+    assert member.defrag_count() == 2
+
+
+def test_without_tickets_only_a_person_rescues(etcd_cluster_factory, etcdmaint):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
+    fill(cluster)
+    with protect(cluster) as service:
+        wait_said(service, "Run `etcdmaint rescue`")
+        assert compacted_to(cluster.members[0]) == 0
+        assert etcdmaint("rescue", "--yes", endpoints(cluster)).code == 0
+        wait_said(service, "The rescue is on")
+
+
+def test_with_authentication_root_heals_and_another_user_is_told(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
+    cluster.etcdctl("user", "add", "app:hunter2")
+    with protect(cluster) as earlier:
+        wait_said(earlier, "The rescue is on")
+    fill(cluster)
+    cluster.enable_auth("hunter2")
+    with protect(cluster, "--user=app:hunter2", "--allow-plaintext-password") as app:
+        wait_said(app, "PermissionDenied")
+    with protect(cluster, "--user=root:hunter2", "--allow-plaintext-password") as root:
+        wait_said(root, "Rescued:")
+    assert "hunter2" not in app.log_text() + root.log_text()
+
+
+def test_history_is_compacted_early_through_the_election(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
+    (member,) = cluster.members
+
+    def write():
+        # Slowly where it is nearly full, so that a busy machine does not decide.
+        near = member.status().db_size_in_use > 0.82 * QUOTA
+        member.gateway.put(b"/apisix/routes/1", b"x" * (4_000 if near else 200_000))
+        return compacted_to(member) > 10
+
+    with protect(cluster, "--keep=1s", "--no-rescue") as service:
+        wait_said(service, "The rescue is off")
+        wait_until(write, "history is compacted", 120)
+        wait_said(service, "Compacted history ahead")
+    assert int(read_key(member).value) == compacted_to(member) < read_key(member).head
+    assert not cluster.etcdctl("get", "--prefix", "etcdmaint.io/").stdout
+
+
+def test_it_compacts_regularly_if_asked(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1)
+    with protect(cluster, "--keep=1s", "--compaction-interval=1s"):
+        assert wait_until(lambda: compacted_to(cluster.members[0]), "a regular compaction", 120) > 1
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [(), ("--keep=1m", "--keep-when-critical=2m"), ("--keep=1h", "--compaction-interval=5m")],
+)
+def test_it_must_be_told_how_much_history_to_keep(etcdmaint, arguments):
+    said = etcdmaint("protect", "--endpoints=127.0.0.1:1", *arguments)
+    assert (said.code, "--keep" in said.err) == (2, True)

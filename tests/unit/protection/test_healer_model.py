@@ -1,0 +1,191 @@
+"""Two healers share a full etcd (`pretended`), with a fault before and after every change.
+
+With ETCDMAINT_EXAMPLES set, it also comes between any two reads.
+
+The model asserts at each Defragment that no other member is at it, and that the sender holds the ticket.
+tests/etcd/test_protect.py does the same on real servers.
+"""
+
+import asyncio
+import contextlib
+import os
+from dataclasses import replace
+
+import pytest
+
+from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.defrag.run import Timing
+from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY, TicketLock, refill
+from etcdmaint.errors import EtcdmaintError, KubeError
+from etcdmaint.protection import healer
+from tests.unit.defrag.pretended import (
+    QUOTA,
+    Fault,
+    PretendedClient,
+    Process,
+    Rival,
+    now,
+    timeless,
+)
+from tests.unit.protection.test_rescue import FakeHistory, full, heal, look
+
+TAKEOVER = 120
+
+
+class Replica(Rival):
+    """Needs no Lease, so only the tickets can stop it."""
+
+    @property
+    def leads(self):
+        return self.alive
+
+
+def client(process):
+    return PretendedClient(process, process.world.members[1])
+
+
+def tickets(world):
+    return sorted(key for key in world.keys if key.startswith(TICKETS_KEY + b"0"))
+
+
+@pytest.fixture
+def prepared(monkeypatch):
+    async def prepare(left=None):
+        world = full(live=True)
+        world.nospace = False
+        await refill(client(Rival(world, "earlier")), TAKEOVER, timeout=5)
+        for key in tickets(world)[left:] if left is not None else ():
+            del world.keys[key]
+        for member in world.members.values():
+            member.takes = 20.0
+        world.nospace, world.awaits, history = True, 0, FakeHistory(world)
+        monkeypatch.setattr(healer, "ManualCompaction", lambda *_: history)
+        return world
+
+    return prepare
+
+
+async def keep_healing(world, name, until=3000):
+    process = Replica(world, name, holder=name)
+    one = healer.Healer(process.dependencies(patience=0.0), process.connect)
+    outcomes = []
+    while world.nospace and now() < until:
+        with contextlib.suppress(EtcdmaintError):
+            outcomes.append(await one.heal(client(process), MemberSizes(QUOTA, 0, QUOTA)))
+        await process.sleep(30)
+    return [each.reason for each in outcomes if each]
+
+
+async def both(world):
+    ends = await asyncio.gather(*(keep_healing(world, n) for n in "ab"), return_exceptions=True)
+    for end in ends:
+        if isinstance(end, Exception):
+            raise end
+    await asyncio.gather(*world.working)
+
+
+async def hold(world):
+    gone = Rival(world, "gone")
+    lock = TicketLock(gone, Timing())
+    await lock.take(client(gone), await lock.read(client(gone)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "fault", [Fault.DIES_AFTER, Fault.STANDS_STILL_FOR_LONG, Fault.ANSWER_LOST, Fault.NOSPACE_GOES]
+)
+def test_it_heals_with_a_fault_at_every_step(prepared, fault):
+    async def once(faults):
+        world = await prepared()
+        world.faults = faults
+        await both(world)
+        assert not world.nospace, world.trail
+        assert len(tickets(world)) >= 200
+        return world
+
+    undisturbed = timeless(once({}))
+    assert [member.asked for member in undisturbed.members.values()] == [1, 1, 1]
+    assert undisturbed.ticket_holder is None
+    changes = {"txn", "confirm", "defragment", "defragmented", "move leader", "disarm"}
+    names = undisturbed.awaited[-undisturbed.awaits :]
+    every = os.environ.get("ETCDMAINT_EXAMPLES")
+    steps = [at for at in range(len(names)) if every or changes & {*names[at : at + 2]}]
+    assert len(steps) > 25
+    for at in steps:
+        timeless(once({at: fault}))
+
+
+@pytest.mark.parametrize("left", [0, RESERVE, RESERVE + 5, RESERVE + 8])
+def test_automation_leaves_the_reserve_to_a_person(prepared, left):
+    async def main():
+        world = await prepared(left)
+        assert (await keep_healing(world, "a", 300))[-1] == "NoTickets"
+        assert len(tickets(world)) >= min(left, RESERVE)
+        if left:
+            assert (await heal(world, FakeHistory(world))).ending is Ending.DONE
+
+    timeless(main())
+
+
+@pytest.mark.parametrize("left", [2, 3, 8, 256])
+def test_a_person_can_break_a_held_ticket_however_few_are_left(prepared, left):
+    async def main():
+        world = await prepared(left)
+        await hold(world)
+        with pytest.raises(RunOver, match="held by a rescue"):
+            await look(world, FakeHistory(world))
+        del world.keys[TICKETS_KEY]  # the model then accepts a run without a ticket
+        assert (await heal(world, FakeHistory(world), break_lock=True)).ending is Ending.DONE
+
+    timeless(main())
+
+
+def test_a_run_waits_out_a_ticket_that_a_restored_snapshot_holds(prepared):
+    async def main():
+        world = await prepared()
+        await hold(world)
+        world.nospace = False
+        started = []
+        process = Process(world, "operator", on_turn=lambda _: started.append(now()))
+        rule = replace(process.dependencies().request.rule, all=True)
+        assert (await process.sweep(rule=rule).run()).ending is Ending.DONE
+        assert TAKEOVER <= started[0] < 2 * TAKEOVER
+
+    timeless(main())
+
+
+def test_a_run_whose_record_is_in_the_full_etcd_makes_way_after_its_member(prepared):
+    class Stacked(Process):
+        async def record(self, state):
+            if self.world.nospace:
+                raise KubeError("database space exceeded")
+            await super().record(state)
+
+    async def main():
+        world = await prepared()
+        world.nospace, world.strikes = False, {"defragment": Fault.NOSPACE_COMES}
+        process = Stacked(world, "operator")
+        rule = replace(process.dependencies().request.rule, all=True)
+        with pytest.raises(KubeError):
+            await process.sweep(rule=rule).run()
+        assert world.lock() is None
+        assert now() < 25
+        again = asyncio.create_task(process.sweep(rule=rule).run(world.state))
+        await asyncio.sleep(10)
+        assert len(tickets(world)) == 256
+        assert await keep_healing(world, "a") == ["Rescued"]
+        assert (await again).ending is Ending.DONE
+
+    timeless(main())
+
+
+def test_a_member_that_restarted_in_its_defragmentation_is_not_asked_again(prepared):
+    async def main():
+        world = await prepared()
+        healing = asyncio.create_task(keep_healing(world, "a"))
+        await asyncio.sleep(10)
+        world.restart(next(each for each in world.members.values() if each.busy))
+        assert await healing == ["MemberRestarted"]
+
+    timeless(main())
