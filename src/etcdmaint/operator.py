@@ -134,7 +134,9 @@ class _Term:
         connections, clusters = ConnectionController(*measured), ClusterController(*measured)
         policies.know_clusters(connections, clusters)
         connections.protection, protection.on_condition = protection, connections.wake
-        compression = CompressionController(deps, options.compression_intervals, options.migration_object)
+        compression = CompressionController(
+            deps, options.compression_intervals, options.migration_object
+        )
         self.controllers: tuple[Controller[Any], ...] = (
             self.defrags,
             policies,

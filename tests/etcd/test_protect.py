@@ -60,7 +60,7 @@ def test_without_tickets_only_a_person_rescues(etcd_cluster_factory, etcdmaint):
     fill(cluster)
     with protect(cluster) as service:
         wait_said(service, "Run `etcdmaint rescue`")
-        assert compacted_to(cluster.members[0]) == 0
+        assert compacted_to(cluster.members[0]) <= 0
         assert etcdmaint("rescue", "--yes", endpoints(cluster)).code == 0
         wait_said(service, "The rescue is on")
 
@@ -100,7 +100,8 @@ def test_history_is_compacted_early_through_the_election(etcd_cluster_factory):
 def test_it_compacts_regularly_if_asked(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1)
     with protect(cluster, "--keep=1s", "--compaction-interval=1s"):
-        assert wait_until(lambda: compacted_to(cluster.members[0]), "a regular compaction", 120) > 1
+        wait_until(lambda: compacted_to(cluster.members[0]) > 1, "a regular compaction", 120)
+    assert read_key(cluster.members[0]).version >= 2
 
 
 @pytest.mark.parametrize(

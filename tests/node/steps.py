@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+import sys
 from typing import Any
 
 from tests.controlplane.processes import wait_until
@@ -84,3 +85,29 @@ def lead(node: Node, name: str) -> None:
         return node.etcdctl("move-leader", member, check=False).returncode == 0
 
     wait_until(leads, f"{name} leads", 60.0)
+
+
+def rewrite(node: Node, rate: float, seconds: float, *more: str) -> dict[str, Any]:
+    """Run tests/node/writer.py, and return what it saw."""
+    command = (sys.executable, "-m", "tests.node.writer", str(rate), str(seconds), *more)
+    return dict(json.loads(node.run(*command, timeout=seconds + 120).stdout))
+
+
+def protect(node: Node, *, early: bool, rescue: bool) -> None:
+    """Set the connection's quota protection, and wait until the operator has seen it."""
+    patch = json.dumps({"spec": {"quotaProtection": {"earlyCompaction": early, "rescue": rescue}}})
+    node.run("kubectl", "patch", WHERE, "ec", "kube-etcd", "--type=merge", f"--patch={patch}")
+
+    def seen() -> bool:
+        found = asked(node, "ec", "kube-etcd")
+        return bool(
+            found and found["status"]["observedGeneration"] == found["metadata"]["generation"]
+        )
+
+    wait_until(seen, "the operator has seen the change", 120.0, pause=1.0)
+
+
+def incidents(node: Node, kind: str) -> list[dict[str, Any]]:
+    """The connection's incidents of one type in which something was done."""
+    found = (asked(node, "ec", "kube-etcd") or {}).get("status", {}).get("incidents", ())
+    return [each for each in found if each["type"] == kind and "action" in each]

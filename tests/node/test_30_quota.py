@@ -12,6 +12,10 @@ from tests.node.steps import (
     MIB,
     WHERE,
     asked,
+    incidents,
+    protect,
+    restarts,
+    rewrite,
     run,
 )
 
@@ -35,10 +39,38 @@ def test_the_policy_of_the_guide_acts_before_etcd_is_full(small: Node) -> None:
     assert made["status"]["reclaimedBytes"] > 100 * MIB
 
 
+def test_a_writer_that_would_fill_etcd_is_never_refused(small):
+    """With the guide's installation. tests/bench/bench_protection.py writes for ten minutes."""
+    seen = rewrite(small, 192 * MIB / 120, 110)
+    assert (seen["refused"], seen["watchesEnded"], seen["watching"]) == (0, 0, True), seen
+    for _ in range(10):
+        if not incidents(small, "EarlyCompaction"):  # a regular compaction came first
+            assert rewrite(small, 192 * MIB / 120, 20)["refused"] == 0
+    assert incidents(small, "EarlyCompaction")[-1]["historyKeptSeconds"] >= 10
+
+
+def test_a_full_etcd_heals_with_no_person_acting(small):
+    protect(small, early=False, rescue=True)
+    before = restarts(small)
+    assert len(rewrite(small, 50 * MIB, 300, "--outages=1")["outages"]) == 1
+
+    def told():
+        said = small.run("kubectl", "describe", WHERE, "ec", "kube-etcd", check=False).stdout
+        return (
+            said if "etcd refused writes" in said and "Rescued: dropped history" in said else None
+        )
+
+    assert "configmaps in namespace default, written by syncer" in wait_until(
+        told, "the Event", 120, pause=1
+    )
+    assert restarts(small) == before
+
+
 def test_the_command_that_the_alert_names_rescues_a_full_etcd_behind_the_api_server(
     small: Node,
 ) -> None:
-    """C8, D64: no operator can help there, since it cannot renew its Lease."""
+    """C8, D64: where quota protection is off."""
+    protect(small, early=False, rescue=False)
     small.write_until_full()
     write = ("kubectl", "create", "configmap", "--namespace=default")
     refused = small.run(*write, "refused", check=False)
@@ -46,5 +78,6 @@ def test_the_command_that_the_alert_names_rescues_a_full_etcd_behind_the_api_ser
     done = small.run("etcdmaint", "rescue", "--profile", "kubeadm", "--yes", timeout=300.0)
     assert small.etcdctl("alarm", "list").stdout == "", done.stdout + done.stderr
     small.run(*write, "taken")
+    protect(small, early=True, rescue=True)
     status = run(small, "after-the-rescue", rule={"all": True})
     assert status["phase"] == "Complete", status

@@ -106,11 +106,16 @@ async def read_lock(client: MemberClient, *, timeout: float | None = None) -> He
 
 
 async def delete_if(
-    client: MemberClient, unchanged: Sequence[Compare], keys: DeleteOp, *, timeout: float, count: int = 1
+    client: MemberClient,
+    unchanged: Sequence[Compare],
+    keys: DeleteOp,
+    *,
+    timeout: float,
+    count: int = 1,
 ) -> bool:
     """Delete `count` keys if the conditions on revisions hold; whether this call did. Works under NOSPACE.
 
-    A member of etcd 3.4 or early 3.5 that is over its quota refuses even a Txn that only deletes. Nothing can be
+    A member of etcd 3.4 or early 3.5 that is over its quota refuses a Txn that only deletes. Nothing can be
     put then, so the conditions are read first, and the number of deleted keys tells who came first.
     """
     try:
@@ -120,7 +125,9 @@ async def delete_if(
             found = await client.range(condition.key, timeout=timeout)
             if sum(each.mod_revision for each in found.kvs) != condition.operand:
                 return False
-        return (await client.delete_range(keys.key, keys.range_end, timeout=timeout)).deleted == count
+        return (
+            await client.delete_range(keys.key, keys.range_end, timeout=timeout)
+        ).deleted == count
 
 
 def blocked_by(held: HeldLock | None, holder: str, uid: str) -> LockValue | None:

@@ -12,7 +12,16 @@ from dataclasses import replace
 
 from etcdmaint.defrag.connection import ClusterView
 from etcdmaint.defrag.evidence import shrank_unasked
-from etcdmaint.defrag.lock import LOCK_KEY, HeldLock, LockValue, age, blocked_by, delete_if, read_lock, shown
+from etcdmaint.defrag.lock import (
+    LOCK_KEY,
+    HeldLock,
+    LockValue,
+    age,
+    blocked_by,
+    delete_if,
+    read_lock,
+    shown,
+)
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies

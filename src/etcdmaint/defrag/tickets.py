@@ -179,7 +179,9 @@ class TicketLock:
         if self.automatic and not step:
             raise LockLost(f"the last {RESERVE} tickets are left for `etcdmaint rescue`")
         began = self._clock.monotonic()
-        if found.lowest != self._number or (step and not await self._move(client, found, step, _NO_LOCK)):
+        if found.lowest != self._number or (
+            step and not await self._move(client, found, step, _NO_LOCK)
+        ):
             raise LockLost("another client has taken the lock of the cluster")
         self._number, self._renewed_at = found.lowest + step, began
 
@@ -204,4 +206,6 @@ class TicketLock:
 
     async def _move(self, client: MemberClient, found: Tickets, step: int, *also: Compare) -> bool:
         lowest = DeleteOp(_key(found.lowest), _key(found.lowest + step))
-        return await delete_if(client, [found.unchanged, *also], lowest, timeout=self._timeout, count=step)
+        return await delete_if(
+            client, [found.unchanged, *also], lowest, timeout=self._timeout, count=step
+        )
