@@ -7,7 +7,6 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 export NODE
-PROGRAMS := etcd etcdctl kube-apiserver-1.38 kubectl helm
 TEST_PROGRAMS := --all
 MINUTES ?= 5
 WORKERS ?= 3
@@ -62,7 +61,6 @@ ifeq ($(NODE),1)
 	@NODE=1 $(BIN)/python -m tests.node --prepare
 	@KEEP=$(KEEP) $(BIN)/python -m tests.node --demo
 else
-	@$(BIN)/python -m tests.controlplane.build $(PROGRAMS)
 	@KEEP=$(KEEP) $(BIN)/python scripts/demo.py
 endif
 

@@ -1,4 +1,4 @@
-"""Show the whole on real parts: an etcd that has grown, the operator, an EtcdDefrag, its outcome.
+"""Show the whole on real parts: a full etcd that heals, the operator, an EtcdDefrag, compression.
 
 Run by `make demo`. It ends everything that it started, also on Ctrl-C; with KEEP=1 it stays until
 Ctrl-C, so that a second terminal can look around. Its exit code is 0 only if etcd itself says that
@@ -25,6 +25,7 @@ from typing import Any, Self
 ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT))
 
+from scripts.demo_rescue import fill_and_heal  # noqa: E402  # the path is needed first
 from tests.cluster.compressing import PATHS, realistic  # noqa: E402  # the path is needed first
 from tests.cluster.objects import connect  # noqa: E402  # the path is needed first
 from tests.controlplane import build  # noqa: E402  # the path is needed first
@@ -163,8 +164,21 @@ def main() -> int:
 def tell(folder: Path, *, keep: bool) -> None:
     """From nothing to the table."""
     say(f"Data and logs lie in {folder} until the demo has ended.")
-    step("Programs: found, or built once (about ten minutes on two cores) into a cache")
-    for name in ("etcd", API_SERVER, "kubectl", "helm"):
+    step("etcd: found, or built once into a cache")
+    say(str(build.program("etcd", say)))
+    others = (API_SERVER, "kubectl", "helm", "etcdctl")
+    building = ["nice", sys.executable, "-m", "tests.controlplane.build", *others]
+    with Server(
+        "build", building, folder / "build.log", {**os.environ, "PYTHONPATH": str(ROOT)}
+    ) as builder:
+        if unhealed := fill_and_heal(folder, step, say):
+            raise DemoFailed(unhealed[0])
+        step(
+            f"Kubernetes: found, or built once (about ten minutes on two cores; see {builder.log})"
+        )
+        while builder.running:
+            time.sleep(0.2)
+    for name in others:
         say(f"{name:{NAME_WIDTH}}{build.program(name, say)}")
     with contextlib.ExitStack() as stack:
         step("A kube-apiserver on an etcd of its own: Kubernetes 1.38")

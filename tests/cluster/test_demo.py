@@ -109,9 +109,8 @@ def demo(folder: Path, **environment: str) -> Iterator[Demo]:
 @pytest.mark.parametrize(
     ("words", "number"),
     [
-        ("A kube-apiserver on an etcd", signal.SIGINT),
-        ("Another etcd with three", signal.SIGTERM),
-        ("kubectl get edf --watch", signal.SIGINT),
+        ("$ etcdmaint protect", signal.SIGINT),
+        ("A kube-apiserver on an etcd", signal.SIGTERM),
     ],
 )
 def test_an_interruption_ends_everything(
@@ -147,6 +146,9 @@ def test_the_demo_tells_its_story_stays_up_with_keep_and_leaves_nothing_behind(
         assert running.ended(120) == 130
     assert "NOT AS IT SHOULD BE" not in running.said
     for words in (
+        "database space exceeded",
+        "Rescued: dropped history",
+        "the last acknowledged value is there",
         "the rights that the chart gives it",
         "kubectl get edf --watch",
         "Complete",

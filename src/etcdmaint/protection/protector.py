@@ -199,12 +199,14 @@ class Protector:
         self, cluster: ClusterClient, status: MemberStatus, target: Target, allowed: Protection
     ) -> float:
         kind, member_id = IncidentType.NO_SPACE, status.header.member_id
-        member, cause = cluster.client(member_id), None
+        member = cluster.client(member_id)
         if self._full_since is None:
             self._full_since = self._now()
             self.condition = Condition(None, "Rescuing", "etcd is full, and waits for its rescue.")
             cause = await self._find_cause(member, target.kubernetes_prefix)
-        self._note(kind, self._full_since, cause=cause)
+            self._note(kind, self._full_since, cause=cause)
+            self._recorder.event(Severity.WARNING, kind, describe(self.incidents[-1]))
+        self._note(kind, self._full_since)
         outcome: Condition | None = Condition(False, "RescueOff", "Not rescued: the rescue is off.")
         if allowed.rescue:
             outcome = await self._healer.heal(member, self.sampler.sizes[member_id])

@@ -15,17 +15,17 @@ tests:
   - series: etcdmaint_cluster_alarm{namespace="a", name="etcd", kind="EtcdConnection", alarm="CORRUPT", instance="1"}
     values: 1x100
   alert_rule_test:
-  - {alertname: EtcdNoSpace, eval_time: 12m}
+  - {alertname: EtcdNoSpace, eval_time: 9m}
   - alertname: EtcdNoSpace
-    eval_time: 20m
+    eval_time: 10m
     exp_alerts:
     - &nospace
       exp_labels: {severity: critical, namespace: a, name: etcd, kind: EtcdConnection}
       exp_annotations:
         summary: etcd a/etcd is full and takes no writes.
         description: &rescue >-
-          The NOSPACE alarm is armed. If this is the etcd of the Kubernetes API, run `etcdmaint rescue --profile
-          kubeadm` on a control-plane host as root.
+          The NOSPACE alarm is armed. Unless quota protection heals it within minutes, run `etcdmaint rescue`
+          on a member's host as root.
         runbook: docs/runbooks/NoSpaceAlarm.md
     - &own
       exp_labels: {severity: critical, namespace: a, name: own, kind: EtcdConnection}
@@ -471,3 +471,95 @@ tests:
         description: >-
           Check with `etcdmaint compression install --dry-run` before you give this policy to API servers.
         runbook: docs/runbooks/CompressionRollout.md
+
+- name: One etcd fills quickly, another is nearly full and steady
+  interval: 30s
+  input_series:
+  - series: etcdmaint_member_db_size_in_use_bytes{namespace="a", kind="EtcdConnection", name="etcd"}
+    values: 20x34 30+10x5
+  - series: etcdmaint_member_quota_bytes{namespace="a", kind="EtcdConnection", name="etcd"}
+    values: 100x40
+  - series: etcdmaint_member_db_size_in_use_bytes{namespace="a", kind="EtcdConnection", name="steady"}
+    values: 85x40
+  - series: etcdmaint_member_quota_bytes{namespace="a", kind="EtcdConnection", name="steady"}
+    values: 100x40
+  alert_rule_test:
+  - {alertname: EtcdFullInMinutes, eval_time: 10m}
+  - alertname: EtcdFullInMinutes
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
+      exp_annotations:
+        summary: etcd a/etcd reaches its quota within minutes at this pace.
+        description: Run `etcdmaint diagnose` to see who writes.
+        runbook: docs/runbooks/QuotaProtection.md
+
+- name: Protection acts all the time on one etcd, and once on another
+  interval: 30s
+  input_series:
+  - series: etcdmaint_quota_protection_last_action_timestamp_seconds{namespace="a", kind="EtcdConnection", name="etcd", type="EarlyCompaction"}
+    values: 0+30x60
+  - series: etcdmaint_quota_protection_last_action_timestamp_seconds{namespace="a", kind="EtcdConnection", name="once", type="NoSpace"}
+    values: 0x60
+  alert_rule_test:
+  - {alertname: EtcdProtectionKeepsActing, eval_time: 10m}
+  - alertname: EtcdProtectionKeepsActing
+    eval_time: 30m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
+      exp_annotations:
+        summary: Quota protection keeps having to act on etcd a/etcd.
+        description: A client writes more than regular compaction removes. The last incidents name it.
+        runbook: docs/runbooks/QuotaProtection.md
+
+- name: Live data fills one etcd, and another is paused
+  interval: 30s
+  input_series:
+  - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdConnection", name="etcd", reason="LiveDataTooLarge"}
+    values: 0x40
+  - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdConnection", name="paused", reason="Paused"}
+    values: 0x40
+  alert_rule_test:
+  - {alertname: EtcdProtectionCannotAct, eval_time: 0m}
+  - alertname: EtcdProtectionCannotAct
+    eval_time: 10m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection, reason: LiveDataTooLarge}
+      exp_annotations:
+        summary: Quota protection cannot act on etcd a/etcd.
+        description: The label reason says why, and the log of etcdmaint has the details.
+        runbook: docs/runbooks/QuotaProtection.md
+
+- name: An etcd stops answering
+  interval: 30s
+  input_series:
+  - series: etcdmaint_cluster_reachable{namespace="a", kind="EtcdConnection", name="etcd"}
+    values: 1x15 0x40
+  alert_rule_test:
+  - {alertname: EtcdUnreachable, eval_time: 10m}
+  - alertname: EtcdUnreachable
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
+      exp_annotations:
+        summary: etcdmaint cannot reach every member of etcd a/etcd.
+        description: Nothing is defragmented or rescued meanwhile. The condition Reachable says why.
+        runbook: docs/runbooks/QuotaProtection.md
+
+- name: One replica is replaced, and then none is left
+  interval: 30s
+  input_series:
+  - series: etcdmaint_build_info{job="etcdmaint", instance="1"}
+    values: 1x10
+  - series: etcdmaint_build_info{job="etcdmaint", instance="2"}
+    values: _x10 1x40
+  alert_rule_test:
+  - {alertname: EtcdmaintAbsent, eval_time: 20m}
+  - alertname: EtcdmaintAbsent
+    eval_time: 50m
+    exp_alerts:
+    - exp_labels: {severity: critical, job: etcdmaint}
+      exp_annotations:
+        summary: No replica of etcdmaint is scraped.
+        description: etcd may be neither maintained nor protected, and most alerts on it cannot fire.
+        runbook: docs/runbooks/OperatorDoesNotLead.md

@@ -3,26 +3,83 @@
 # Every `by` and `on` starts with `cluster`, the label that tells Kubernetes clusters apart in a central Prometheus.
 groups:
 - name: etcdmaint
+  # NOSPACE pages within 90 s: 30 to measure, 30 to scrape, and these.
+  interval: 20s
   rules:
   - alert: EtcdNoSpace
-    # Where the full etcd is the API server's own, no replica can lead soon afterwards: then counts what the last
-    # leader said.
+    # If the operator is gone, no new Pod can start while etcd is full: then its last report counts.
     expr: |-
       max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 1
       or (
         last_over_time((max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}))[3d:1m]) == 1
+        unless on (cluster, namespace, name, kind) etcdmaint_cluster_alarm
         unless on (cluster)
         max by (cluster) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 1
       )
-    for: 5m
     labels:
       severity: critical
     annotations:
       summary: etcd {{ $labels.namespace }}/{{ $labels.name }} is full and takes no writes.
       description: >-
-        The NOSPACE alarm is armed. If this is the etcd of the Kubernetes API, run `etcdmaint rescue --profile
-        kubeadm` on a control-plane host as root.
+        The NOSPACE alarm is armed. Unless quota protection heals it within minutes, run `etcdmaint rescue`
+        on a member's host as root.
       runbook: docs/runbooks/NoSpaceAlarm.md
+  - alert: EtcdFullInMinutes
+    expr: |-
+      max by (cluster, namespace, name, kind) (
+        etcdmaint_member_db_size_in_use_bytes > 0.7 * etcdmaint_member_quota_bytes
+        and predict_linear(etcdmaint_member_db_size_in_use_bytes[2m], 300) > etcdmaint_member_quota_bytes
+      )
+    labels:
+      severity: warning
+    annotations:
+      summary: etcd {{ $labels.namespace }}/{{ $labels.name }} reaches its quota within minutes at this pace.
+      description: Run `etcdmaint diagnose` to see who writes.
+      runbook: docs/runbooks/QuotaProtection.md
+  - alert: EtcdProtectionKeepsActing
+    # Each action counts for five minutes.
+    expr: |-
+      count_over_time((
+        time() - max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_last_action_timestamp_seconds) < 300
+      )[1h:1m]) >= 19
+    labels:
+      severity: warning
+    annotations:
+      summary: Quota protection keeps having to act on etcd {{ $labels.namespace }}/{{ $labels.name }}.
+      description: A client writes more than regular compaction removes. The last incidents name it.
+      runbook: docs/runbooks/QuotaProtection.md
+  - alert: EtcdProtectionCannotAct
+    expr: |-
+      max by (cluster, namespace, name, kind, reason) (etcdmaint_quota_protection_ready{reason!="Paused"}) == 0
+    for: 2m
+    labels:
+      severity: warning
+    annotations:
+      summary: Quota protection cannot act on etcd {{ $labels.namespace }}/{{ $labels.name }}.
+      description: The label reason says why, and the log of etcdmaint has the details.
+      runbook: docs/runbooks/QuotaProtection.md
+  - alert: EtcdUnreachable
+    expr: |-
+      max by (cluster, namespace, name, kind) (etcdmaint_cluster_reachable) == 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: etcdmaint cannot reach every member of etcd {{ $labels.namespace }}/{{ $labels.name }}.
+      description: Nothing is defragmented or rescued meanwhile. The condition Reachable says why.
+      runbook: docs/runbooks/QuotaProtection.md
+  - alert: EtcdmaintAbsent
+    # Not absent(), which cannot tell which cluster lacks its operator.
+    expr: |-
+      max by (cluster, job) (last_over_time(etcdmaint_build_info[1d]))
+      unless on (cluster, job) etcdmaint_build_info
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: No replica of etcdmaint is scraped.
+      description: etcd may be neither maintained nor protected, and most alerts on it cannot fire.
+      runbook: docs/runbooks/OperatorDoesNotLead.md
   - alert: EtcdMembersDiffer
     expr: |-
       max by (cluster, namespace, name, kind) (
