@@ -114,6 +114,11 @@ def format_bytes(size: int) -> str:
     raise AssertionError("1024 bytes are at least 1Ki")
 
 
+def format_count(number: int, singular: str, plural: str = "") -> str:
+    """A number with the words that agree with it. The default plural adds an s."""
+    return f"{number} {singular if number == 1 else plural or singular + 's'}"
+
+
 def parse_percent(value: str, field: str = "") -> Fraction:
     """A whole percentage from `1%` to `99%` as a fraction. Raises InvalidInput."""
     if not isinstance(value, str):

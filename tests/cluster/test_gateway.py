@@ -307,7 +307,7 @@ def test_what_the_api_server_encrypts_is_refused_and_passes_untouched(
         assert "encrypted values were not checked" in said
         assert "No value in etcd is compressed by a gateway." in said
         said = behind.etcdmaint(*disable, f"--encryption-config={file}")
-        assert "1 values of configmaps are compressed" in said
+        assert "1 value of configmaps is compressed" in said
         assert "No value in etcd is compressed." in said
         assert chain.decrypt(behind.stored(1), key).plaintext == plain
 

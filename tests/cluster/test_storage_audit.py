@@ -149,10 +149,10 @@ def test_02_an_object_is_shown_as_the_api_server_shows_it(
 @pytest.mark.parametrize(
     ("value", "fault"),
     [
-        (objects.DEFLATED, "1 are frames"),
+        (objects.DEFLATED, "1 is a frame"),
         (objects.NEWER, "1 cannot be read"),
         (objects.MALFORMED, "1 cannot be read"),
-        (b"k8s:enc:aesgcm:v1:nobody:x", "1 are encrypted and were not looked into"),
+        (b"k8s:enc:aesgcm:v1:nobody:x", "1 is encrypted and was not looked into"),
     ],
     ids=["a frame", "a newer frame", "a malformed frame", "an unknown key"],
 )

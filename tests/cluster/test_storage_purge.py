@@ -99,7 +99,7 @@ def test_what_has_finalizers_or_has_changed_stays(
     create(control_plane, namespace, 2, finalizers=["example.com/keep"])
     said = purge(etcdmaint, control_plane, "cm", "-n", namespace, "-l", "!app", "--yes")
     assert said.code == 0, said.everything
-    assert "2 are being deleted: they wait for finalizers" in said.out
+    assert "2 are being deleted, waiting for finalizers" in said.out
     assert names(control_plane, namespace) == {"c-0", "c-1"}
     for name in names(control_plane, namespace):
         patch = '{"metadata":{"finalizers":null}}'
@@ -125,7 +125,7 @@ def test_what_is_written_after_the_count_stays(
     monkeypatch.setattr(console, "confirm", agreed)
     said = purge(etcdmaint, control_plane, "cm", "-n", namespace, "-l", "!app")
     assert said.code == 0, said.everything
-    assert "1 were changed meanwhile, and stay." in said.out
+    assert "1 was changed meanwhile, and not deleted." in said.out
     assert {"c-1", "later-0", "later-2", "c-2-0"} <= names(control_plane, namespace)
     assert not {"c-0", "c-3"} & names(control_plane, namespace)
 

@@ -120,7 +120,7 @@ def test_secrets_are_a_matter_of_insisting_and_come_with_a_warning(
     cluster = etcd_cluster_factory(size=1)
     plant(cluster, [(b"/registry/secrets/a/s", objects.protobuf(size=9000))])
     said = etcdmaint("storage", "estimate", endpoints(cluster), FAST)
-    assert "1 Secrets are left out" in said.err
+    assert "1 Secret is left out" in said.err
     assert "secrets " not in said.out
     said = etcdmaint("storage", "estimate", endpoints(cluster), FAST, "--include-secrets")
     assert "secrets " in said.out

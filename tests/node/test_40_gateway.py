@@ -131,7 +131,7 @@ def test_gateways_compress_between_the_api_servers_and_their_etcd(installed: Nod
     node.apply({**WIDGET, "spec": {"text": "all work and no play " * 500}})
     assert not is_framed(stored(node))
 
-    assert "values were compressed" in node.follow("4. Compress", page)
+    assert re.search("(value was|values were) compressed", node.follow("4. Compress", page))
     assert is_framed(stored(node))
     assert node.get(*widget)["spec"]["text"].startswith("all work and no play")
     join_and_upgrade(node, flags)

@@ -15,7 +15,7 @@ from etcdmaint.cli.console import (
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.refusals import BREAK_LOCK, NEXT_STEPS
 from etcdmaint.health.quota import HEADROOM_LIMIT
-from etcdmaint.quantities import format_bytes, format_duration
+from etcdmaint.quantities import format_bytes, format_count, format_duration
 
 if TYPE_CHECKING:
     from etcdmaint.cli.outcome import DefragResult
@@ -172,7 +172,8 @@ def show_plan(findings: Findings, keep: float) -> None:
     when = f", after {format_duration(keep)}" if keep else ""
     counted = f"{findings.live_keys} " if findings.live_keys else ""
     history = (
-        f"drop history{when}: {kept} revisions are kept now, and the newest one of each of the "
+        f"drop history{when}: {format_count(kept, 'revision is', 'revisions are')} kept now, "
+        f"and the newest one of each of the "
         f"{counted}live keys stays; a client that watches from an older revision lists again"
         if kept
         else "drop no history, there is none"

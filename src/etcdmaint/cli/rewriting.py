@@ -16,6 +16,7 @@ from etcdmaint.cli.options import DURATION
 from etcdmaint.cli.scanning import ClusterReading, Scope, reading_cluster, watched
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EncryptionKeyMissing, InvalidInput
+from etcdmaint.quantities import format_count
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import ResourceChain
@@ -65,12 +66,15 @@ class Rewritten(console.CommandResult):
         rest = "" if self.complete else "; other clients kept changing some of them: run it again"
         if self.unopened:
             rest = (
-                f". {self.unopened} encrypted values could not be checked or converted. They may be compressed "
-                "if an API server ever ran with --storage-compression-config. To check them, "
+                f". {format_count(self.unopened, 'encrypted value')} could not be checked or converted. "
+                "Such values may be compressed if an API server ever ran with "
+                "--storage-compression-config. To check them, "
                 "--encryption-config must be the API server's file"
             )
         done = {BARE: "written back uncompressed", FRAMED: "compressed"}[self.form]
-        console.print_line(f"{self.written} values were {done}{rest}.")
+        console.print_line(
+            f"{format_count(self.written, 'value was', 'values were')} {done}{rest}."
+        )
 
 
 async def rewrite_all(

@@ -10,7 +10,7 @@ from etcdmaint.cli.saved_scan import read_earlier as read_earlier
 from etcdmaint.cli.scanning import Reading, Scope
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
 from etcdmaint.compression.stored_value import Content, Form
-from etcdmaint.quantities import format_bytes
+from etcdmaint.quantities import format_bytes, format_count
 from etcdmaint.storage.groups import By, Group, Heaviest, ValueCount
 from etcdmaint.storage.history import RevisionHistory
 from etcdmaint.storage.scan import ScanProgress
@@ -205,7 +205,7 @@ class ScanReport(console.CommandResult):
             )
 
     def _source(self) -> str:
-        read = f"Read {self.values} keys from {self.source} at revision"
+        read = f"Read {format_count(self.values, 'key')} from {self.source} at revision"
         if self.consistent:
             return f"{read} {self.revisions[0]}."
         return (

@@ -14,6 +14,7 @@ from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.errors import LockHeld, LockLost, StopRequested
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.observation import Observation
+from etcdmaint.quantities import format_count
 
 
 class Queued(LockHeld):
@@ -79,7 +80,9 @@ class RunQueue:
                 raise Queued(f"waiting for {other.name}, which goes first")
         if not ticket.running and self.running >= self._limit:
             ticket.crowded = True
-            raise Queued(f"{self._limit} runs are under way, which is the limit")
+            raise Queued(
+                f"{format_count(self._limit, 'run is', 'runs are')} under way, which is the limit"
+            )
 
     def start(self, ticket: Ticket, cluster_id: int) -> None:
         """Start on the cluster that the run's reference has led to, or raise Queued."""

@@ -17,6 +17,7 @@ from etcdmaint.health.checks import run_checks
 from etcdmaint.health.observation import Observation, judge
 from etcdmaint.health.result import OPTIONAL, Check, CheckResult
 from etcdmaint.health.survey import Survey
+from etcdmaint.quantities import format_count
 
 
 @dataclass(slots=True)
@@ -124,7 +125,8 @@ def _reachable(
     if probe_error is not None:
         why = f"The cluster answers no linearizable read: {probe_error}"
         return Condition(False, probe_error.reason, why)
-    return Condition(True, "AllMembersAnswer", f"{len(observation.members)} members answer.")
+    message = format_count(len(observation.members), "member answers.", "members answer.")
+    return Condition(True, "AllMembersAnswer", message)
 
 
 def _healthy(survey: Survey) -> Condition:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.health.survey import Survey
 from etcdmaint.health.versions import Action, find_data_defects, find_hazards, parse_version
-from etcdmaint.quantities import format_bytes, rough_duration
+from etcdmaint.quantities import format_bytes, format_count, rough_duration
 
 MANY_REVISIONS = 10_000
 """A history that is shorter needs no compaction, however old it is."""
@@ -108,7 +108,8 @@ def judge_compaction(kept: int, idle: float | None, *, never: bool) -> Check:
                 f"nothing has compacted this etcd for {since}: old revisions pile up"
             )
     return check.passed(
-        f"{kept} revisions are kept" + ("; none was compacted yet" if never else "")
+        format_count(kept, "revision is kept", "revisions are kept")
+        + ("; none was compacted yet" if never else "")
     )
 
 

@@ -22,6 +22,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Alarm, AlarmKind, DesiredMember, Member, MemberStatus, format_id
+from etcdmaint.quantities import format_count
 
 START_LAG = 1000
 """Raft entries that a voter may be behind when a member's turn begins (D14)."""
@@ -205,7 +206,8 @@ def _agreement(seen: Observation, desired: Collection[DesiredMember] | None) -> 
     if desired is None:
         return
     if len(desired) != len(seen.members):
-        told = f"{len(desired)} members are desired, etcd lists {len(seen.members)}"
+        members = format_count(len(desired), "member is", "members are")
+        told = f"{members} desired, etcd lists {len(seen.members)}"
         yield "MembersDisagree", told
     for wanted in desired:
         if not any(wanted.means(member.id, member.name) for member in seen.members):

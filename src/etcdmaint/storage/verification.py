@@ -17,6 +17,7 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import INTERNAL, OTHERS, named
 from etcdmaint.compression.rule import FIRST_READER
 from etcdmaint.compression.stored_value import FRAMED, Content
+from etcdmaint.quantities import format_count
 from etcdmaint.storage.storage_statistics import ResourceStatistics, StorageStatistics
 
 # The first release that can write a frame.
@@ -144,10 +145,12 @@ def _faults(row: ResourceStatistics) -> tuple[str, ...]:
     if row.name == OTHERS:
         faults.append("these are of more resources than are told apart")
     if frames := row.of(*FRAMED):
-        faults.append(f"{frames} are frames")
+        faults.append(format_count(frames, "is a frame", "are frames"))
     # Also under a key of no known resource: it may belong to a resource that is newer than we are.
     if unread := row.of(Content.ENCRYPTED):
-        faults.append(f"{unread} are encrypted and were not looked into")
+        faults.append(
+            f"{format_count(unread, 'is encrypted and was', 'are encrypted and were')} not looked into"
+        )
     if damaged := row.damaged:
         faults.append(f"{damaged} cannot be read")
     return tuple(faults)

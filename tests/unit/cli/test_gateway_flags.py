@@ -72,7 +72,7 @@ def test_present_flags_are_kept(
         (["--listen=http://127.0.0.1:1"], "write https://, or allow it with --allow-http"),
         (["--listen=https://127.0.0.1:1"], "--cert-file: is needed to listen at https://"),
         (["--listen=unix://gateway.sock"], "a socket needs an absolute path"),
-        (["--listen=unix:///a,unix:///b"], "has 2 addresses for 1 endpoints"),
+        (["--listen=unix:///a,unix:///b"], "has 2 addresses for 1 endpoint:"),
     ],
 )
 def test_a_gateway_lets_nobody_read_etcd_by_mistake(

@@ -93,7 +93,7 @@ def test_without_a_quota_that_is_known_nothing_is_said_to_fit(
     assert estimated(etcdmaint, "--quota-backend-bytes=1Gi")["fits"] is True
     said = etcdmaint("storage", "estimate", "-o", "wide")
     assert "the quota is not known: give it with --quota-backend-bytes" in said.out
-    assert "1 Secrets are left out" in said.err
+    assert "1 Secret is left out" in said.err
 
 
 def test_the_advice_names_the_command_that_compresses(cluster, etcdmaint):

@@ -46,13 +46,13 @@ def test_what_was_seen_and_counted_alike_is_verified() -> None:
 @pytest.mark.parametrize(
     ("value", "fault"),
     [
-        (objects.DEFLATED, "1 are frames"),
-        (objects.STORED, "1 are frames"),
+        (objects.DEFLATED, "1 is a frame"),
+        (objects.STORED, "1 is a frame"),
         (objects.DAMAGED_CHECKSUM, "1 cannot be read"),
         (objects.NEWER, "1 cannot be read"),
         (objects.MALFORMED, "1 cannot be read"),
         (b"", "1 cannot be read"),
-        (b"k8s:enc:aesgcm:v1:k:x", "1 are encrypted and were not looked into"),
+        (b"k8s:enc:aesgcm:v1:k:x", "1 is encrypted and was not looked into"),
     ],
 )
 def test_one_value_that_is_no_plain_object_is_enough(value: bytes, fault: str) -> None:
@@ -90,14 +90,14 @@ def test_an_empty_scan_proves_nothing() -> None:
 
 def test_a_frame_under_a_key_of_nobody_is_told() -> None:
     found = judge(counted_with(entry(b"/registry/strange/other", objects.DEFLATED)), LISTED)
-    assert faults(found) == {"/registry/strange/": ("1 are frames",)}
+    assert faults(found) == {"/registry/strange/": ("1 is a frame",)}
 
 
 def test_what_is_encrypted_under_a_key_of_nobody_is_no_proof() -> None:
     """R150: a resource of a later release, say, which `*.*` encrypts: a frame may be inside."""
     value = b"k8s:enc:aesgcm:v1:k:x"
     found = judge(counted_with(entry(b"/registry/strange/other", value)), LISTED)
-    assert faults(found) == {"/registry/strange/": ("1 are encrypted and were not looked into",)}
+    assert faults(found) == {"/registry/strange/": ("1 is encrypted and was not looked into",)}
 
 
 def test_what_is_beyond_the_bound_of_a_count_is_no_proof(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -19,7 +19,7 @@ from etcdmaint.cli.exits import ExitCode, sentence
 from etcdmaint.cli.options import DURATION, output_option
 from etcdmaint.cli.signals import run
 from etcdmaint.errors import ClusterNotHealthy, ClusterNotReady, EtcdError, RevisionCompacted
-from etcdmaint.quantities import format_duration
+from etcdmaint.quantities import format_count, format_duration
 
 
 @click.command("compact")
@@ -71,7 +71,8 @@ class SeenRound(CommandResult):
         what = f"compacts to revision {self.revision}" if self.revision else "compacts nothing yet"
         if self.revision is None:
             what = "the key compact_rev_key holds no revision"
-        text = f"{at}  round {self.round}: {what}, {self.kept_revisions} revisions are kept"
+        kept = format_count(self.kept_revisions, "revision is", "revisions are")
+        text = f"{at}  round {self.round}: {what}, {kept} kept"
         if self.seconds_since_last is not None:
             text += f", {format_duration(round(self.seconds_since_last, 1))} after the last round"
         print_line(text)

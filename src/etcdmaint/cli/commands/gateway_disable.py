@@ -32,7 +32,7 @@ from etcdmaint.cli.scanning import (
 )
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.resources import named
-from etcdmaint.quantities import format_bytes, format_duration
+from etcdmaint.quantities import format_bytes, format_count, format_duration
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import EncryptionChain
@@ -79,7 +79,8 @@ async def _disable(
         count = await count_frames(scope, etcd)
         frames, growth = count.frames, count.growth
         console.print_line(
-            f"{frames} values of {name} are compressed. Uncompressed, they take {format_bytes(growth)} more."
+            f"{format_count(frames, 'value')} of {name} {'is' if frames == 1 else 'are'} compressed. "
+            f"Without compression, etcd needs {format_bytes(growth)} more."
         )
         quota = connection.target.quota_bytes
         usage = (await measured_usage(etcd.cluster, quota)).share(growth) if growth else 0

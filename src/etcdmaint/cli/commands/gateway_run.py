@@ -14,6 +14,7 @@ from etcdmaint.cli.connection import CONNECTION_OPTIONS
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import FILE, option
 from etcdmaint.errors import InvalidInput
+from etcdmaint.quantities import format_count
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.endpoint import Endpoint
@@ -102,7 +103,10 @@ def _run(
     members = target_from(**etcd).seeds
     addresses = listen.split(",")
     if len(addresses) != len(members):
-        fault = f"has {len(addresses)} addresses for {len(members)} endpoints: each member needs its own"
+        fault = (
+            f"has {format_count(len(addresses), 'address', 'addresses')} for "
+            f"{format_count(len(members), 'endpoint')}: each member needs its own"
+        )
         raise InvalidInput("--listen", fault)
     listeners = [
         Listener(member, _address(text)) for member, text in zip(members, addresses, strict=True)

@@ -17,7 +17,7 @@ from etcdmaint.cli.signals import run
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
 from etcdmaint.compression.frame_size import api_server_frame_size, gateway_frame_size
 from etcdmaint.errors import ClusterNotHealthy, InvalidInput
-from etcdmaint.quantities import format_bytes
+from etcdmaint.quantities import format_bytes, format_count
 from etcdmaint.storage.estimate import (
     Estimator,
     FileForecast,
@@ -209,10 +209,14 @@ def estimate(
         if include_secrets:
             console.print_note(f"warning: {SIDE_CHANNEL}")
         elif number := estimator.secrets_left_out:
-            console.print_note(f"{number} Secrets are left out; --include-secrets includes them")
+            console.print_note(
+                f"{format_count(number, 'Secret is', 'Secrets are')} left out; --include-secrets includes them"
+            )
         if unread := sum(row.not_read for row in resources):
             hint = "" if scope.chain or gateway else "; --encryption-config decrypts them"
-            console.print_note(f"{unread} values are encrypted or damaged, and left out{hint}")
+            console.print_note(
+                f"{format_count(unread, 'value is', 'values are')} encrypted or damaged, and left out{hint}"
+            )
         best = max(resources, key=lambda row: row.saved_bytes, default=None)
         if best and best.saved_bytes > 0:
             command = f"etcdmaint {'gateway' if gateway else 'compression'} enable {shlex.quote(best.resource)}"

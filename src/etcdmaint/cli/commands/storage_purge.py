@@ -37,7 +37,7 @@ from etcdmaint.clock import Clock, SystemClock
 from etcdmaint.compression.resources import INTERNAL, Location, named
 from etcdmaint.errors import InvalidInput, KubeError
 from etcdmaint.objects.labels import parse_selector
-from etcdmaint.quantities import format_duration
+from etcdmaint.quantities import format_count, format_duration
 
 if TYPE_CHECKING:
     from etcdmaint.api.names import Resource
@@ -133,10 +133,13 @@ class Purged(console.CommandResult):
         console.print_line(f"{self.deleted} of {self.matched} {self.resource} were deleted.")
         if self.waiting:
             console.print_line(
-                f"{self.waiting} are being deleted: they wait for finalizers or for their grace period."
+                f"{format_count(self.waiting, 'is', 'are')} being deleted, "
+                "waiting for finalizers or a grace period."
             )
         if self.changed:
-            console.print_line(f"{self.changed} were changed meanwhile, and stay.")
+            console.print_line(
+                f"{format_count(self.changed, 'was', 'were')} changed meanwhile, and not deleted."
+            )
         for reason, number in self.failed.most_common(_EXAMPLES):
             console.print_line(f"{number} could not be deleted: {reason}")
 
