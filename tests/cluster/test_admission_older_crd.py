@@ -87,7 +87,7 @@ OURS_ONLY = (
 def test_what_is_valid_there_is_valid_here_but_for_the_holes_that_are_closed(
     older: ControlPlane,
 ) -> None:
-    """Section 8 of the contract: the difference is this list and nothing else."""
+    """The difference is this list and nothing else."""
     slow = ("1e-999999999", "1e999999999")
     cases = [case for case in DEFRAG_CASES if not any(word in case.name for word in slow)]
     closed = {c.name for c in cases if c.field is not None and admitted(older, c)}

@@ -173,7 +173,7 @@ def test_a_hosts_etcd_is_made_known_and_renewed_and_maintained_by_that(
 def test_with_a_policy_it_is_looked_after_and_to_renew_changes_nothing_of_that(
     host: ControlPlaneHost, plane: ControlPlane
 ) -> None:
-    """Issue 12: compaction, each night, and before it is full; what a person has changed stays."""
+    """Compaction, each night, and before it is full; what a person has changed stays."""
     said = host.connect("--policy")
     assert said.code == 0, said.err
     assert said.out.splitlines()[-1] == "EtcdDefragPolicy kube-system/kube-etcd created"

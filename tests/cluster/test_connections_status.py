@@ -108,7 +108,7 @@ def test_one_status_a_member_is_all_that_a_measurement_costs(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """The issue's figure, by etcd's own count of RPCs; the health probe of one voter apart."""
+    """By etcd's own count of RPCs; the health probe of one voter apart."""
     etcd = etcd_cluster_factory()
     connect(plane, namespace, etcd)
     # A member that does not answer in time would be looked for again.
@@ -154,7 +154,7 @@ def test_a_secret_that_is_missing_lacks_a_key_or_holds_rubbish_is_named_and_heal
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D51, section 8: which Secret, which key; and well again by itself."""
+    """D51: which Secret, which key; and well again by itself."""
     etcd = etcd_cluster_factory(size=1, tls=tls)
     ca = tls.ca_file.read_bytes()
     certificate = tls.client_certificate_file.read_bytes()
@@ -199,7 +199,7 @@ def test_a_wrong_secret_is_healed_within_30_s_at_the_default_pace(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """Section 8: the Secret is read again without anybody touching the EtcdConnection."""
+    """The Secret is read again without anybody touching the EtcdConnection."""
     etcd = etcd_cluster_factory(size=1, tls=tls)
     spec = {"caSecretRef": {"name": "etcd-ca"}, "clientCertSecretRef": {"name": "etcd-client"}}
     connect(plane, namespace, etcd, tls=spec)

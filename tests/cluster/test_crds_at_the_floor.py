@@ -41,7 +41,7 @@ def faults(program: Path, crd: Path) -> list[str]:
 
 @pytest.mark.parametrize("crd", CRDS, ids=lambda path: path.stem)
 def test_the_oldest_release_that_is_claimed_takes_our_crds(program: Path, crd: Path) -> None:
-    """Issue 3 section 5: the lowest supported Kubernetes is named, and it is that one."""
+    """The lowest supported Kubernetes is named, and it is that one."""
     assert faults(program, crd) == []
 
 

@@ -171,7 +171,7 @@ def test_whatever_else_answers_where_etcd_should_is_told_and_never_quoted(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D12, D51, section 8: strangers, two clusters at once, a Service that hides the members."""
+    """D12, D51: strangers, two clusters at once, a Service that hides the members."""
     one, two = etcd_cluster_factory(size=1), etcd_cluster_factory(size=1)
     ports: list[int] = []
     with contextlib.ExitStack() as peers:
@@ -208,7 +208,7 @@ def test_whatever_else_answers_where_etcd_should_is_told_and_never_quoted(
 def test_an_address_that_the_crd_cannot_refuse_is_told_with_its_field(
     plane: ControlPlane, namespace: str, start_operator: OperatorFactory
 ) -> None:
-    """Section 8: CEL cannot tell every address that is none."""
+    """CEL cannot tell every address that is none."""
     connect(plane, namespace, ["http://[:::]:2379"], name="odd")
     ask(plane, namespace, name="odd", cluster="odd")
     operator = start_operator(connection_intervals=PACE)

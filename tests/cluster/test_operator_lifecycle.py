@@ -446,7 +446,7 @@ def test_a_run_waits_for_its_secret_and_goes_on_when_it_is_right(
     start_operator: OperatorFactory,
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D51, section 8: Pending, naming Secret and key; no restart, no edit of the run."""
+    """D51: Pending, naming Secret and key; no restart, no edit of the run."""
     tls = ClusterTls(tmp_path / "pki")
     etcd = filled(etcd_cluster_factory, tls=tls)
     connect(plane, namespace, etcd, tls={"caSecretRef": {"name": "etcd-ca", "key": "bundle"}})

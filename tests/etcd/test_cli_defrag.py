@@ -163,7 +163,7 @@ def test_writes_go_on_while_a_member_is_defragmented_and_another_is_down(
 def test_waiting_outlasts_a_member_that_comes_back(
     cluster: EtcdCluster, etcdmaint: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Issue 3, section 4: --wait is how long the gate may defer."""
+    """--wait is how long the health check may defer."""
     gone = cluster.followers()[0]
     gone.stop()
     back = threading.Thread(target=gone.start)
@@ -277,7 +277,7 @@ def test_exit_1_when_the_user_may_not_and_the_password_is_never_told(
 def test_the_first_signal_finishes_the_member_in_flight_and_stops(
     number: signal.Signals, cluster: EtcdCluster, tmp_path: Path
 ) -> None:
-    """Issue 3, section 4: exit 130, one member done, the others as they were, the lock free."""
+    """Exit 130, one member done, the others as they were, the lock free."""
     with held_defrag(cluster, tmp_path) as (run, snapshot):
         run.interrupt(number)
         run.wait_said(f"Stopping as soon as {run.member.name} is done")
@@ -295,7 +295,7 @@ def test_the_first_signal_finishes_the_member_in_flight_and_stops(
 def test_the_second_signal_leaves_at_once_and_says_what_goes_on(
     cluster: EtcdCluster, tmp_path: Path, etcdmaint: CommandLine
 ) -> None:
-    """Issue 3, section 4; D63: the next run takes the dead one's lock over, and never before the
+    """D63: the next run takes the dead one's lock over, and never before the
     member is idle."""
     with held_defrag(cluster, tmp_path) as (run, snapshot):
         run.interrupt()

@@ -120,7 +120,7 @@ def test_a_learner_is_told_as_one(
 def test_a_member_that_hangs_is_named_in_time(
     who: str, cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:
-    """Issue 3, section 4: it answers within its timeout when a member hangs."""
+    """It answers within its timeout when a member hangs."""
     hanging = cluster.followers()[0]
     urls = [member.client_url for member in cluster.members]
     urls.sort(key=lambda url: (url == hanging.client_url) == (who != "the one asked first"))

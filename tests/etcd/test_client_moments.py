@@ -284,7 +284,7 @@ def test_grpc_is_quiet_whichever_module_is_imported_first(first: str) -> None:
 def test_a_resolver_that_hangs_holds_up_neither_the_answer_nor_the_end_of_the_loop(
     monkeypatch,
 ) -> None:
-    """Issue 3, section 4: `status` answers in time also where the cluster's DNS is away."""
+    """`status` answers in time also where the cluster's DNS is away."""
     over = threading.Event()
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: over.wait(30))
     begun = time.monotonic()

@@ -35,7 +35,6 @@ def fields(schema: dict[str, Any], path: str = "spec") -> Iterator[str]:
 def test_every_field_of_a_spec_has_its_lines_in_the_table(
     crd: str, cases: tuple[Case, ...]
 ) -> None:
-    """Issue 3, section 8."""
     (version,) = yaml.safe_load((CRDS / f"{crd}.yaml").read_text())["spec"]["versions"]
     spec = version["schema"]["openAPIV3Schema"]["properties"]["spec"]
     refused = [case.field for case in cases if case.field is not None]

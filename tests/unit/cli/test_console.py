@@ -141,7 +141,7 @@ LONG = "a line that is longer than any terminal " * 5
 async def test_the_line_of_a_terminal_is_never_wider_than_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Issue 11, fault 23: a wider one scrolls the terminal, at every tick."""
+    """A wider one scrolls the terminal, at every tick."""
     screen = Screen()
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.setenv("COLUMNS", "80")

@@ -41,7 +41,7 @@ for line in sys.argv[1:]:
     ],
 )
 def test_what_needs_no_framework_imports_none(called: str) -> None:
-    """Issue 3, section 4: status, defrag and --help import neither kopf, kubernetes, pydantic
+    """`status`, `defrag` and --help import neither kopf, kubernetes, pydantic
     nor aiohttp. One after the other in one process: what none of them imported is not there."""
     script = WATCH_IMPORTS.replace("{frameworks!r}", repr(FRAMEWORKS))
     helps = ("--help", "status --help", "defrag --help")
@@ -139,7 +139,7 @@ def test_the_version_is_told(etcdmaint: CommandLine) -> None:
 def test_wrong_usage_is_one_sentence_naming_the_flag(
     etcdmaint: CommandLine, arguments: list[str], words: list[str]
 ) -> None:
-    """Issue 3, sections 4 and 8: every flag, exit code 2."""
+    """Every flag, exit code 2."""
     said = etcdmaint(*arguments)
     assert said.code == 2
     assert said.out == ""
@@ -396,7 +396,7 @@ def test_a_sigterm_where_a_command_waits_for_its_input_is_an_interruption() -> N
 def test_a_sigterm_ends_a_command_that_waits_for_etcd_as_ctrl_c_does(
     command: str, background: bool
 ) -> None:
-    """Issue 3, section 4: 130 interrupted. A script's `&` has Ctrl-C ignored, but not SIGTERM."""
+    """130 interrupted. A script's `&` has Ctrl-C ignored, but not SIGTERM."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         arguments = [sys.executable, "-m", "etcdmaint", *command.split(), "--dial-timeout=60s"]
         arguments.append(f"--endpoints=127.0.0.1:{silent.getsockname()[1]}")

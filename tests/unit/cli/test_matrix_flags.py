@@ -172,7 +172,7 @@ HERE = [
 def test_a_bad_value_is_refused_naming_its_flag(
     etcdmaint: CommandLine, monkeypatch: pytest.MonkeyPatch, path: str, flag: str
 ) -> None:
-    """Issue 3, section 8: every flag."""
+    """Every flag."""
     monkeypatch.delenv("KUBECONFIG", raising=False)
     given = []
     if path == "finalizers":
@@ -197,7 +197,7 @@ for flag in sys.argv[2:]:
 
 @pytest.mark.slow
 def test_the_operator_refuses_what_it_cannot_use_before_it_does_anything(tmp_path: Path) -> None:
-    """Issue 3, section 8. In a process of its own, since it sets up the log; one sentence for each."""
+    """In a process of its own, since it sets up the log; one sentence for each."""
     kubeconfig = tmp_path / "kubeconfig"
     kubeconfig.write_text(json.dumps(KUBECONFIG))
     flags = (

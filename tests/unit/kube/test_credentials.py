@@ -92,7 +92,7 @@ def test_a_bundle_and_a_pair_make_tls() -> None:
 def test_what_is_wrong_is_said_with_secret_and_key(
     authority: SecretData, identity: SecretData | None, told: str
 ) -> None:
-    """D51, section 8."""
+    """D51."""
     with pytest.raises(CredentialsUnavailable) as refused:
         make_tls(authority, identity=identity)
     assert told in str(refused.value)

@@ -135,7 +135,7 @@ def test_what_the_api_server_keeps_for_itself_no_wildcard_encrypts(
 
 
 def test_a_value_says_which_key_opened_it() -> None:
-    """Issue 6: encrypted by provider and key name."""
+    """Encrypted by provider and key name."""
     chain = secrets(keyed("secretbox", "new", "old"), keyed("aescbc", "legacy"), IDENTITY)
     one = chain.for_resource("", "secrets")
     old = secrets(keyed("secretbox", "old")).for_resource("", "secrets").to_storage(b"x", KEY)

@@ -63,7 +63,7 @@ def faults(text: str | bytes) -> list[str]:
 
 
 def test_every_fault_of_a_file_is_told_at_once_with_path_and_line() -> None:
-    """R31; issue 6, validate: all faults, with the line number."""
+    """R31; validate: all faults, with the line number."""
     assert faults(FAULTY) == [
         "line 3: unknown field; there are apiVersion, kind, resources",
         (

@@ -85,7 +85,7 @@ def test_one_seed_serves_every_write_and_opening_our_own_values_asks_nobody(
 def test_reading_alone_needs_no_encrypt_and_one_decrypt_for_each_data_key(
     serve: Serve, clock: FakeClock
 ) -> None:
-    """Issue 6: one Decrypt for each distinct data key; the number of calls is known."""
+    """One Decrypt for each distinct data key; the number of calls is known."""
     plugin = serve("kid-1")
     with chain_of(plugin, clock) as writer:
         stored = [writer.for_resource("", "secrets").to_storage(b"%d" % n, KEY) for n in range(9)]
