@@ -24,15 +24,15 @@ _HEAD = """\
 - Durations are Go's (`5s`, `1h30m`), sizes are Kubernetes' quantities (`200Mi`, `1.5Gi`).
 - Results go to standard output, everything else to standard error. A failure is one sentence that
   says what to do.
-- A file and standard input are read up to a bound, and refused by their name beyond it: a value of
-  16 MiB, a configuration file of an API server of 1 MiB, anything else of 4 MiB.
+- Input is limited to 16 MiB for a value, 1 MiB for an API server's configuration file, and 4 MiB for other
+  files. Snapshots have [their own limits](../how-to/read-a-snapshot.md#unpacking).
 - These need the extra `operator`: `operator`, `connect` (without `-o yaml`), the `compression` and
   `gateway` commands, `storage purge`, `storage verify-downgrade`, and the flags `--connection` and
   `--from-apiserver`. For the others, the extra `cli` is enough.
 
 ## Exit codes
 
-The codes of every command; those from 10 on stand with the `storage` commands that have them.
+These apply to every command. Codes from 10 up are listed with the commands that use them.
 
 | code | meaning |
 |---|---|
@@ -61,10 +61,8 @@ command as well as after it.
 - A password is only sent over TLS, unless you give `--allow-plaintext-password`.
   Without `--password`, what follows the colon in `--user` is the
   password, and without a colon it is asked for on the terminal.
-- Where etcd's auth is off, `--user` is told to mean nothing, and the command goes on without it, as
-  etcdctl does: nothing is allowed by that which would not be without the flag. The operator does not
-  go on where an EtcdConnection names a user: its note would not be read, and an etcd without auth may
-  not be the one that was meant. Its condition has the reason `AuthNotEnabled`.
+- If etcd's authentication is off, a command prints a note and ignores `--user`. The operator stops with
+  the reason `AuthNotEnabled` instead, because it may have reached the wrong etcd.
 - `status` answers within `--dial-timeout` and `--command-timeout` together, whichever member hangs.
 
 """
