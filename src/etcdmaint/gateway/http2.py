@@ -275,7 +275,7 @@ class Http2Connection(asyncio.Protocol):
         try:
             self._take_frames(data)
         finally:
-            partner._flush()  # noqa: SLF001
+            partner._flush()  # noqa: SLF001  # of this class
 
     def _take_frames(self, data: bytes) -> None:
         if self.closed:
