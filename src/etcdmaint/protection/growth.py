@@ -110,6 +110,7 @@ class Growth:
 
     def _cut(self, excess: float, keep: float, compacted: int) -> GrowthSample | None:
         """The oldest sample that frees so many bytes, or else the newest that leaves `keep` seconds."""
+        compacted = max(compacted, 1)  # the empty store: a compaction to it cannot be seen
         allowed = [s for s in self._samples if s.revision > compacted and self._at - s.at >= keep]
         if not allowed:
             return None

@@ -500,7 +500,7 @@ tests:
   - series: etcdmaint_quota_protection_last_action_timestamp_seconds{namespace="a", kind="EtcdConnection", name="etcd", type="EarlyCompaction"}
     values: 0+30x60
   - series: etcdmaint_quota_protection_last_action_timestamp_seconds{namespace="a", kind="EtcdConnection", name="once", type="NoSpace"}
-    values: 0x60
+    values: 0+0x60
   alert_rule_test:
   - {alertname: EtcdProtectionKeepsActing, eval_time: 10m}
   - alertname: EtcdProtectionKeepsActing
@@ -516,9 +516,9 @@ tests:
   interval: 30s
   input_series:
   - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdConnection", name="etcd", reason="LiveDataTooLarge"}
-    values: 0x40
+    values: 0+0x40
   - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdConnection", name="paused", reason="Paused"}
-    values: 0x40
+    values: 0+0x40
   alert_rule_test:
   - {alertname: EtcdProtectionCannotAct, eval_time: 0m}
   - alertname: EtcdProtectionCannotAct
