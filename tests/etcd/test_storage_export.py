@@ -159,3 +159,47 @@ def test_wrong_usage_is_one_sentence(etcdmaint, etcd, words):
     said = etcdmaint("storage", "export", f"--file={etcd.file}", *words.split())
     assert said.code == 2, one_sentence(said)
     one_sentence(said)
+
+
+def test_a_type_or_namespace_without_objects_is_named(export):
+    said = export("-n shop -n shpo cm,secrets,certificate.cert-manager.io")
+    assert (said.code, names(said)) == (0, "shop a")
+    assert "found nothing for: certificate.cert-manager.io, namespace shpo\n" in said.err
+    assert "found nothing" not in export("-n shop cm").err
+
+
+@pytest.mark.parametrize("words", ["-n gone", "-n gone cm --no-dependencies"])
+def test_a_namespace_that_is_being_deleted_is_pointed_out(export, etcd, words):
+    advice = "--before-deletion=namespaces/gone"
+    assert advice in export(f"{words} --revision={etcd.compacted + 3}").err
+    assert advice not in export(f"{words} {advice}").err
+
+
+def test_a_history_says_why_a_revision_has_no_object(etcdmaint, etcd):
+    said = etcdmaint("storage", "get", f"--file={etcd.file}", "cm/x", "-nencrypted", "--history")
+    assert (said.code, "--encryption-config" in said.err) == (13, True)
+
+
+def test_a_failed_backup_is_named_beside_the_choices(etcdmaint, etcd, tmp_path):
+    for number, content in enumerate([etcd.file.read_bytes()] * 2 + [b""]):
+        (tmp_path / f"etcd-snapshot-node-{number}").write_bytes(content)
+    said = etcdmaint("storage", "export", f"--file={tmp_path}", "-A")
+    assert (said.code, "etcd-snapshot-node-2 is no database" in said.err) == (2, True)
+
+
+def test_the_objects_of_openshift_itself_are_not_lost_in_silence(etcdmaint, tmp_path):
+    with EtcdCluster(tmp_path / "etcd", size=1) as cluster:
+        for key, kind in {
+            b"/kubernetes.io/configmaps/shop/x": "ConfigMap",
+            b"/kubernetes.io/podsecuritypolicy/x": "PodSecurityPolicy",
+            b"/openshift.io/routes/other/x": "Route",
+            b"/openshift.io/routes/shop/x": "Route",
+        }.items():
+            cluster.members[0].gateway.put(key, stored(kind))
+        cluster.etcdctl("snapshot", "save", str(tmp_path / "snapshot.db"))
+        for source in (f"--file={tmp_path}/snapshot.db", endpoints(cluster)):
+            said = etcdmaint("storage", "export", source, "-nshop", "--force")
+            assert (said.code, names(said)) == (11, "x"), said.err
+            assert "/openshift.io/routes/shop/x: " in said.err
+            assert "other" not in said.err
+            assert etcdmaint("storage", "export", source, "-nshop", "cm").code == 0

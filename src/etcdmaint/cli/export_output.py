@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 from collections import Counter
 from pathlib import Path
 
@@ -108,6 +109,14 @@ def report_written(export: Export, revision: int) -> None:
     locations = export.locations
     counts = Counter(named(at.group, at.resource) for at in locations)
     console.print_note(f"exported from revision {revision}: {_counted(counts)}")
+    if export.empty:
+        console.print_note(f"found nothing for: {', '.join(export.empty)}")
+    for at in sorted(export.terminating):
+        name = f"{at.resource}/{at.name}"
+        console.print_note(
+            f"{name} was being deleted, so some of its objects may be missing: use "
+            f"--before-deletion={shlex.quote(name)}, or an older snapshot"
+        )
     if any((at.group, at.resource) == DEFINITIONS and at.name in counts for at in locations):
         console.print_note(
             "applying also resets the CRDs to that revision. If the cluster lacks them, apply twice"

@@ -115,13 +115,14 @@ def _in_directory(folder: Path, entry: str | None, limit: int, note: Note) -> tu
             damaged = damaged or bool(search.faults)
             problems += [f"{_joined(str(path), at)} {why}" for at, why in search.skipped.items()]
             problems += [f"{path} cannot be read: {why}" for why in search.faults.values()]
-            if not (search.faults or search.skipped) and re.search(r"(^|\.)db$", path.name):
+            # k3s has metadata under the name of a snapshot, and kOps in _etcd_backup.meta.
+            named_so = r"(^|\.)db$" if size else r"(^|\.)db$|snapshot|backup"
+            if not (search.faults or search.skipped) and re.search(named_so, path.name):
                 # It may be the newest backup, which has failed.
                 problems.append(f"{path} is no database of etcd, or its first pages are damaged")
-    chosen = _chosen(str(folder), list(places), entry, problems, damaged=damaged)
-    for text in problems:
+    for text in problems if places else ():
         note(text)
-    return places[chosen]
+    return places[_chosen(str(folder), list(places), entry, problems, damaged=damaged)]
 
 
 def _files(folder: Path, problems: list[str]) -> Iterator[Path]:

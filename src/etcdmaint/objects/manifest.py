@@ -15,7 +15,7 @@ from etcdmaint.objects.paths import Document, part, take
 
 # Not ownerReferences: a restored owner has a new UID, so the garbage collector would delete the object.
 _METADATA: Final = (
-    *("name", "namespace", "labels", "annotations", "finalizers"),
+    *("name", "generateName", "namespace", "labels", "annotations", "finalizers"),
     unknown_fields.MARKER,
 )
 _ANNOTATIONS: Final = (

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
 from etcdmaint.compression.frame import FrameError
@@ -22,6 +22,7 @@ from etcdmaint.objects.labels import LabelCondition
 from etcdmaint.objects.manifest import to_manifest
 from etcdmaint.objects.paths import Document, part
 from etcdmaint.objects.restoring import DEFINITIONS, NAMESPACES, RUNTIME_STATE, Omission
+from etcdmaint.storage.prefixes import OPENSHIFT_ROOTS
 
 Plaintext = Callable[[bytes, bytes], bytes]
 """Decrypts and decompresses a value, given its key. Raises FrameError and EncryptionError."""
@@ -66,7 +67,8 @@ class Export:
     """Takes the keys of one revision in any order; call `finish` after the last.
 
     `omitted` counts objects by reason and resource. `failures` has the error of each key that could not be
-    exported whole. `missing` are the named objects that were not found.
+    exported whole. `missing` are the named objects that were not found. `terminating` are the Namespaces
+    and CRDs whose deletion had begun.
     """
 
     def __init__(
@@ -77,6 +79,10 @@ class Export:
         self.omitted: defaultdict[Omission, Counter[str]] = defaultdict(Counter)
         self.failures: dict[bytes, Exception] = {}
         self.missing = {each for each in selection.targets if each.name}
+        self.terminating: set[Location] = set()
+        self.roots = OPENSHIFT_ROOTS if keyspace.root == OPENSHIFT_ROOTS[0] else (keyspace.root,)
+        self._found_resources: set[tuple[str, str]] = set()
+        self._found_namespaces: set[str] = set()
         self._plaintext = plaintext
         # As JSON text, which takes a fraction of the memory of the decoded objects.
         self._manifests: dict[Location, str] = {}
@@ -92,6 +98,8 @@ class Export:
             if (at.group, at.resource) in (NAMESPACES, DEFINITIONS):
                 self._dependencies[at] = entry
             if self.selection.covers(at):
+                self._found_resources.add((at.group, at.resource))
+                self._found_namespaces.add(at.namespace)
                 with self._recording_failure(entry):
                     if reason := self._consider(at, entry):
                         self.omitted[reason][named(at.group, at.resource)] += 1
@@ -99,8 +107,15 @@ class Export:
     def finish(self) -> None:
         """Read the CRDs of what was collected, and add the dependencies. Raises KmsUnavailable."""
         needed = {Location(*DEFINITIONS, "", f"{at.resource}.{at.group}") for at in self._manifests}
+        namespaces = {Location(*NAMESPACES, "", at.namespace) for at in self._manifests}
+        for at in self._dependencies.keys() & {*needed, *namespaces, *self._manifests}:
+            # It is a failure only if the export needs the object.
+            with suppress(*_UNREADABLE):
+                document = self._decode(self._dependencies[at]).document
+                if part(document, "metadata").get("deletionTimestamp"):
+                    self.terminating.add(at)
         if self.selection.dependencies:
-            needed |= {Location(*NAMESPACES, "", at.namespace) for at in self._manifests}
+            needed |= namespaces
         for at in needed & self._dependencies.keys():
             entry = self._dependencies[at]
             with self._recording_failure(entry):
@@ -111,6 +126,16 @@ class Export:
                         self._plain_status.add((resource, f"{group}/{version['name']}"))
                 if self.selection.dependencies:
                     self._manifests[at] = json.dumps(manifest)
+
+    @property
+    def empty(self) -> list[str]:
+        """The selected resources and namespaces in which no object was found, perhaps by a typing error."""
+        resources = {(at.group, at.resource) for at in self.selection.targets if not at.name}
+        namespaces = set(self.selection.namespaces) - self._found_namespaces
+        return [
+            *(named(*each) for each in sorted(resources - self._found_resources)),
+            *(f"namespace {each}" for each in sorted(namespaces)),
+        ]
 
     @property
     def locations(self) -> list[Location]:
@@ -126,9 +151,9 @@ class Export:
 
     def _locate(self, entry: KeyValue) -> Location | None:
         """Also locate an object of a resource that is not known, so that it is not skipped in silence."""
-        root = self.keyspace.root
-        if (at := self.keyspace.locate(entry.key)) or not entry.key.startswith(root):
+        if (at := self.keyspace.locate(entry.key)) or not entry.key.startswith(self.roots):
             return at
+        root = next(filter(entry.key.startswith, self.roots))
         resource, *rest = entry.key[len(root) :].decode("utf-8", "surrogateescape").split("/")
         found = identify(entry.value)
         if rest and (found.kind or found.content in (Content.FRAME, Content.ENCRYPTED)):

@@ -18,7 +18,7 @@ def prefixes_of(export: Export) -> tuple[bytes, ...]:
     """Return the prefixes of the selected resources and of their dependencies."""
     resources = [(each.group, each.resource) for each in export.selection.targets]
     if not resources:
-        return (export.keyspace.root,)
+        return export.roots
     return tuple(export.keyspace.prefix(*each) for each in (NAMESPACES, DEFINITIONS, *resources))
 
 

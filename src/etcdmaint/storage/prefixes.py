@@ -26,6 +26,9 @@ _ENOUGH_OF_A_FILE = 5_000
 _API_VERSION = re.compile(rb'"apiVersion": ?"(?:([^"/]+)/)?v\d')
 _BINARY = {Content.PROTOBUF, Content.CBOR, Content.ENCRYPTED, *FRAMED}
 
+OPENSHIFT_ROOTS = (b"/kubernetes.io/", b"/openshift.io/")
+"""Where OpenShift keeps the kinds of Kubernetes, and its own, such as Routes."""
+
 
 def prefix_of(entry: KeyValue) -> bytes | None:
     """Return the prefix of the Kubernetes object in this entry, or None if it holds no such object."""
@@ -41,7 +44,8 @@ def prefix_of(entry: KeyValue) -> bytes | None:
         # /kubernetes.io/pods/a/b could also be a custom resource of the group kubernetes.io.
         if BUILT_IN.get(at.resource) == (at.group, at.resource):
             return root
-        found.append(root)
+        if root != b"/" or not entry.key.startswith(OPENSHIFT_ROOTS):
+            found.append(root)
     return found[-1] if found else None
 
 

@@ -32,6 +32,7 @@ from etcdmaint.objects.restoring import apply_order, omissions
             ),
             "spec: {clusterIP: 10.0.0.10}",
         ),
+        ("ConfigMap", "metadata: {generateName: a-}", "metadata: {generateName: a-}"),
         ("Service", "spec: {ports: [{nodePort: 31000}]}", "spec: {ports: [{nodePort: 31000}]}"),
         ("PersistentVolume", "spec: {claimRef: {name: a, uid: u}}", "spec: {claimRef: {name: a}}"),
         (

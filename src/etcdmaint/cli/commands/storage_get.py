@@ -215,8 +215,8 @@ async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str |
         decoded = decoder.decode(kv.value, key)
         items.append(replace(_item(kv, shown(key)), object=decoded.object))
         codes.add(decoded.exit_code)
-        if decoded.warning:
-            console.print_note(f"revision {kv.mod_revision}: {decoded.warning}")
+        if note := decoded.fault or decoded.warning:
+            console.print_note(f"revision {kv.mod_revision}: {note}")
         size += len(kv.value)
         if size > _MOST_BYTES:
             console.print_note(
