@@ -6,6 +6,7 @@ import base64
 import json
 import os
 import random
+import struct
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -14,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from etcdmaint.errors import InvalidInput
+from etcdmaint.etcd.bolt import PAGE, _fnv, meta_pages
 from etcdmaint.etcd.database_file import DatabaseFile
 from etcdmaint.etcd.types import AlarmKind, KeyValue
 from tests.controlplane import build
@@ -325,3 +327,31 @@ def test_a_file_and_an_etcd_are_not_both_meant(files: Files, etcdmaint: CommandL
     said = etcdmaint("storage", "scan", f"--file={files.db}", "--endpoints=127.0.0.1:1")
     assert said.code == 2
     assert "--endpoints cannot be given beside --file" in one_sentence(said)
+
+
+@pytest.mark.parametrize("form", ["short", "long", "twice", "leaf"])
+def test_a_list_of_free_pages_is_judged_as_etcdutl_does(files, tmp_path, monkeypatch, form):
+    """Today's etcd writes no such list on Linux, so one is added: of the pages that nothing reads."""
+    data, pread = bytearray(files.snapshot.read_bytes()[:-32]), os.pread
+    meta = max(meta_pages(lambda size, at: data[at : at + size]))
+    size, free = meta.page_size, set(range(2, meta.end))
+
+    def recording(descriptor, length, at):
+        free.difference_update(range(at // size, (at + length) // size))
+        return pread(descriptor, length, at)
+
+    (path := tmp_path / "db").write_bytes(data)
+    with DatabaseFile.open(path) as file, monkeypatch.context() as patch:
+        patch.setattr(os, "pread", recording)
+        assert file.damage() == ""
+    listed = {"long": [len(free)], "twice": [min(free)]}.get(form, []) + sorted(free)
+    count = 0xFFFF if form == "long" else len(listed)
+    header = PAGE.pack(meta.end, 2 if form == "leaf" else 16, count, 7)
+    data += (header + struct.pack(f"<{len(listed)}Q", *listed)).ljust(8 * size, b"\0")
+    struct.pack_into("<2Q", data, 48, meta.end, meta.end + 8)
+    struct.pack_into("<Q", data, 72, _fnv(data[16:72]))
+    path.write_bytes(data)
+    command = [build.program("etcdutl"), "snapshot", "status", path]
+    refused = subprocess.run(command, capture_output=True, check=False, timeout=60).returncode != 0
+    with DatabaseFile.open(path) as file:
+        assert bool(file.damage()) == refused == (form in ("twice", "leaf"))

@@ -8,7 +8,8 @@ from typing import Final, NamedTuple
 
 PAGE: Final = struct.Struct("<QHHI")
 """A page's number, its kind, its number of elements, and how many following pages belong to it."""
-BRANCH, LEAF = 1, 2
+BRANCH, LEAF, FREE_LIST = 1, 2, 16
+NO_FREE_LIST: Final = (1 << 64) - 1
 LEAF_ELEMENT: Final = struct.Struct("<4I")
 """Flags, the distance to the key, and the sizes of the key and the value."""
 IS_BUCKET: Final = 1
@@ -29,12 +30,13 @@ class DamagedPage(Exception):
 
 
 class MetaPage(NamedTuple):
-    """Where the tree was after a transaction. `root` and `end` count pages, `offset` bytes."""
+    """Where the tree was after a transaction. `offset` counts bytes, other positions count pages."""
 
     transaction: int
     page_size: int
     root: int
     end: int
+    free_list: int
     offset: int
 
 
@@ -45,10 +47,10 @@ def meta_pages(read: Callable[[int, int], bytes]) -> list[MetaPage]:
         data = read(_META_PAGE.size, offset + PAGE.size)
         if len(data) < _META_PAGE.size:
             continue
-        magic, version, size, _, root, _, _, end, number, checksum = _META_PAGE.unpack(data)
+        magic, version, size, _, root, _, free, end, number, checksum = _META_PAGE.unpack(data)
         intact = (magic, version) == (_MAGIC, _VERSION) and checksum == _fnv(data[:-8])
         if intact and size and offset in (0, size):
-            found.append(MetaPage(number, size, root, end, offset))
+            found.append(MetaPage(number, size, root, end, free, offset))
     return found
 
 

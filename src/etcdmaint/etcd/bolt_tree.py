@@ -11,7 +11,16 @@ import struct
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from etcdmaint.etcd.bolt import BRANCH, IS_BUCKET, LEAF, PAGE, DamagedPage, children, elements
+from etcdmaint.etcd.bolt import (
+    BRANCH,
+    FREE_LIST,
+    IS_BUCKET,
+    LEAF,
+    PAGE,
+    DamagedPage,
+    children,
+    elements,
+)
 
 Leaf = tuple[int, int, bytes]
 """A leaf's offset in the file, its number of elements, and its bytes."""
@@ -60,6 +69,26 @@ class BoltTree:
     def leaves_among(self, numbers: Iterable[int]) -> Iterator[Leaf]:
         """Yield those of these pages that are leaves, the last first, whether or not they are in the tree."""
         return self._walk(list(numbers), linked=False)
+
+    def is_free_list(self, number: int) -> bool:
+        """Whether this page lists other pages of the file, each once. etcd overwrites what it lists."""
+        offset, listed = number * self.page_size, bytearray(self.end)
+        try:
+            found, kind, count, more = PAGE.unpack(os.pread(self.descriptor, PAGE.size, offset))
+            if (found, kind) != (number, FREE_LIST) or number + more >= self.end:
+                return False
+            page = os.pread(self.descriptor, (1 + more) * self.page_size, offset)
+            entries = struct.iter_unpack("<Q", page[PAGE.size :])
+            if count == 0xFFFF:
+                (count,) = next(entries)
+            for _ in range(count):
+                (free,) = next(entries)
+                if listed[free] or free in (0, 1, self.root) or number <= free <= number + more:
+                    return False
+                listed[free] = 1
+        except (IndexError, OSError, OverflowError, StopIteration, struct.error):
+            return False
+        return True
 
     def _walk(self, left: list[int], *, linked: bool = True) -> Iterator[Leaf]:
         descriptor, page_size, end = self.descriptor, self.page_size, self.end

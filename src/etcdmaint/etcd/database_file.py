@@ -18,7 +18,7 @@ from typing import Final, Self
 from google.protobuf.message import DecodeError
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.bolt import DamagedPage, elements, meta_pages
+from etcdmaint.etcd.bolt import NO_FREE_LIST, DamagedPage, elements, meta_pages
 from etcdmaint.etcd.bolt_tree import BoltTree, Leaf
 from etcdmaint.etcd.messages import alarms_of
 from etcdmaint.etcd.mvcc import Revisions as Revisions
@@ -61,6 +61,7 @@ class DatabaseFile:
     archive_fault: str = ""
     _read_whole: bool = False
     _damage: str | None = None
+    _free_list: int = NO_FREE_LIST
 
     @classmethod
     def open(cls, path: Path) -> Self:
@@ -123,7 +124,8 @@ class DatabaseFile:
                 for _ in self.revisions(()):
                     pass
             self.other_buckets()
-            faults = (self.archive_fault, self.fault(), self.checksum_fault())
+            pages = self.fault() or self._free_list_fault()
+            faults = (self.archive_fault, pages, self.checksum_fault())
             self._damage = "; ".join(filter(None, faults))
         return self._damage
 
@@ -184,6 +186,11 @@ class DatabaseFile:
             return ""
         return "the checksum of the snapshot does not match: it was changed, or not copied whole"
 
+    def _free_list_fault(self) -> str:
+        if self._free_list == NO_FREE_LIST or self._tree().is_free_list(self._free_list):
+            return ""
+        return "the list of free pages is damaged: an etcd that uses the file may overwrite data"
+
     def _read(self, size: int, offset: int) -> bytes:
         """What the disk still gives."""
         try:
@@ -223,7 +230,7 @@ class DatabaseFile:
                 FIELD,
                 f"{self.name} is no database or snapshot of etcd, or its first pages are damaged",
             )
-        self._transaction, self._page_size, self._root, self._end, _ = max(metas)
+        self._transaction, self._page_size, self._root, self._end, self._free_list, _ = max(metas)
         # They take turns: without the newer one, the latest transaction is missing.
         self._lost_metas = {0, self._page_size} - {offset for *_, offset in metas}
         names = self._tree().buckets().keys()
