@@ -42,3 +42,11 @@ def test_a_merge_may_neither_override_a_field_nor_merge_a_scalar(library, rest):
         library.load(file)
     with pytest.raises(InvalidInput):
         load(file)
+
+
+@pytest.mark.parametrize(
+    "size", ["0100", "0o200", "0x4fF", "+0b1000000", "089", "1_000", "'0100'", "1e3"]
+)
+def test_a_number_has_the_same_value_in_every_base(library, size):
+    file = HEAD + f"- {{resources: [pods], algorithm: Deflate, minSize: {size}}}\n".encode()
+    assert load(file).rule_for("", "pods").min_size == library.load(file, RESOURCES).min_sizes[0]

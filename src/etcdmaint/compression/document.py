@@ -28,6 +28,9 @@ _SEXAGESIMAL = re.compile(r"[-+]?[0-9][0-9_]*(?::[0-5]?[0-9])+(?:\.[0-9_]*)?")
 _GO_BOOLEANS = frozenset("yYnN")
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _GO_NUMBER = re.compile(r"[-+]?(?:0o[0-7]+|(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?)")
+_GO_INTEGER = re.compile(
+    r"[-+]?((?P<octal>0[0-7]+)|(?P<prefixed>0(b[01]+|o[0-7]+|x[0-9a-fA-F]+))|[0-9]+)"
+)
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -136,13 +139,21 @@ class Field:
         """A whole number of 32 bits; None where it is absent or something else."""
         if self.absent:
             return None
-        node = self.node
-        if isinstance(node, yaml.ScalarNode) and node.tag == f"{_TAG}int" and not _is_text(node):
-            value = node.value.replace("_", "")
-            if re.fullmatch(r"[-+]?(0|[1-9][0-9]{0,9})", value) and -(2**31) <= int(value) < 2**31:
-                return int(value)
+        if (value := self.bare_integer) is not None and -(2**31) <= value < 2**31:
+            return value
         problems.add(self, "must be a whole number")
         return None
+
+    @property
+    def bare_integer(self) -> int | None:
+        """The value of an unquoted integer in any base that Go reads, or else None. 0100 is octal."""
+        node = self.node
+        if not isinstance(node, yaml.ScalarNode) or _is_text(node):
+            return None
+        found = _GO_INTEGER.fullmatch(node.value.replace("_", ""))
+        if found is None or len(found[0]) > 64:
+            return None
+        return int(found[0], 8 if found["octal"] else 0 if found["prefixed"] else 10)
 
     def _below(self, name: str) -> str:
         return f"{self.path}.{name}" if self.path else name

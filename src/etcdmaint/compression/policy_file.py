@@ -218,12 +218,11 @@ class PolicyReader:
             (":int", ":float", ":str")
         ):
             self.problems.add(at, "must be a number of bytes, such as 512 or 1Ki")
-        elif node.tag.endswith(":int") and re.match(r"[-+]?0.", node.value):
-            # YAML reads octal here, a person does not.
-            self.problems.add(at, "must be a decimal number without leading zeros")
         else:
             try:
-                size = parse_quantity(node.value)
+                size = parse_quantity(
+                    node.value if at.bare_integer is None else str(at.bare_integer)
+                )
             except InvalidInput as error:
                 self.problems.add(at, error.fault)
             else:

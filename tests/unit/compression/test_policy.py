@@ -223,14 +223,6 @@ def test_on_write_finds_nothing_stale_in_either_direction() -> None:
     ("body", "field"),
     [
         (
-            "resources: [{resources: [pods], algorithm: None, minSize: 0100}]",
-            "resources[0].minSize",
-        ),
-        (
-            "resources: [{resources: [pods], algorithm: None, minSize: 0x400}]",
-            "resources[0].minSize",
-        ),
-        (
             "resources: [{resources: [pods], algorithm: None, minSize: 17:04}]",
             "resources[0].minSize",
         ),
@@ -246,7 +238,7 @@ def test_on_write_finds_nothing_stale_in_either_direction() -> None:
     ],
 )
 def test_what_a_reader_could_take_two_ways_is_refused(body: str, field: str) -> None:
-    """R109, A11: octal, sixties, subresources, half a wildcard, a merge."""
+    """R109, A11: sixties, subresources, half a wildcard, a merge."""
     assert field in [found.field for found in faults(body + "\n")]
 
 
