@@ -51,7 +51,7 @@ command as well as after it.
   the CAs of this machine.
 - Instead of the certificates' flags there is `--profile`, on a control-plane host; `--endpoints` may be
   given beside it. Where nothing says which etcd is meant, neither a flag nor a variable, a command that
-  only reads uses the one profile whose files the host has, and says so; `defrag`, `rescue` and
+  only reads uses the one profile whose files the host has, and says so; `defrag`, `rescue`, `protect` and
   `compact`, which change etcd, refuse to choose.
 - Instead of all of them there is `--connection`; `--kubeconfig` and `--context` say where the Kubernetes API
   is that has it. What the EtcdConnection says of metrics, volume, quota,

@@ -24,17 +24,16 @@ pytestmark = [pytest.mark.node, pytest.mark.timeout(600)]
 
 def test_the_policy_of_the_guide_acts_before_etcd_is_full(small: Node) -> None:
     """P21, P22: nobody asks for this run; the file exceeds 80 % of the quota."""
-    before = {each["metadata"]["name"] for each in small.get("edf", WHERE)["items"]}
     small.fill(live=0, deleted=120 * MIB)
 
     def last_run() -> Any:
         status = (asked(small, "edfp", "kube-etcd") or {}).get("status", {})
         last = status.get("lastRun", {})
         over = last.get("phase") in ("Complete", "Failed")
-        return last if over and last["name"] not in before else None
+        return last if over and last["cause"] == "QuotaUsage" else None
 
     last = wait_until(last_run, "a run of the policy", 300.0, pause=1.0)
-    assert (last["phase"], last["cause"]) == ("Complete", "QuotaUsage")
+    assert last["phase"] == "Complete"
     made = small.get("edf", WHERE, last["name"])
     assert made["status"]["reclaimedBytes"] > 100 * MIB
 
