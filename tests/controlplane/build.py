@@ -136,7 +136,9 @@ def _build(
         f"{_duration(wanted.cold_seconds)} on two cores, less if its modules are cached"
     )
     try:
-        command = [str(go.ensure(say)), "build", *flags, "-o", str(fresh), wanted.package]
+        # -ldflags replaces that of GOFLAGS. -w changes no code, so it is not part of the cache's key.
+        link = f"-ldflags=-w {wanted.ldflags}"
+        command = [str(go.ensure(say)), "build", *flags, link, "-o", str(fresh), wanted.package]
         code = _run(command, wanted, log, say)
         if code != 0:
             tail = "\n".join(log.read_text(errors="replace").splitlines()[-20:])

@@ -78,7 +78,7 @@ def environment() -> dict[str, str]:
     env |= {
         "CGO_ENABLED": "0",
         # Quicker builds of the same code: no tables for debuggers, and fewer garbage collections.
-        "GOFLAGS": "-mod=readonly -gcflags=all=-dwarf=false",
+        "GOFLAGS": "-mod=readonly -gcflags=all=-dwarf=false -ldflags=-w",
         "GOGC": "400",
         "GOMEMLIMIT": "3GiB",
         "GOTOOLCHAIN": "local",
