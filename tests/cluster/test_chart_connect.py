@@ -30,7 +30,9 @@ def host_files(pod):
     for volume in pod["volumes"]:
         if host := volume.get("hostPath"):
             mount = mounts[volume["name"]]
-            assert (host["type"], mount["readOnly"]) == ("File", True)
+            # The kubelet of Talos cannot see these, and would refuse any type.
+            kind = None if host["path"] in PROFILES["talos"]["files"] else "File"
+            assert (host.get("type"), mount["readOnly"]) == (kind, True)
             assert mount["mountPath"] == f"/host{host['path']}"
             found.append(host["path"])
     return found
@@ -52,6 +54,12 @@ def test_only_the_two_jobs_touch_the_host_and_get_only_a_clients_key(
         if each["kind"].endswith("Job") and each["metadata"]["namespace"] == "kube-system":
             path = f"/apis/batch/v1/namespaces/kube-system/{each['kind'].lower()}s"
             control_plane.api.request("POST", f"{path}?dryRun=All&fieldValidation=Strict", each)
+
+
+def test_on_talos_the_folder_with_the_key_of_the_ca_cannot_be_mounted(tmp_path):
+    found = rendered(tmp_path, "--set=connect.profile=talos,connect.files={/system/secrets/etcd}")
+    (pod,) = pods(of_kind(found, "CronJob"))
+    assert pod["volumes"][-1]["hostPath"] == {"path": "/system/secrets/etcd", "type": "File"}
 
 
 def test_the_cron_job_may_write_only_the_two_secrets(tmp_path):

@@ -44,6 +44,8 @@ rke2:
 talos:
   role: control-plane
   securityContext: {runAsUser: 60, runAsGroup: 60}
+  # Its kubelet runs in a container without /system, where the check of a hostPath's type fails.
+  hiddenFromKubelet: true
   ports: [2383]
   files:
   - /system/secrets/etcd/ca.crt

@@ -85,7 +85,11 @@ spec:
     emptyDir: {medium: Memory}
   {{- range $index, $file := $files }}
   - name: host-{{ $index }}
-    hostPath: {path: {{ quote $file }}, type: File}
+    hostPath:
+      path: {{ quote $file }}
+      {{- if not (and $profile.hiddenFromKubelet (has $file $profile.files)) }}
+      type: File
+      {{- end }}
   {{- end }}
 {{- end -}}
 {{- end -}}
