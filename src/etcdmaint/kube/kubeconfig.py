@@ -72,7 +72,7 @@ class ExecConfig(_Section):
     env: tuple[_Variable, ...] = ()
     install_hint: str = Field("", alias="installHint")
     provide_cluster_info: bool = Field(False, alias="provideClusterInfo")
-    interactive_mode: Literal["Never", "IfAvailable", "Always"] = Field(
+    interactive_mode: Literal["Never", "IfAvailable", "Always", ""] = Field(
         "IfAvailable", alias="interactiveMode"
     )
 
@@ -167,11 +167,22 @@ def read_context(files: Sequence[Path], name: str = "") -> KubeContext:
     return KubeContext(name, cluster, user, context.namespace or "default")
 
 
+class _Loader(yaml.SafeLoader):
+    """Reads dates and `=` as text, as kubectl does."""
+
+
+for _tag in ("timestamp", "value"):
+    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", lambda _, node: node.value)
+
+
 def _read(file: Path) -> dict[str, Any]:
     data = read_whole(file, field="", name=str(file))
     try:
-        # YAML has no tabs for indentation, which JSON may have.
-        document = yaml.safe_load(data.expandtabs() if data.startswith(b"{") else data)
+        try:
+            document = _Loader(data).get_single_data()
+        except yaml.scanner.ScannerError:
+            # kubectl accepts tabs around a value, and in JSON.
+            document = _Loader(data.expandtabs()).get_single_data()
     except (yaml.YAMLError, RecursionError, ValueError):
         raise InvalidInput("", f"{file} cannot be read: it is no YAML") from None
     if not isinstance(document, dict | None):
