@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 
-from etcdmaint.defrag.controllers import renew_deadline_of
 from etcdmaint.defrag.probes import host_probes
 from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.etcd.endpoint import Endpoint
@@ -125,9 +124,8 @@ def _named_events(member: Settings) -> bool:
 def _probes(host: HostConfiguration, member: Settings, endpoints: Sequence[Endpoint]) -> Probes:
     if not member.flags and not all(each.is_local for each in endpoints):
         return Probes()
-    deadline = renew_deadline_of(host.controller_manager.flags)
     if host.profile.one_process or host.profile.pid_files:
-        return Probes(found=(), api_server=True, renew_deadline=deadline)
+        return Probes(found=(), api_server=True, renew_deadline=host.renew_deadline)
     try:
         found = host_probes(host.pods, [each.url for each in member.client_urls])
     except (AttributeError, TypeError, ValueError):

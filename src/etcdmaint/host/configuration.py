@@ -17,6 +17,7 @@ from etcdmaint.api.containers import (
     words_of,
 )
 from etcdmaint.api.objects import part_of
+from etcdmaint.defrag.controllers import renew_deadline_of
 from etcdmaint.host.profiles import Profile
 from etcdmaint.host.root import HostRoot
 from etcdmaint.host.settings import Settings
@@ -24,6 +25,14 @@ from etcdmaint.host.static_pods import SUFFIXES
 
 _ASSIGNMENT = re.compile(r"""\s*(?:export\s+)?(\w+)\s*=\s*(["']?)(.*?)\2\s*""")
 _KUBERNETES = ("kube-apiserver", "kube-controller-manager")
+_K3S_ELECTIONS = {
+    "kube-controller-manager": "disable-controller-manager",
+    "kube-scheduler": "disable-scheduler",
+    "kube-cloud-controller-manager": "disable-cloud-controller",
+}
+"""Each of these ends k3s when it loses its Lease, unless that setting turns it off."""
+_K3S_OWN_DEADLINE = 30.0
+"""The default of k3s's own controllers, from rancher/wrangler's pkg/leader."""
 
 
 class HostConfiguration:
@@ -36,7 +45,7 @@ class HostConfiguration:
         self.pods: list[Json] = []
         self._programs: dict[str, Settings] = {}
         self._gateways: dict[str, str] = {}
-        server = self._server_config()
+        server = self._server = self._server_config()
         self.data_dir = PurePath(str(server.get("data-dir") or profile.data_dir))
         if profile.etcd_config:
             self._add_member(
@@ -71,9 +80,17 @@ class HostConfiguration:
         return replace(found, flags={**found.flags, **direct})
 
     @property
-    def controller_manager(self) -> Settings:
-        """The flags of kube-controller-manager."""
-        return self._programs.get("kube-controller-manager", Settings())
+    def renew_deadline(self) -> float:
+        """Seconds without an API server after which kube-controller-manager's process exits."""
+        if not self.profile.one_process:
+            return renew_deadline_of(
+                self._programs.get("kube-controller-manager", Settings()).flags
+            )
+        running = (
+            name for name, off in _K3S_ELECTIONS.items() if self._server.get(off) is not True
+        )
+        deadlines = (renew_deadline_of(_server_flags(self._server, name)) for name in running)
+        return min([_K3S_OWN_DEADLINE, *deadlines])
 
     def _add_member(self, member: Settings) -> None:
         if file := member.file("--config-file"):

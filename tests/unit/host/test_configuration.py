@@ -141,7 +141,25 @@ def test_k3s_is_found_by_its_configuration_and_drop_in_files(host):
     }
     host.write("/etc/rancher/k3s/config.yaml.d/1.yaml", more)
     cluster = known_place("k3s", host.root).cluster
-    assert (cluster.prefix, cluster.probes.renew_deadline, cluster.quota) == ("/a", 60, None)
+    assert (cluster.prefix, cluster.probes.renew_deadline, cluster.quota) == ("/a", 10, None)
+
+
+@pytest.mark.parametrize(
+    ("more", "seconds"),
+    [
+        ({}, 10),
+        ({"kube-cloud-controller-manager-arg": "--leader-elect-renew-deadline=20s"}, 20),
+        ({"disable-cloud-controller": True}, 30),
+    ],
+)
+def test_k3s_exits_at_the_shortest_of_its_deadlines(host, more, seconds):
+    host.certificates("/var/lib/rancher/k3s/server/tls/etcd", *RANCHER)
+    config = {
+        "kube-controller-manager-arg": ["leader-elect=false"],
+        "kube-scheduler-arg": ["leader-elect-renew-deadline=1m"],
+    }
+    host.write("/etc/rancher/k3s/config.yaml", config | more)
+    assert known_place("k3s", host.root).cluster.probes.renew_deadline == seconds
 
 
 @pytest.mark.parametrize(("program", "quota"), [("/bin/etcd", 7), ("/bin/other", None)])
