@@ -70,7 +70,7 @@ def test_a_busy_member_is_left_alone_and_one_that_died_is_not_asked_again(etcd, 
         killed = pool.submit(kill)
         said = run("defrag", "--all")
         killed.result()
-    assert "it is taken to have restarted" in text(said)
+    assert "no answer came, its file is no smaller" in text(said)
     assert json.loads(only.gateway.get_value(b"etcdmaint.io/turns"))["turns"][0]["presumed"]
     assert "it may have restarted" in text(run("defrag", "--all"))
     assert only.defrag_count() == 0

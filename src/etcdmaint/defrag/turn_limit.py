@@ -137,7 +137,10 @@ def predict(member_id: int, size: int, run: Sequence[Turn], kept: Sequence[Turn]
     By the turns of this run, else by those that were kept on this etcd, else by an assumption. Never less
     than what the member had when it restarted in a turn.
     """
-    telling = [turn.rate for turn in kept if turn.size >= TELLING_SIZE][-TELLING_TURNS:]
+    large = [turn for turn in kept if turn.size >= TELLING_SIZE]
+    usual = median([turn.rate for turn in large if not turn.restarted] or [ASSUMED_RATE])
+    # One that was cut short can show that etcd is slower than that, never that it is faster.
+    telling = [t.rate for t in large if not t.restarted or t.rate < usual][-TELLING_TURNS:]
     rate = 0.0
     if sum(turn.size for turn in run):
         rate = sum(turn.size for turn in run) / max(0.001, sum(turn.seconds for turn in run))
@@ -145,9 +148,24 @@ def predict(member_id: int, size: int, run: Sequence[Turn], kept: Sequence[Turn]
         rate = median(telling)
     seconds = size / (rate or ASSUMED_RATE)
     restart = restart_of(member_id, kept)
-    if restart is None:
-        return Prediction(seconds, assumed=not rate)
-    return Prediction(max(seconds, size / max(1.0, restart.rate)))
+    least = size / max(1.0, restart.rate) if restart else 0.0
+    return Prediction(max(seconds, least), assumed=not rate and seconds >= least)
+
+
+def counts_when_full(turn: Turn, probes: Probes, controllers: Controllers | None) -> bool:
+    """Whether a record still counts under NOSPACE, when skipping its member keeps etcd read-only."""
+    if not turn.restarted or (probes.found is None and controllers is None):
+        return True
+    if turn.presumed and turn.seconds < (probes.shortest.budget if probes.shortest else math.inf):
+        return False  # nobody saw the restart, and no probe explains one
+    # As on k3s: only the controllers' deadline explains it, and they have lost their Leases already.
+    by_controllers = (probes.api_server or controllers is not None) and not probes.found
+    return not (by_controllers and turn.seconds >= deadline_of(probes, controllers))
+
+
+def deadline_of(probes: Probes, stated: Controllers | None) -> float:
+    """Return the seconds after which the controllers beside a member exit."""
+    return stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE
 
 
 def budget_of(probes: Probes, max_turn: float | None, field: str) -> Budget:
@@ -185,7 +203,7 @@ def refusal(
     needed = RESERVE * prediction.seconds
     relax = "Relax the liveness probe for the time"
     if budget.source == CONTROLLERS:
-        relax = "Raise it together with the controllers' --leader-elect-renew-deadline"
+        relax = "Raise it together with the leader election deadline of every controller and the scheduler"
     remedy = (
         f"{relax}, give {field} another value, reduce what is in use, or "
         "defragment the member offline with etcdutl"
@@ -211,7 +229,7 @@ def restarted_message(seconds: float, size: int, *, presumed: bool = False) -> s
     what = f"it restarted {after}, so nothing was reclaimed"
     if presumed:
         what = (
-            f"it is taken to have restarted within {after}: no answer came, its file is no smaller, "
+            f"it may have restarted within {after}: no answer came, its file is no smaller, "
             "and its /metrics cannot be read"
         )
     return f"{what}. A file db.tmp.* of up to {format_bytes(size)} may be left beside its database: delete it"

@@ -20,13 +20,14 @@ from etcdmaint.defrag.record import MemberRow, Outcome, Severity
 from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.defrag.turn_limit import (
     LONG_FOR_API_SERVER,
-    RENEW_DEADLINE,
     TELLING_SIZE,
     TELLING_TURNS,
     Budget,
     Probes,
     Turn,
     budget_of,
+    counts_when_full,
+    deadline_of,
     predict,
     refusal,
     restart_of,
@@ -132,7 +133,8 @@ class Turns:
         kept, probes = await self._read_kept(), await self._probes(row.member_id)
         fields, budget = self._view.target.fields, self._budget(probes)
         if self._full:
-            kept = tuple(turn for turn in kept if not self._ended_by_controllers(turn, probes))
+            controllers = self._view.target.controllers
+            kept = tuple(turn for turn in kept if counts_when_full(turn, probes, controllers))
         prediction = predict(row.member_id, row.db_size_in_use_before or 0, self._own, kept)
         expected = prediction.seconds
         self._note_unchecked(observation, budget)
@@ -153,25 +155,11 @@ class Turns:
             await self._warn_of_controllers(observation, row, probes, expected)
         return replace(row, message=f"{row.message}; {prediction}"), expected
 
-    def _deadline(self, probes: Probes) -> float:
-        stated = self._view.target.controllers
-        return stated.renew_deadline if stated else probes.renew_deadline or RENEW_DEADLINE
-
-    def _ended_by_controllers(self, turn: Turn, probes: Probes) -> bool:
-        """Whether their deadline is the only known limit that explains a restart, as on k3s."""
-        stacked = probes.api_server or self._view.target.controllers is not None
-        return (
-            turn.restarted
-            and stacked
-            and not probes.found
-            and turn.seconds >= self._deadline(probes)
-        )
-
     async def _warn_of_controllers(
         self, observation: Observation, row: MemberRow, probes: Probes, expected: float
     ) -> None:
         target = self._view.target
-        stated, deadline = target.controllers, self._deadline(probes)
+        stated, deadline = target.controllers, deadline_of(probes, target.controllers)
         if expected < deadline:
             return
         if not (stated or probes.api_server):

@@ -13,11 +13,13 @@ from hypothesis import strategies as st
 
 from etcdmaint.defrag.turn_limit import (
     Budget,
+    Controllers,
     Prediction,
     Probe,
     Probes,
     Turn,
     budget_of,
+    counts_when_full,
     predict,
     refusal,
     restart_of,
@@ -93,6 +95,11 @@ SLOW = turn(400 * MB, 100.0)
         ([turn(100 * MB, 1.0)], [turn(500 * MB, 123.0, restarted=True)], 123, False),
         ([turn(100 * MB, 1.0)], [turn(500 * MB, 123.0, restarted=True, member_id=2)], 5, False),
         ([], [turn(50 * MB, 12.0, restarted=True)], 120, False),
+        # One that was cut short after a second has not shown 500 MB/s.
+        ([], [turn(500 * MB, 1.0, restarted=True, member_id=2)], 10, True),
+        ([], [turn(500 * MB, 1.0, restarted=True)], 10, True),
+        ([], [SLOW, turn(500 * MB, 20.0, restarted=True, member_id=2)], 125, False),
+        ([], [turn(500 * MB, 123.0, restarted=True, member_id=2)], 123, False),
     ],
 )
 def test_a_turn_is_predicted_from_the_turns_before_it(
@@ -212,3 +219,27 @@ class TestWhatIsKept:
         document = json.loads(encode([SLOW, SLOW]))
         document["turns"][0].update(fault)
         assert decode(json.dumps(document).encode()) == (SLOW,)
+
+
+RKE2 = Probes(found=(Probe(owner="Pod etcd", period=10, failures=8),), api_server=True)
+
+
+@pytest.mark.parametrize(
+    ("seconds", "presumed", "probes", "controllers", "counts"),
+    [
+        (2, True, RKE2, None, False),
+        (2, False, RKE2, None, True),
+        (80, True, RKE2, None, True),
+        (2, True, Probes(), None, True),
+        # k3s
+        (2, True, Probes(), Controllers(), False),
+        (2, False, Probes(), Controllers(), True),
+        (12, False, Probes(), Controllers(), False),
+    ],
+)
+def test_a_broken_connection_does_not_keep_a_full_etcd_read_only(
+    seconds, presumed, probes, controllers, counts
+):
+    """D34."""
+    earlier = replace(RESTART, seconds=seconds, presumed=presumed)
+    assert counts_when_full(earlier, probes, controllers) == counts
