@@ -356,3 +356,10 @@ def test_an_etcd_for_events_gets_its_own_connection(host, plane, tmp_path):
     said = host.connect()
     assert said.code == 0
     assert f"/events at {member.client_url} is not connected" in said.err
+
+
+def test_an_existing_connection_is_told_that_it_is_not_protected(host, plane):
+    assert "stays off" not in host.connect("--policy").err
+    change(plane, spec={"quotaProtection": None})
+    assert "quota protection stays off" in host.connect("--policy").err
+    assert "quotaProtection" not in plane.api.request("GET", CONNECTION)["spec"]

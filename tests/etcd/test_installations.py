@@ -129,6 +129,7 @@ def check_connections(row, said):
         parse(EtcdConnectionSpec, spec)
         assert spec["endpoints"] == [f"https://{node}:{port}" for node in NODES[: row.size]]
         assert spec["kubernetesStorage"] == {"prefix": row.prefix}
+    assert ("cannot read etcd's quota" in said.err) == ("quotaBackendBytes" in row.recorded)
     fields = ("metricsPort", "quotaBackendBytes", "maxTurn", "controlPlane", "volumeSize")
     assert {
         name: value for name, value in specs["kube-etcd"].items() if name in fields

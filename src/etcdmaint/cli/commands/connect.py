@@ -52,6 +52,10 @@ _PROTECTED = (
     "above 90% of the quota). If etcd is full, it drops all history. No live data is deleted; clients that "
     "read old revisions must list again. To turn this off, remove spec.quotaProtection."
 )
+_UNPROTECTED = (
+    "quota protection stays off for an existing connection. To turn it on, set spec.quotaProtection "
+    "to {earlyCompaction: true, rescue: true}"
+)
 
 Json = dict[str, Any]
 
@@ -234,6 +238,8 @@ async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: l
                     if each["kind"] == CONNECTION_KIND:
                         _tell(after, plan.facts, new=new)
                         warn_of_other_quota(after, plan.quota)
+                        if "quotaProtection" in each["spec"].keys() - after["spec"].keys():
+                            console.print_note(f"{after['metadata']['name']}: {_UNPROTECTED}")
             except Forbidden as error:
                 if plan is plans[0]:
                     raise
@@ -263,8 +269,14 @@ def _tell(made: Json, facts: ConnectionFacts, *, new: bool) -> None:
         console.print_note(_PROTECTED)
     if new and spec.get("controlPlane", {}).get("enforce"):
         console.print_note(
-            f"{name}: k3s exits when its API server stands still for {spec['controlPlane']['renewDeadline']}, "
-            "so a member that may need longer is skipped unless etcd is full: see spec.controlPlane"
+            f"{name}: k3s exits when its API server stands still for too long, so a member that may need more "
+            f"than {spec['controlPlane']['renewDeadline']} is skipped unless etcd is full: "
+            "see spec.controlPlane"
+        )
+    if "quotaBackendBytes" in facts.spec:
+        console.print_note(
+            f"{name}: the operator cannot read etcd's quota: when you change it, change "
+            "spec.quotaBackendBytes too"
         )
     for field, sentence in facts.unknown.items():
         if field not in spec:
