@@ -6,6 +6,7 @@ import asyncio
 import resource
 import socket
 import time
+from contextlib import ExitStack
 from pathlib import Path
 
 import grpc
@@ -20,6 +21,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.types import PutOp
 from etcdmaint.gateway.policy import PolicyFollower, ValueTransformer
+from etcdmaint.gateway.server import HANDSHAKES
 from etcdmaint.storage.gateway_keys import read_from
 from tests.controlplane.certificates import LOOPBACK
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -206,3 +208,19 @@ async def test_a_value_that_does_not_survive_compression_is_reported_in_etcd(
         assert values.request(b"/etcdserverpb.KV/Txn", write) == (write, 0)
         assert (await record(lambda each: each.damaged_at)).damaged_at["configmaps"] >= begun
         task.cancel()
+
+
+def test_sigterm_does_not_wait_for_the_connections_to_a_silent_member(
+    etcd_cluster_factory, tmp_path
+):
+    """G27: the kubelet starts the next gateway only when this one has ended."""
+    cluster = etcd_cluster_factory(size=1)
+    with GatewayProcess(tmp_path, cluster) as gateway, ExitStack() as cleanup:
+        member, port = cluster.leader(), Endpoint.parse(gateway.urls[0]).port
+        member.pause()
+        cleanup.callback(member.resume)
+        for _ in range(200):
+            cleanup.enter_context(socket.create_connection(("127.0.0.1", port)))
+        wait_until(lambda: gateway.metric("process_open_fds") > 200, "all are accepted")
+        gateway.server.stop()
+        assert gateway.server.log.read_text().count("no connection within") <= HANDSHAKES

@@ -18,7 +18,7 @@ from etcdmaint.compression.gateway_policy import (
     records_prefix,
 )
 from etcdmaint.compression.policy_file import REQUEST_HEADROOM_BYTES
-from etcdmaint.errors import LeaseNotFound
+from etcdmaint.errors import LeaseNotFound, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.handlers import compression_routes
@@ -26,7 +26,7 @@ from etcdmaint.handlers.compression_gateway import GatewayPublisher
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.kube.client import Forbidden, KubeApi
 from etcdmaint.kube.resources import LEASES, NAMESPACES
-from etcdmaint.storage.gateway_keys import read_keys
+from etcdmaint.storage.gateway_keys import read_keys, replace_policy
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.etcd.compacting import connect
@@ -413,3 +413,46 @@ async def test_an_etcd_that_is_almost_full_goes_on(
     async with await connect(etcd) as cluster:
         await Publisher(monkeypatch).publish(cluster, "configmaps")
     assert not door.post("/v3/maintenance/alarm", {"action": "GET"}).get("alarms")
+
+
+async def test_gateways_that_cannot_report_to_a_full_etcd_are_no_bypass(etcd, client, monkeypatch):
+    """G20: stopping would fill etcd again as soon as the alarm is disarmed."""
+    publisher, door = Publisher(monkeypatch), etcd.leader().gateway
+    await publisher.publish(client, "configmaps")
+    publisher.record(etcd, "a", 1)
+    door.put(f"{publisher.prefix}/configmaps/d/a".encode(), encode(b"x" * 4000))
+    publisher.routes["configmaps"] = Routes(1, 0, "it reads past", bypassed=True)
+    publisher.clock.time += CHECK_EVERY
+    alarm = {"memberID": str(etcd.leader().id), "alarm": "NOSPACE", "action": "ACTIVATE"}
+    door.post("/v3/maintenance/alarm", alarm)
+    try:
+        for reason in ("NotThroughGateways", "NoGateway"):
+            said, status = await publisher.publish(client, "configmaps")
+            assert (said.reason, status.compressed) == (reason, ("configmaps",))
+            assert said.message.startswith(
+                "gateways cannot report while etcd has the alarm NOSPACE"
+            )
+            door.delete(records_prefix(publisher.prefix) + b"a")
+    finally:
+        etcd.etcdctl("alarm", "disarm")
+    assert not (await publisher.publish(client, "configmaps"))[1].compressed
+
+
+@pytest.mark.parametrize(("fault", "written"), [(PermissionDenied, False), (RPCTimeout, True)])
+async def test_a_failed_write_leaves_its_lease_only_if_the_policy_may_have_it(
+    etcd, client, monkeypatch, fault, written
+):
+    """G17: the operator tries again and again, and these leases never expire."""
+    keys, txn, leases = await read_keys(client, Publisher(monkeypatch).prefix), MemberClient.txn, []
+
+    async def failing(self, compare, success):
+        leases.append(success[0].lease)
+        if written:
+            await txn(self, compare, success)
+        raise fault("it has failed")
+
+    monkeypatch.setattr(MemberClient, "txn", failing)
+    with pytest.raises(fault):
+        await replace_policy(client, keys, GatewayPolicy(b"", owner="ours"))
+    left = etcd.leader().gateway.post("/v3/lease/timetolive", {"ID": str(leases[0])})["TTL"]
+    assert (int(left) > 0) is written

@@ -46,11 +46,7 @@ def policy_flags(names: Iterable[str], gateway: str, present: Mapping[str, str])
     which connects every resource but _BUSY to the gateway.
     """
     servers = present.get("--etcd-servers", "https://127.0.0.1:2379")
-    overrides = dict(
-        each.split("#", 1)
-        for each in present.get("--etcd-servers-overrides", "").split(",")
-        if "#" in each
-    )
+    overrides = _overrides(present)
     for name in sorted(set(names)):
         plural, _, group = name.partition(".")
         if BUILT_IN.get(plural) == (group, plural):
@@ -62,13 +58,32 @@ def policy_flags(names: Iterable[str], gateway: str, present: Mapping[str, str])
     return [f"--etcd-servers={servers}", f"--etcd-servers-overrides={joined}"]
 
 
+def _overrides(flags: Mapping[str, str]) -> dict[str, str]:
+    entries = flags.get("--etcd-servers-overrides", "").split(",")
+    return dict(each.split("#", 1) for each in entries if "#" in each)
+
+
+def _warn_of_other_etcds(present: Mapping[str, str], flags: Sequence[str]) -> None:
+    """Warn where the new flags replace an override that may lead to another etcd."""
+    new = _overrides(dict(each.split("=", 1) for each in flags))
+    for name, urls in _overrides(present).items():
+        if urls not in (new[name], present.get("--etcd-servers", "").replace(",", ";")):
+            console.print_note(
+                f"the API server now stores {name.partition('/')[2]} at {urls}. Use these flags only if "
+                f"{new[name]} leads to the same etcd cluster, or it will not find those objects"
+            )
+
+
 def host_flags(names: Iterable[str], gateway: str) -> list[str]:
     """As `policy_flags`, for the API server of this host. Empty if its flags cannot be read."""
     from etcdmaint.host.api_server_manifest import flags_of
 
     for pod in read_pods(MANIFESTS):
         with suppress(KeyError, TypeError, ValueError):
-            return policy_flags(names, gateway, flags_of(pod))
+            present = flags_of(pod)
+            flags = policy_flags(names, gateway, present)
+            _warn_of_other_etcds(present, flags)
+            return flags
     return []
 
 

@@ -1,7 +1,7 @@
 """Gathers the messages of a stream, and bounds the memory that they take on a connection.
 
 A connection holds what fits into the windows of its streams, 4 MiB of messages that do not, and one that is
-larger still. A message that is not taken within a second stops counting, or one unread stream would hold up all
+larger still. A message that has not moved for a second stops counting, or one unread stream would hold up all
 others. That stream's window stays closed, so it holds two messages at most.
 """
 
@@ -23,13 +23,17 @@ STALLED_SECONDS: Final = 1.0
 
 @dataclass(slots=True, eq=False)
 class Reservation:
-    """What a message takes beyond the window of its stream; `allow` lets the peer send so many bytes."""
+    """What a message takes beyond the window of its stream; `allow` lets the peer send so many bytes.
+
+    The result of `progress` changes while the message arrives or leaves.
+    """
 
     size: int
     allow: Callable[[int], None]
     allowed: bool = False
     stalled: bool = False
     timer: asyncio.TimerHandle | None = None
+    progress: Callable[[], object] | None = None
 
 
 class Budget:
@@ -48,9 +52,11 @@ class Budget:
         """Bytes."""
         return self._small + self._large + self._stalled
 
-    def reserve(self, size: int, allow: Callable[[int], None]) -> Reservation:
+    def reserve(
+        self, size: int, allow: Callable[[int], None], progress: Callable[[], object] | None = None
+    ) -> Reservation:
         """Call `allow` once there is room for so many bytes, which may be now."""
-        room = Reservation(size, allow)
+        room = Reservation(size, allow, progress=progress)
         self._waiting.append(room)
         self._share_out()
         return room
@@ -69,7 +75,12 @@ class Budget:
             self._free(room)
         return room.size
 
-    def _stall(self, room: Reservation) -> None:
+    def _watch(self, room: Reservation, before: object = None) -> None:
+        if self._loop is None or room.progress is None:
+            return
+        if (now := room.progress()) != before:
+            room.timer = self._loop.call_later(STALLED_SECONDS, self._watch, room, now)
+            return
         room.stalled = True
         self._stalled += room.size
         self._free(room)
@@ -96,17 +107,35 @@ class Budget:
                 self._small += room.size
             self._waiting.remove(room)
             room.allowed = True
-            if self._loop is not None:
-                room.timer = self._loop.call_later(STALLED_SECONDS, self._stall, room)
+            self._watch(room)
             room.allow(room.size)
 
 
 class MessageReader:
-    """Gathers the messages that arrive on a stream, and has the peer send as much more as they need."""
+    """Gathers the messages that arrive on a stream, and has the peer send as much more as they need.
 
-    __slots__ = ("_budget", "_buffer", "_connection", "_held", "_need", "_room", "_stream")
+    They leave on the stream `onward`.
+    """
 
-    def __init__(self, connection: Http2Connection, stream: Stream, budget: Budget) -> None:
+    __slots__ = (
+        "_budget",
+        "_buffer",
+        "_connection",
+        "_held",
+        "_need",
+        "_onward",
+        "_room",
+        "_stream",
+    )
+
+    def __init__(
+        self,
+        connection: Http2Connection,
+        stream: Stream,
+        budget: Budget,
+        onward: Stream | None = None,
+    ) -> None:
+        self._onward = onward or stream
         self._connection = connection
         self._stream = stream
         self._budget = budget
@@ -136,7 +165,7 @@ class MessageReader:
                 missing = need - len(buffer) - self._stream.receive_window
                 if missing > 0:
                     grant = partial(self._connection.grant, self._stream)
-                    self._room = self._budget.reserve(missing, grant)
+                    self._room = self._budget.reserve(missing, grant, self._progress)
                 break
             # Most often nothing follows: a large message is not copied.
             rest = buffer[need:]
@@ -146,6 +175,9 @@ class MessageReader:
             buffer, self._need, self._room = rest, PREFIX, None
         self._buffer = buffer
         return found
+
+    def _progress(self) -> object:
+        return len(self._buffer), len(self._held), self._onward.turns
 
     def taken(self) -> None:
         """The oldest message has left: the peer may send as much again."""

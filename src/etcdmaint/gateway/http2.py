@@ -92,6 +92,8 @@ class Stream:
     closed: bool = False
     call: Any = None
     """What the connection's user keeps here."""
+    turns: int = 0
+    """How many pieces of data were sent, also empty ones."""
 
 
 class HeaderReader(BlockDecoder):
@@ -523,6 +525,7 @@ class Http2Connection(asyncio.Protocol):
         self, stream: Stream, payload: bytes | bytearray | memoryview, end: bool
     ) -> None:
         size = len(payload)
+        stream.turns += 1
         stream.send_window -= size
         self._window -= size
         if 0 < size <= _LARGEST_FRAME:

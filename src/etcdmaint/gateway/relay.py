@@ -79,9 +79,9 @@ class _Client(Http2Connection):
         path = dict(headers).get(b":path", b"")
         method = path.rpartition(b"/")[2].decode("ascii", "replace")
         call = stream.call = Call(path, method, headers, stream)
-        if path in REQUESTS:
-            call.requests = MessageReader(self, stream, self.budget)
         relay.member.begin(call)
+        if path in REQUESTS:
+            call.requests = MessageReader(self, stream, self.budget, call.member)
         if end:
             relay.member.send(call.member, (b"", True))
 
@@ -159,7 +159,7 @@ class _Member(Http2Connection):
         call.member = self.open(headers)
         call.member.call = call
         if call.path in ANSWERS:
-            call.answers = MessageReader(self, call.member, self.budget)
+            call.answers = MessageReader(self, call.member, self.budget, call.client)
 
     def on_headers(self, stream: Stream, headers: Headers, end: bool) -> None:
         """What comes before the messages, or after them."""

@@ -176,7 +176,9 @@ class Gateway:
         TlsTransport(secured, relay.client)
 
     async def _reach(self, relay: Relay, listener: Listener) -> None:
-        """Connect to the member, unless the client has gone."""
+        """Connect to the member, unless the client has gone or the gateway ends."""
+        if self._stop.is_set():
+            return
         if relay.closed.is_set():
             raise ConnectionError(relay.why)
         access, member = self._options.access(), listener.member

@@ -29,7 +29,7 @@ from etcdmaint.errors import InvalidInput, LeaseNotFound, MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import Compare, DeleteOp, prefix_end
-from etcdmaint.handlers.compression_routes import RouteChecker, read_records
+from etcdmaint.handlers.compression_routes import RouteChecker, read_records, reporting_fault
 from etcdmaint.kube.client import KubeApi
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.storage.frame_count import has_frames
@@ -112,6 +112,8 @@ class GatewayPublisher:
                 for each in await self._followers(cluster, written)
             ),
         )
+        if names and not status.gateways and (fault := await reporting_fault(cluster)):
+            return Condition(False, "NoGateway", fault), status
         faults = [each.fault for each in routes if each.fault]
         if unproven := [name for name in compress if name not in proven]:
             faults.append(f"gateways go on compressing {', '.join(unproven)}")

@@ -79,9 +79,18 @@ class RouteChecker:
         probes = partial(count_probes, cluster, self.prefix)
         try:
             prefix = Keyspace(self.prefix.encode()).prefix(*stored_resource(name))
-            return await check_routes(self._api, group, plural, prefix, probes)
+            found = await check_routes(self._api, group, plural, prefix, probes)
         except (InvalidInput, Forbidden) as error:
             return Routes(fault=str(error))
+        if found.bypassed and (fault := await reporting_fault(cluster)):
+            return replace(found, fault=fault, bypassed=False)
+        return found
+
+
+async def reporting_fault(cluster: ClusterClient) -> str:
+    """Return why etcd takes no record of any gateway, or "". Their silence then proves nothing."""
+    _, alarms = await ask_any(cluster, lambda member: member.alarms())
+    return f"gateways cannot report while etcd has the alarm {alarms[0].kind}" if alarms else ""
 
 
 async def read_records(cluster: ClusterClient, prefix: str) -> list[GatewayRecord]:

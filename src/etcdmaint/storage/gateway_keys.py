@@ -20,7 +20,7 @@ from etcdmaint.compression.gateway_policy import (
     records_prefix,
 )
 from etcdmaint.compression.resources import Keyspace, shown, stored_as
-from etcdmaint.errors import EtcdError, InvalidInput
+from etcdmaint.errors import EtcdError, InvalidInput, PermissionDenied
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import Compare, DeleteOp, KeyValue, PutOp, prefix_end
@@ -113,14 +113,23 @@ async def replace_policy(
     member, _ = await ask_any(cluster, lambda member: member.range(key, keys_only=True))
     lease = (await member.lease_grant(POLICY_SECONDS))[0] if policy else 0
     change = PutOp(key, policy.render(), lease=lease) if policy else DeleteOp(key)
-    answer = await member.txn([keys.unchanged], [change])
+    try:
+        answer = await member.txn([keys.unchanged], [change])
+    except PermissionDenied:
+        # After other errors the policy may have been written, and would go with its lease.
+        await _revoke(member, lease)
+        raise
     if answer.succeeded:
         # The lease of what is not a policy may have other keys.
         lease = keys.stored.lease if keys.stored and keys.policy.owner else 0
+    await _revoke(member, lease)
+    return answer.header.revision if answer.succeeded else None
+
+
+async def _revoke(member: MemberClient, lease: int) -> None:
     if lease:
         with suppress(EtcdError):
             await member.lease_revoke(lease)
-    return answer.header.revision if answer.succeeded else None
 
 
 async def stop_compressing(

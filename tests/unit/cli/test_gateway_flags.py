@@ -12,7 +12,7 @@ import yaml
 
 from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionStatus
 from etcdmaint.cli.commands.gateway_enable import _is_enabled
-from etcdmaint.cli.gateway_flags import policy_flags
+from etcdmaint.cli.gateway_flags import host_flags, policy_flags
 from etcdmaint.cli.gateway_object import GATEWAY_URL, GatewayObject, api_server_flags
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.kube.client import KubeApi
@@ -167,3 +167,26 @@ def test_enable_waits_for_its_own_resource_only(reason, message):
             {"status": {"conditions": [condition], "gateways": gateways}}
         )
         assert _is_enabled(name, status) is enabled
+
+
+@pytest.mark.parametrize(
+    ("servers", "events", "warned"),
+    [
+        (ETCD, EVENTS, True),
+        (GATEWAY_URL, EVENTS, True),
+        (ETCD, ETCD, False),
+        (ETCD, GATEWAY_URL, False),
+    ],
+)
+def test_flags_that_may_move_a_resource_to_another_etcd_come_with_a_warning(
+    tmp_path, monkeypatch, capsys, servers, events, warned
+):
+    """G21: large clusters keep Events, Leases or Pods in an etcd of their own."""
+    flags = [f"--etcd-servers={servers}", f"--etcd-servers-overrides=/events#{events}"]
+    pod = {"spec": {"containers": [{"command": ["kube-apiserver", *flags]}]}}
+    (tmp_path / "kube-apiserver.yaml").write_text(yaml.safe_dump(pod))
+    monkeypatch.setattr("etcdmaint.cli.gateway_flags.MANIFESTS", tmp_path)
+    assert host_flags(["configmaps"], GATEWAY_URL)
+    assert not capsys.readouterr().err
+    assert host_flags(["events"], GATEWAY_URL)
+    assert (events in capsys.readouterr().err) is warned

@@ -210,3 +210,35 @@ async def test_the_bandwidth_ping_of_grpc_go_is_answered_after_a_keepalive():
         while len(answers := wire.client.has(h2.events.PingAckReceived)) < 2:
             await wire.settle()
     assert [each.ping_data for each in answers] == pings[::-1]
+
+
+async def test_a_large_answer_keeps_others_waiting_for_as_long_as_it_moves(monkeypatch):
+    """G28: otherwise slow lists would add one whole answer to the memory each second."""
+    monkeypatch.setattr(buffering, "HELD", 100_000)
+    loop = asyncio.get_running_loop()
+    now = loop.time()
+    monkeypatch.setattr(loop, "time", lambda: now)
+    wire, large = await Wire().start(), event(500_000)
+
+    async def second_may_come():
+        nonlocal now
+        await wire.settle()
+        now += 1.1 * buffering.STALLED_SECONDS
+        await asyncio.sleep(0)
+        await wire.settle()
+        return wire.member.h2.local_flow_control_window(3) > 65_535
+
+    wire.client.auto_window = False
+    wire.client.h2.increment_flow_control_window(1 << 30)
+    for stream in (1, 3):
+        await wire.ask("Watch/Watch", b"", end=False)
+        wire.member.h2.send_headers(stream, ANSWERED)
+        await wire.upload(wire.member, stream, large[:10])
+    for part in (large[10:200_000], large[200_000:]):
+        await wire.upload(wire.member, 1, part)
+        assert not await second_may_come()
+    wire.client.h2.increment_flow_control_window(100_000, 1)
+    assert not await second_may_come()
+    # kube-apiserver asks for progress also on a watch that it does not read.
+    await wire.upload(wire.client, 1, message(b""))
+    assert await second_may_come()
