@@ -41,6 +41,7 @@ def main():
     options = parser.parse_args()
     config.load_kube_config()
     api, body = client.CoreV1Api(), {"metadata": {"name": f"{NAME}-{time.time_ns()}"}}
+    body["data"] = {"text": ""}  # an object that is created empty never gets a field manager
     watcher = Watcher(api.create_namespaced_config_map("default", body).metadata.resource_version)
     watcher.start()
     began = due = time.monotonic()
