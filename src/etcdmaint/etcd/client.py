@@ -299,6 +299,7 @@ class MemberClient(Caller):
         range_end: bytes = b"",
         *,
         start_revision: int = 0,
+        fragment: bool = False,
         timeout: float | None = None,
     ) -> AsyncIterator[AsyncIterator[WatchBatch]]:
         """Watch/Watch of a range as in `range`, from `start_revision` on (0: from now on).
@@ -306,9 +307,11 @@ class MemberClient(Caller):
         It ends with an exception or when its caller leaves, never silently: it requires a leader, so a
         member cut off from the others ends it with NoLeader. `timeout` is for the start; there is none
         afterwards. RevisionCompacted (from here or from the iteration) has the `compact_revision`; to start
-        again is the caller's part.
+        again is the caller's part. With `fragment`, etcd splits a batch at about 2 MiB, even inside a revision.
         """
-        wanted = pb.WatchCreateRequest(key=key, range_end=range_end, start_revision=start_revision)
+        wanted = pb.WatchCreateRequest(
+            key=key, range_end=range_end, start_revision=start_revision, fragment=fragment
+        )
         answers, _ = await self.open(
             _WATCH,
             pb.WatchRequest(create_request=wanted),
