@@ -46,6 +46,20 @@ def fill(cluster, key=lambda number: b"/service/batman/k%d" % (number % 3)):
     return acknowledged
 
 
+def fill_densely(cluster, key, size=400):
+    """Write small values, which leave few free pages, until etcd refuses; return the acknowledged keys."""
+    gateway, acknowledged = cluster.leader().gateway, set()
+    with contextlib.suppress(GatewayError):
+        for batch in range(2000):
+            keys = [key(batch, number) for number in range(48_000 // size)]
+            puts = [
+                {"requestPut": {"key": text(each), "value": text(b"x" * size)}} for each in keys
+            ]
+            gateway.post("/v3/kv/txn", {"success": puts})
+            acknowledged.update(keys)
+    return acknowledged
+
+
 def defragmentations(cluster):
     """When each began and ended, by the members' own logs."""
     spans = []

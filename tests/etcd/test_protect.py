@@ -5,10 +5,24 @@ import urllib.request
 
 import pytest
 
+from etcdmaint.clock import SystemClock
+from etcdmaint.defrag.run import Target, Timing
+from etcdmaint.health import versions
+from etcdmaint.protection.growth import Retention
+from etcdmaint.protection.progress import LoggedProgress
+from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
-from tests.etcd.compacting import compacted_to, read_key
-from tests.etcd.protecting import QUOTA, fill, heal_through, is_full, protect, wait_said
+from tests.etcd.compacting import compacted_to, connect, read_key
+from tests.etcd.protecting import (
+    QUOTA,
+    fill,
+    fill_densely,
+    heal_through,
+    is_full,
+    protect,
+    wait_said,
+)
 
 pytestmark = pytest.mark.etcd
 
@@ -43,7 +57,9 @@ def test_live_data_stops_every_copy_until_it_fits(etcd_cluster_factory):
     (member,) = cluster.members
     with protect(cluster) as first:
         wait_said(first, "The rescue is on")
-        written = fill(cluster, lambda number: b"/live/%d/%d" % (number % 2, number))
+        written = fill_densely(
+            cluster, lambda batch, n: b"/live/%d/%d-%d" % (n % 2, batch, n), 6000
+        )
         wait_said(first, "live data needs about")
     with protect(cluster) as restarted:
         wait_said(restarted, "live data needs about")
@@ -53,6 +69,41 @@ def test_live_data_stops_every_copy_until_it_fits(etcd_cluster_factory):
         cluster.etcdctl("del", "--prefix", "/live/0/")
         wait_said(restarted, "Rescued:")
     assert member.defrag_count() == 2
+
+
+def test_live_data_beside_auto_compaction_waits_for_a_raised_quota(etcd_cluster_factory):
+    own = ["--auto-compaction-retention=300ms"]
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA // 2, extra_arguments=own)
+    (member,) = cluster.members
+    with protect(cluster) as service:
+        wait_said(service, "The rescue is on")
+        fill_densely(cluster, lambda batch, n: b"/live/%d-%d" % (batch, n), 6000)
+        wait_said(service, "live data needs about")
+        assert member.defrag_count() == 1
+        member.stop()
+        member.server.arguments.append(f"--quota-backend-bytes={QUOTA}")
+        member.start()
+        wait_said(service, "Rescued: disarmed NOSPACE")
+
+
+def test_a_rescue_that_stopped_after_its_compaction_is_finished(etcd_cluster_factory):
+    """Small live values lie between the history, so the compaction frees no page."""
+    # Small batches copy as small a share of the pages as etcd's own do in a file of gigabytes.
+    batches = ["--compaction-batch-limit=100", "--compaction-sleep-interval=1ms"]
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA, extra_arguments=batches)
+    gateway = cluster.members[0].gateway
+    with protect(cluster) as first:
+        wait_said(first, "The rescue is on")
+    fill_densely(cluster, lambda batch, n: b"by-dev/meta/%d/%d" % (batch if n % 4 else 0, n))
+    tickets = cluster.etcdctl("get", "--prefix", "--keys-only", "etcdmaint.io/ticket/0").stdout
+    take, release = tickets.encode().split()[:2]
+    gateway.delete(take)
+    gateway.compact(read_key(cluster.members[0]).head)
+    with protect(cluster) as second:
+        wait_said(second, "waiting: the cluster is held by a rescue")
+        gateway.delete(release)
+        second.wait_until(lambda: re.search("Rescued:|live data", second.log_text()), "ends", 120)
+    assert not is_full(cluster)
 
 
 def test_without_tickets_only_a_person_rescues(etcd_cluster_factory, etcdmaint):
@@ -95,6 +146,20 @@ def test_history_is_compacted_early_through_the_election(etcd_cluster_factory):
         wait_said(service, "Compacted history ahead")
     assert int(read_key(member).value) == compacted_to(member) < read_key(member).head
     assert not cluster.etcdctl("get", "--prefix", "etcdmaint.io/").stdout
+
+
+async def test_a_release_that_cannot_be_rescued_is_reported_before_the_outage(
+    etcd_cluster_factory, monkeypatch
+):
+    # No such release is built, so the present one is declared unsafe.
+    hazard = versions.Hazard(versions.Action.REFUSE, "it loses data", fixed=((9, 0, 0),))
+    monkeypatch.setattr(versions, "HAZARDS", (hazard,))
+    deps = rescue_dependencies(None, LoggedProgress("milvus"), SystemClock(), None, Timing())
+    protector = Protector(deps, None)
+    async with await connect(etcd_cluster_factory(size=1)) as cluster:
+        for rescue, reason in [(True, "UnsafeEtcdVersion"), (False, "Protected")]:
+            await protector.step(cluster, Target(seeds=()), Protection(Retention(75, 10), rescue))
+            assert protector.condition.reason == reason
 
 
 def test_it_compacts_regularly_if_asked(etcd_cluster_factory):

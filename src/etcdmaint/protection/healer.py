@@ -14,7 +14,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.compaction.election import PHYSICAL_TIMEOUT
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.defrag.connection import Connect
-from etcdmaint.defrag.lock import blocked_by, read_lock
+from etcdmaint.defrag.lock import blocked_by, read_lock, shown
 from etcdmaint.defrag.record import Ending, Outcome, Severity
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import RunDependencies
@@ -76,7 +76,10 @@ class Healer:
         if not self._tickets.suffice(tickets):
             return _NO_TICKETS
         lock = await read_lock(member, timeout=self._timeout)
-        if self._tickets.holder(tickets) or blocked_by(lock, deps.leadership.holder, ""):
+        other = blocked_by(lock, deps.leadership.holder, "")
+        if other or self._tickets.holder(tickets):
+            holder = shown(other.holder) if other else self._tickets.holder(tickets)
+            self.say(f"waiting: the cluster is held by {holder}")
             return None
         if size := await self._live.too_large(member, sizes, tickets):
             return _live_data(size, sizes.quota or 0)
@@ -93,6 +96,7 @@ class Healer:
             connect=self._connect,
             tickets=self._tickets,
         )
+        self._live.defragmented = False
         try:
             rescued = await rescue.carry_out(0.0)
         finally:
@@ -100,6 +104,7 @@ class Healer:
             self._failures += self._tickets.taken > taken
             backoff = min(_LONGEST_BACKOFF, 2.0 ** min(self._failures + 2, 10))
             self._retry_at = deps.clock.monotonic() + backoff
+        self._live.defragmented = rescued.ending is Ending.ALARM_LEFT and not rescued.disarmed
         failed = (row for run in rescued.sweeps for row in run.state.with_outcome(Outcome.FAILED))
         if any(row.reason in _HARMFUL for row in failed):
             self._retry_at = math.inf

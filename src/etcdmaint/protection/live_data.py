@@ -28,6 +28,8 @@ class LiveData:
     """Measures the live data of a cluster during one period of NOSPACE."""
 
     def __init__(self, clock: Clock, timeout: float) -> None:
+        self.defragmented = False
+        """Whether this process has defragmented every member, and has not measured the result yet."""
         self._clock = clock
         self._timeout = timeout
         self._tickets: Tickets | None = None
@@ -55,16 +57,22 @@ class LiveData:
         return size if size > limit else 0
 
     async def _learn(self, member: MemberClient, sizes: MemberSizes, now: Tickets) -> None:
-        """If a rescue has compacted and defragmented, and nothing was written since, measure its result."""
+        """If a rescue has compacted, and nothing was written since, measure its result."""
         if now.held or sizes.db_size_in_use < _PACKED * sizes.db_size:
             return
         compacted = await read_compacted(member, timeout=self._timeout)
-        then = await read_tickets(member, timeout=self._timeout, revision=compacted)
-        if not then.held or then.supply_revision != now.supply_revision:
-            return
-        if await self._count(member, 0) <= compacted:
-            await self._count(member, compacted)
-            self._overhead = sizes.db_size / max(self._live, 1)
+        most = math.inf
+        if not self.defragmented:
+            then = await read_tickets(member, timeout=self._timeout, revision=compacted)
+            rescued = then.held and then.supply_revision == now.supply_revision
+            if not rescued or await self._count(member, 0) > compacted:
+                return
+            # That rescue may have stopped before it defragmented. Pages that a compaction has left half
+            # empty count as in use, so a file that is larger than its live data proves nothing.
+            most = self._overhead or 1.0
+        await self._count(member, compacted)
+        self._overhead = min(most, sizes.db_size / max(self._live, 1))
+        self.defragmented = False
 
     async def _count(self, member: MemberClient, revision: int) -> int:
         """Count the live bytes at a revision; return the revision of the last put."""

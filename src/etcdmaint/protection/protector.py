@@ -28,12 +28,13 @@ from etcdmaint.defrag.run import (
     Target,
     Timing,
 )
-from etcdmaint.errors import EtcdmaintError, SpaceExceeded
+from etcdmaint.errors import EtcdmaintError, SpaceExceeded, UnsafeEtcdVersion
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.consistency import RECOUNT_AFTER
 from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.health.versions import refused_releases
 from etcdmaint.protection.early_compaction import compact_early
 from etcdmaint.protection.growth import Growth, Retention
 from etcdmaint.protection.healer import Healer
@@ -169,6 +170,9 @@ class Protector:
         if sizes.quota == UNKNOWN_QUOTA:
             why = f"The members' quota is not known: set {target.fields.quota}."
             self.condition = Condition(False, "QuotaUnknown", why)
+        elif allowed.rescue and (unsafe := refused_releases([status.version])):
+            why = f"A rescue will not defragment {unsafe[status.version]}."
+            self.condition = Condition(False, UnsafeEtcdVersion.reason, why)
         else:
             actions = {"Early compaction": allowed.retention, "The rescue": allowed.rescue}
             told = " ".join(f"{name} is {'on' if on else 'off'}." for name, on in actions.items())
