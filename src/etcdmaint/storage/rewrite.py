@@ -162,7 +162,9 @@ class Rewriter:
             if size > self._free(usage):
                 fault = f"etcd uses {usage.share():.0%} of its quota: raise it first"
                 if usage.quota - usage.spare - usage.in_use > usage.quota / 10:
-                    fault = "the file of a member has almost reached its quota: defragment the members first"
+                    fault += (
+                        ", or defragment the members first: a member's file has almost reached it"
+                    )
                 raise ClusterNotHealthy("NoRoom", fault)
         progress.waiting = ""
         # A compaction may copy what is written until the next measurement, and other clients write too.
