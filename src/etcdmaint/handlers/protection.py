@@ -184,6 +184,8 @@ class ConnectionProtection(ProtectionController):
             return QuotaProtectionSpec(), 0.0
         spec = EtcdConnection.parse(obj).spec
         interval = spec.compaction.interval if spec.compaction else 0.0
+        if spec.kubernetes_storage and not interval:
+            interval = MIN_KUBERNETES_COMPACTION_INTERVAL  # the API server's own default
         return spec.quota_protection or QuotaProtectionSpec(), interval
 
 
@@ -205,6 +207,6 @@ class ClusterProtection(ProtectionController):
 
 
 def _protection(spec: QuotaProtectionSpec, interval: float) -> Protection:
-    interval = interval or MIN_KUBERNETES_COMPACTION_INTERVAL
-    retention = Retention(spec.keep, spec.keep_when_critical, interval)
+    horizon = interval or MIN_KUBERNETES_COMPACTION_INTERVAL
+    retention = Retention(spec.keep, spec.keep_when_critical, horizon, regular=bool(interval))
     return Protection(retention if spec.early_compaction else None, spec.rescue)

@@ -33,6 +33,8 @@ class Retention:
     keep: float
     keep_when_critical: float
     interval: float = 300.0
+    regular: bool = False
+    """Whether a regular compactor is known to run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +108,12 @@ class Growth:
             self._cut(expected - (float(share) - _RELIEF) * self._quota, least, compacted)
             for share, least in limits
         )
-        return max(filter(None, cuts), key=lambda each: each.at, default=None)
+        found = list(filter(None, cuts))
+        if found and retention.regular:
+            # Each early round costs the regular compactor its own. Doing its work too lets the rounds end.
+            age = max(retention.keep, retention.interval)
+            found += [each for each in self._samples if self._at - each.at >= age]
+        return max(found, key=lambda each: each.at, default=None)
 
     def _cut(self, excess: float, keep: float, compacted: int) -> GrowthSample | None:
         """The oldest sample that frees so many bytes, or else the newest that leaves `keep` seconds."""

@@ -71,3 +71,9 @@ def test_revisions_from_before_a_restore_are_not_compacted_to():
     for at, revision, share in [(0, 500, 0.1), (50, 900, 0.2), (100, 400, 0.5), (105, 950, 0.95)]:
         growth.add(at, status(revision, share * QUOTA), QUOTA)
     assert growth.plan(DEFAULT, 0) is None
+
+
+def test_early_rounds_leave_a_regular_compactor_time_to_win_again():
+    _, kept, _ = simulate(1500, retention=Retention(75, 10, regular=True), seconds=3600)
+    assert 0 < len(kept) <= 3600 / 600
+    assert min(kept) >= 300

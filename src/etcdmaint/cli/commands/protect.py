@@ -78,7 +78,12 @@ def protect(
     if compaction_interval and compaction_interval < keep:
         raise InvalidInput("--compaction-interval", "must not be shorter than --keep")
     configure(LogFormat(log_format))
-    retention = Retention(keep, keep_when_critical or keep, compaction_interval or _USUAL_INTERVAL)
+    retention = Retention(
+        keep,
+        keep_when_critical or keep,
+        compaction_interval or _USUAL_INTERVAL,
+        regular=bool(compaction_interval),
+    )
     allowed = Protection(retention, rescue=not no_rescue)
     interval = compaction_interval or 0.0
     stopped = asyncio.run(serve(connection, limits, allowed, interval, listen_address, name))
