@@ -1,9 +1,10 @@
 """What 200 idle clusters cost with and without quota protection: `python -m tests.bench.bench_idle_protection`.
 
-600 members do not fit on one machine. The 200 EtcdConnections lead to one real etcd with three members, and
-each has its own channels. Two operators run side by side for five minutes, which covers each periodic check.
+So many do not fit on one machine. The 200 EtcdConnections lead to one real etcd, with one or three members,
+and each has its own channels. The operators run side by side for five minutes, to cover each periodic check.
 """
 
+import itertools
 import tempfile
 import time
 from contextlib import ExitStack
@@ -23,16 +24,15 @@ CLUSTERS, SECONDS = 200, 300
 
 
 def main(folder, stack):
-    etcd = stack.enter_context(EtcdCluster(folder / "etcd"))
+    clusters = {n: stack.enter_context(EtcdCluster(folder / f"etcd{n}", size=n)) for n in (1, 3)}
     plane = stack.enter_context(ControlPlane(folder / "plane"))
     install_crds(plane)
     usual = {name: getattr(OperatorOptions(), name) for name in LEASE}
     usual["timing"] = {name: getattr(Timing(), name) for name in QUICK}
     pids = {}
-    for name, on, ready in (
-        ("off", False, "etcdmaint_cluster_info{"),
-        ("on", True, 'reason="Protected"} 1'),
-    ):
+    for size, on in itertools.product(clusters, (False, True)):
+        etcd, name = clusters[size], f"{size}-{'on' if on else 'off'}"
+        ready = 'reason="Protected"} 1' if on else "etcdmaint_cluster_info{"
         plane.api.create_namespace(name)
         grant_in(plane, "operator", name)
         for number in range(CLUSTERS):
@@ -57,10 +57,14 @@ def main(folder, stack):
     before = {name: cpu_seconds(pid) for name, pid in pids.items()}
     time.sleep(SECONDS)
     rows = [
-        (name, f"{100 * (cpu_seconds(pid) - before[name]) / SECONDS:.2f}", f"{resident(pid):.0f}")
+        (
+            *name.split("-"),
+            f"{100 * (cpu_seconds(pid) - before[name]) / SECONDS:.2f}",
+            f"{resident(pid):.0f}",
+        )
         for name, pid in pids.items()
     ]
-    print(table(("protection", "CPU of the leader, % of a core", "resident MiB"), rows))
+    print(table(("members", "protection", "CPU of the leader, % of a core", "resident MiB"), rows))
 
 
 if __name__ == "__main__":

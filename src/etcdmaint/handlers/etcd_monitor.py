@@ -6,6 +6,7 @@ Secrets are read again every ten minutes, and at once after a failure.
 
 from __future__ import annotations
 
+import contextlib
 import math
 from collections import deque
 from collections.abc import Mapping
@@ -20,7 +21,7 @@ from etcdmaint.errors import (
     EtcdmaintError,
     PermissionDenied,
 )
-from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.handlers.measurement import Measurement, measurement_of, unreachable
@@ -196,6 +197,12 @@ async def probe(client: ClusterClient, prefix: str) -> EtcdError | None:
     answer.
     """
     key = f"{prefix}/health".encode()
+    # One voter nearly always answers at once, and each RPC costs an idle operator CPU time.
+    with contextlib.suppress(EtcdError):
+        first, *others = voters_of(client).values()
+        if others:
+            await first.range(key, timeout=PROBE_TIMEOUT / 8)
+            return None
     try:
         await ask_any(client, lambda member: member.range(key, timeout=PROBE_TIMEOUT))
     except PermissionDenied:
