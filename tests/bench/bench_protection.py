@@ -1,7 +1,7 @@
 """Quota protection on a real node, from the chart: `python -m tests.bench.bench_protection`, as root.
 
 A controller rewrites one ConfigMap, a whole quota every two minutes: for ten minutes with protection, then in
-bursts that are too fast for early compaction, and then without protection. No peer does this job.
+bursts with early compaction off, and then without protection. No peer does this job.
 """
 
 import tempfile
