@@ -57,6 +57,7 @@ class ProtectionController(Controller[ProtectedCluster]):
         super().__init__(deps)
         self._intervals = intervals
         self._leaderless = False
+        self._installed = False  # the leader's controller logs a kind that is missing
         self.on_condition: Callable[[str], None] = lambda uid: None
 
     @abstractmethod
