@@ -144,7 +144,7 @@ def test_a_conflict_on_every_status_write_changes_nothing_but_the_time(
     assert (operator.metric("etcdmaint_status_write_conflicts_total") or 0) >= STATUS_WRITES
 
 
-def test_a_paused_predecessor_that_wakes_up_does_nothing_and_ends(
+def test_a_paused_predecessor_that_wakes_up_does_nothing_and_stands_by(
     plane: ControlPlane,
     namespace: str,
     proxy: ApiProxy,
@@ -173,7 +173,8 @@ def test_a_paused_predecessor_that_wakes_up_does_nothing_and_ends(
     before = status_of(plane, namespace)
     assert defragmentations(etcd) == [1, 1, 1]
     first.server.resume()
-    assert first.wait_exit() == 1
+    until(lambda: "this replica stands by" in first.server.log_text(), "it notices")
+    assert first.terminate() == 0
     assert defragmentations(etcd) == [1, 1, 1]
     assert status_of(plane, namespace) == before
     assert second.leads()

@@ -314,7 +314,8 @@ class KubeApi:
             raise Unavailable(f"the Kubernetes API did not answer: {kind}") from error
         finally:
             self._observe(verb, resource, status, self._clock.monotonic() - started)
-        self.reachable = status < 500
+        # A replica must stay ready, and be scraped, while a full etcd refuses its Lease.
+        self.reachable = status < 500 or b"database space exceeded" in data
         # Only a new connection may lead to another API server behind the Service. (One on which no
         # answer came in time is closed anyway.)
         self._leave = not (self.reachable or self._leave)
