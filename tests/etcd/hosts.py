@@ -136,7 +136,7 @@ class Host(ExitStack):
 def overfill(cluster, prefix="/registry"):
     """Write one key until its history fills the quota."""
     door = cluster.leader().gateway
-    with pytest.raises(GatewayError, match="space exceeded"):  # noqa: PT012
+    with pytest.raises(GatewayError, match="space exceeded"):  # noqa: PT012  # any put may be the last
         for _ in range(1000):
             door.put(f"{prefix}/configmaps/a/b".encode(), b"x" * 200_000)
 

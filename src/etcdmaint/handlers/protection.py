@@ -208,6 +208,5 @@ class ClusterProtection(ProtectionController):
 
 
 def _protection(spec: QuotaProtectionSpec, interval: float) -> Protection:
-    horizon = interval or MIN_KUBERNETES_COMPACTION_INTERVAL
-    retention = Retention(spec.keep, spec.keep_when_critical, horizon, regular=bool(interval))
+    retention = Retention(spec.keep, spec.keep_when_critical, interval)
     return Protection(retention if spec.early_compaction else None, spec.rescue)

@@ -32,9 +32,13 @@ class Retention:
 
     keep: float
     keep_when_critical: float
-    interval: float = 300.0
-    regular: bool = False
-    """Whether a regular compactor is known to run."""
+    regular: float = 0.0
+    """0 where no regular compactor is known to run."""
+
+    @property
+    def interval(self) -> float:
+        """That of the regular compactor, or else kube-apiserver's default."""
+        return self.regular or 300.0
 
 
 @dataclass(frozen=True, slots=True)

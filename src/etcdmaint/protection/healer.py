@@ -77,8 +77,8 @@ class Healer:
             return _NO_TICKETS
         lock = await read_lock(member, timeout=self._timeout)
         other = blocked_by(lock, deps.leadership.holder, "")
-        if other or self._tickets.holder(tickets):
-            holder = shown(other.holder) if other else self._tickets.holder(tickets)
+        holder = shown(other.holder) if other else self._tickets.holder(tickets)
+        if other or holder:
             self.say(f"waiting: the cluster is held by {holder}")
             return None
         if size := await self._live.too_large(member, sizes, tickets):

@@ -74,6 +74,6 @@ def test_revisions_from_before_a_restore_are_not_compacted_to():
 
 
 def test_early_rounds_leave_a_regular_compactor_time_to_win_again():
-    _, kept, _ = simulate(1500, retention=Retention(75, 10, regular=True), seconds=3600)
+    _, kept, _ = simulate(1500, retention=Retention(75, 10, regular=300), seconds=3600)
     assert 0 < len(kept) <= 3600 / 600
     assert min(kept) >= 300

@@ -14,8 +14,6 @@ from etcdmaint.cli.options import DURATION
 from etcdmaint.cli.run_options import with_limits
 from etcdmaint.errors import InvalidInput
 
-_USUAL_INTERVAL = 300.0
-
 
 @click.command("protect")
 @partial(with_connection, changes=True, without="connection")
@@ -78,13 +76,8 @@ def protect(
     if compaction_interval and compaction_interval < keep:
         raise InvalidInput("--compaction-interval", "must not be shorter than --keep")
     configure(LogFormat(log_format))
-    retention = Retention(
-        keep,
-        keep_when_critical or keep,
-        compaction_interval or _USUAL_INTERVAL,
-        regular=bool(compaction_interval),
-    )
-    allowed = Protection(retention, rescue=not no_rescue)
     interval = compaction_interval or 0.0
+    retention = Retention(keep, keep_when_critical or keep, interval)
+    allowed = Protection(retention, rescue=not no_rescue)
     stopped = asyncio.run(serve(connection, limits, allowed, interval, listen_address, name))
     return ExitCode.DONE if stopped else ExitCode.INTERRUPTED
