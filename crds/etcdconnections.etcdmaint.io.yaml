@@ -36,11 +36,11 @@ spec:
           jsonPath: .status.conditions[?(@.type=="Compacting")].status
         - name: Forecast
           type: string
-          description: When what is in use reaches the quota.
+          description: When the size in use reaches the quota.
           jsonPath: .status.forecast.inUse
         - name: Certificate-Expires
           type: string
-          description: When etcd stops to accept the client certificate.
+          description: When etcd stops accepting the client certificate.
           priority: 1
           jsonPath: .status.clientCertificateExpires
         - name: Age
@@ -54,9 +54,9 @@ spec:
       schema:
         openAPIV3Schema:
           description: >-
-            How to reach an etcd cluster that no operator in this Kubernetes cluster manages: kubeadm's
-            stacked etcd, an external one, or the etcd behind this very API server. An EtcdDefrag
-            refers to it with clusterRef.kind: EtcdConnection.
+            How to reach an etcd cluster that no operator in this Kubernetes cluster manages: kubeadm's stacked
+            etcd, an external one, or the etcd behind this API server. An EtcdDefrag refers to it with
+            clusterRef.kind: EtcdConnection.
           type: object
           required: [spec]
           properties:
@@ -69,7 +69,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: How to reach the cluster, and what is known about it beside etcd itself.
+              description: How to reach the cluster, and how to maintain it.
               type: object
               required: [endpoints]
               x-kubernetes-validations:
@@ -92,9 +92,9 @@ spec:
               properties:
                 endpoints:
                   description: >-
-                    Where to start, as https://host:2379 (http:// without TLS; host and host:port
-                    will do). One member that answers is enough: the member list gives the others.
-                    Each member is then reached at the URL that it advertises.
+                    The initial endpoints, such as https://host:2379. Use http:// without TLS; host and
+                    host:port are also accepted. One member that answers is enough: the member list gives the
+                    others. Each member is then reached at the URL that it advertises.
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -120,12 +120,12 @@ spec:
                           an entry of endpoints is written https://host:2379, host:2379, 10.0.0.11 or
                           [fd00::1]:2379
                 tls:
-                  description: TLS for every member. Left out, the connection is in plaintext.
+                  description: TLS for every member. If unset, the connection is in plaintext.
                   type: object
                   required: [caSecretRef]
                   properties:
                     caSecretRef:
-                      description: Whom to trust, in the namespace of this object.
+                      description: The Secret with the CA certificates, in the namespace of this object.
                       type: object
                       required: [name]
                       properties:
@@ -136,7 +136,7 @@ spec:
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                         key:
-                          description: The key in it that holds the certificates, PEM.
+                          description: The key of the Secret that holds the certificates in PEM format.
                           type: string
                           minLength: 1
                           maxLength: 253
@@ -144,16 +144,16 @@ spec:
                           default: ca.crt
                     clientCertSecretRef:
                       description: >-
-                        The certificate and key to present, tls.crt and tls.key of a Secret in the
-                        namespace of this object. Left out, none is presented.
+                        The certificate and key to present, tls.crt and tls.key of a Secret in the namespace of
+                        this object. If unset, none is presented.
                       type: object
                       required: [name]
                       properties:
                         name: *secretName
                     serverName:
                       description: >-
-                        The name that the members' certificates are verified against, where it is not
-                        the host that is dialled.
+                        The name that the members' certificates are verified against, if it differs from the
+                        host of the endpoint.
                       type: string
                       minLength: 1
                       maxLength: 253
@@ -172,8 +172,8 @@ spec:
                       type: boolean
                     credentialsSecretRef:
                       description: >-
-                        A Secret in the namespace of this object with password and, where it is not
-                        root, username. Defragmentation needs etcd's role root.
+                        A Secret in the namespace of this object with the keys password and, for a user other
+                        than root, username. Defragmentation needs etcd's role root.
                       type: object
                       required: [name]
                       properties:
@@ -181,16 +181,16 @@ spec:
                 metricsPort:
                   description: >-
                     The port on each member's host that serves /metrics, with or without TLS, as etcd's
-                    --listen-metrics-urls says (2381 with k3s). Left out, /metrics is read at the
-                    client URL itself.
+                    --listen-metrics-urls says (2381 with k3s). If unset, /metrics is read at the client URL
+                    itself.
                   type: integer
                   format: int32
                   minimum: 1
                   maximum: 65535
                 volumeSize:
                   description: >-
-                    The size of the volume that holds each member's data. Where it is given, no member
-                    is defragmented that has too little room for the copy. At most 1Ei.
+                    The size of the volume that holds each member's data. If set, a member is skipped when its
+                    volume has too little space for the copy. At most 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
                   x-kubernetes-validations:
@@ -201,8 +201,8 @@ spec:
                       message: volumeSize must be a quantity such as 200Mi, greater than 0 and at most 1Ei
                 quotaBackendBytes:
                   description: >-
-                    The members' --quota-backend-bytes; used only where a member does not say it
-                    itself, as etcd before 3.6.6. At most 1Ei.
+                    The members' --quota-backend-bytes; used only for members that do not report their quota, as
+                    in etcd before 3.6.6. At most 1Ei.
                   x-kubernetes-int-or-string: true
                   maxLength: 64
                   x-kubernetes-validations:
@@ -213,10 +213,10 @@ spec:
                       message: quotaBackendBytes must be a quantity such as 200Mi, greater than 0 and at most 1Ei
                 maxTurn:
                   description: >-
-                    How long the defragmentation of one member may take, a duration such as 5m, from 1s
-                    to 24h: etcd answers nothing on that member meanwhile. A member that is expected to
-                    take longer is skipped. Left out, the liveness probes of etcd and of the API server
-                    beside it count, where the operator may read their Pods.
+                    How long the defragmentation of one member may take, a duration such as 5m, from 1s to 24h:
+                    etcd answers nothing on that member meanwhile. A member that is expected to take longer is
+                    skipped. If unset, the limit follows from the liveness probes of etcd and of the API server
+                    on its host, provided that the operator can read their Pods.
                   type: string
                   maxLength: 32
                   x-kubernetes-validations:
@@ -226,16 +226,16 @@ spec:
                       message: maxTurn must be a duration such as 5m, from 1s to 24h
                 controlPlane:
                   description: >-
-                    Says that Kubernetes controllers run beside the members, and lose their leader
-                    election during a long defragmentation. Left out, the operator warns where it finds
-                    an API server on a member's host.
+                    Declares that Kubernetes controllers run beside the members, and lose their leader election
+                    during a long defragmentation. If unset, the operator warns when it finds an API server on a
+                    member's host.
                   type: object
                   required: [renewDeadline]
                   properties:
                     renewDeadline:
                       description: >-
-                        The controllers' --leader-elect-renew-deadline, usually 10s. A defragmentation
-                        that is expected to take so long gets a warning.
+                        The controllers' --leader-elect-renew-deadline, usually 10s. A defragmentation that is
+                        expected to take this long gets a warning.
                       type: string
                       maxLength: 32
                       x-kubernetes-validations:
@@ -251,8 +251,8 @@ spec:
                       type: boolean
                 compaction:
                   description: >-
-                    Compaction of old revisions, by the same election as kube-apiserver's own. Left
-                    out, this operator does not compact.
+                    Compaction of old revisions, by the same election as kube-apiserver's own. If unset, this
+                    operator does not compact.
                   type: object
                   required: [interval]
                   properties:
@@ -307,8 +307,7 @@ spec:
                             duration(self) >= duration('1s') && duration(self) <= duration('24h')
                           message: minHistoryWhenCritical must be a duration such as 75s, from 1s to 24h
                 kubernetesStorage:
-                  description: >-
-                    Given where this etcd holds the objects of a Kubernetes API server.
+                  description: Set this if the etcd holds the objects of a Kubernetes API server.
                   type: object
                   properties:
                     prefix:
@@ -320,16 +319,16 @@ spec:
                       default: /registry
             status:
               description: >-
-                What was measured. Written only when something of weight changes, or every ten
-                minutes: exact and present values are on /metrics.
+                The latest measurements. They are updated after a significant change, and every ten minutes.
+                Current values are on /metrics.
               type: object
               properties:
                 observedGeneration:
-                  description: The generation of the object that this was said of.
+                  description: The generation of the object that this refers to.
                   type: integer
                   format: int64
                 clusterID:
-                  description: The ID that etcd knows the cluster by, 16 hexadecimal digits.
+                  description: The cluster ID, as 16 hexadecimal digits.
                   type: string
                   pattern: ^[0-9a-f]{16}$
                 measuredAt:
@@ -338,12 +337,12 @@ spec:
                   format: date-time
                 clientCertificateExpires:
                   description: >-
-                    When etcd stops to accept the certificate of spec.tls.clientCertSecretRef. kubeadm's
-                    are valid for a year. Absent where none is presented.
+                    When etcd stops accepting the certificate of spec.tls.clientCertSecretRef. kubeadm's are
+                    valid for a year. Absent without a client certificate.
                   type: string
                   format: date-time
                 members:
-                  description: The members, by etcd's own list.
+                  description: The members that etcd lists.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [memberID]
@@ -352,14 +351,14 @@ spec:
                     required: [memberID]
                     properties:
                       memberID:
-                        description: The ID that etcd knows it by, 16 hexadecimal digits.
+                        description: The member ID, as 16 hexadecimal digits.
                         type: string
                         pattern: ^[0-9a-f]{16}$
                       name:
                         description: The member's name; absent while it has not started.
                         type: string
                       endpoint:
-                        description: The URL at which it was reached, or was not.
+                        description: The client URL of the member.
                         type: string
                       role:
                         description: Its role; absent while it does not answer.
@@ -381,7 +380,7 @@ spec:
                         type: integer
                         format: int64
                 compaction:
-                  description: What is known about compaction.
+                  description: The progress of compaction.
                   type: object
                   properties:
                     revision:
@@ -393,38 +392,39 @@ spec:
                       type: integer
                       format: int64
                     lastWonAt:
-                      description: When this operator won a round last.
+                      description: When this operator last won a round.
                       type: string
                       format: date-time
                     lastSeenAt:
-                      description: When a round was seen to be won last, by whomever.
+                      description: When any compactor was last seen to win a round.
                       type: string
                       format: date-time
                 forecast:
-                  description: >-
-                    When the database reaches its quota if it grows on as in the last two days.
+                  description: When the database reaches its quota if it keeps growing as in the last two days.
                   type: object
                   properties:
                     inUse:
                       description: >-
-                        When what is in use reaches the quota, in a sentence: then defragmentation helps
-                        no more. Not known before 6 hours were measured.
+                        When the size in use reaches the quota, as text. Defragmentation cannot prevent that.
+                        The forecast needs 6 hours of measurements.
                       type: string
                     inUseFullAt:
-                      description: The same as a time; absent where it is not known or more than two weeks away.
+                      description: >-
+                        The forecast as a timestamp; absent if it is unknown or more than two weeks away.
                       type: string
                       format: date-time
                     file:
                       description: >-
-                        When the file reaches the quota unless it is defragmented, in a sentence: then
-                        etcd takes no more writes.
+                        When the file reaches the quota unless it is defragmented, as text. etcd then refuses
+                        writes.
                       type: string
                     fileFullAt:
-                      description: The same as a time; absent where it is not known or more than two weeks away.
+                      description: >-
+                        The forecast as a timestamp; absent if it is unknown or more than two weeks away.
                       type: string
                       format: date-time
                 sizes:
-                  description: What the forecast is made from, one sample an hour for the last 48 hours.
+                  description: The samples for the forecast, one an hour for the last 48 hours.
                   type: array
                   maxItems: 48
                   x-kubernetes-list-type: atomic
@@ -437,7 +437,7 @@ spec:
                         type: string
                         format: date-time
                       dbSize:
-                        description: The size of the largest member's file, measured last, in bytes.
+                        description: The latest size of the largest member's file, in bytes.
                         type: integer
                         format: int64
                       inUseLow:
@@ -476,7 +476,7 @@ spec:
                         type: string
                         format: date-time
                       duration:
-                        description: The time between the two.
+                        description: The time from firstSeenAt to lastSeenAt.
                         type: string
                       action:
                         description: What was done, or why nothing was. Absent if another client acted.
@@ -500,17 +500,16 @@ spec:
                             description: The field manager that wrote last. Absent for encrypted objects.
                             type: string
                           percent:
-                            description: This share of the bytes of the revisions that were read.
+                            description: This cause's share of the bytes in the revisions that were read.
                             type: integer
                             format: int64
                 conditions:
                   description: >-
-                    Ready (Reachable and Healthy, and the compaction interval is accepted),
-                    ChecksPassed (no check of data, space, disks, raft or configuration failed),
-                    Reachable (every member answers), Healthy (a run
-                    could start now), Compacting, Protected (quota protection can act), and
-                    ClientCertificateExpiring (True from 30 days before
-                    the end; its message says how to renew the certificate).
+                    Ready (Reachable and Healthy, and the compaction interval is accepted), ChecksPassed (no
+                    check of data, space, disks, raft or configuration failed), Reachable (every member
+                    answers), Healthy (a run could start now), Compacting, Protected (quota protection can act),
+                    and ClientCertificateExpiring (True from 30 days before expiry; its message says how to
+                    renew the certificate).
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -519,7 +518,7 @@ spec:
                     required: [type, status, lastTransitionTime, reason, message]
                     properties:
                       type:
-                        description: What the condition is about.
+                        description: The type of the condition.
                         type: string
                         maxLength: 316
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
@@ -528,21 +527,21 @@ spec:
                         type: string
                         enum: ["True", "False", Unknown]
                       observedGeneration:
-                        description: The generation of the object that this was said of.
+                        description: The generation of the object that this refers to.
                         type: integer
                         format: int64
                         minimum: 0
                       lastTransitionTime:
-                        description: When the status changed last.
+                        description: When the status last changed.
                         type: string
                         format: date-time
                       reason:
-                        description: Why, in one word.
+                        description: The reason, in CamelCase.
                         type: string
                         minLength: 1
                         maxLength: 1024
                         pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       message:
-                        description: Why, in a sentence.
+                        description: A human-readable explanation.
                         type: string
                         maxLength: 32768

@@ -23,7 +23,7 @@ spec:
       additionalPrinterColumns:
         - name: Valid
           type: string
-          description: Whether an API server would take the policy.
+          description: Whether an API server would accept the policy.
           jsonPath: .status.conditions[?(@.type=="Valid")].status
         - name: Published
           type: string
@@ -35,7 +35,7 @@ spec:
           jsonPath: .status.conditions[?(@.type=="Converged")].status
         - name: Phase
           type: string
-          description: Where the migration is.
+          description: The phase of the migration.
           jsonPath: .status.migration.phase
         - name: Progress
           type: string
@@ -47,21 +47,21 @@ spec:
           jsonPath: .status.conditions[?(@.type=="Damaged")].status
         - name: Audited
           type: date
-          description: When what is stored was last counted.
+          description: When the stored values were last counted.
           jsonPath: .status.lastAudit.completedAt
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
         - name: Message
           type: string
-          description: Whether it is ready, in a sentence.
+          description: The message of the Ready condition.
           priority: 1
           jsonPath: .status.conditions[?(@.type=="Ready")].message
       schema:
         openAPIV3Schema:
           description: >-
-            The StorageCompressionConfiguration file of KEP-6264 as an object: it is validated by the
-            rules of the file, published as a ConfigMap, and held against what is really stored in etcd.
+            The StorageCompressionConfiguration file of KEP-6264 as an object: it is validated by the rules of
+            the file, published as a ConfigMap, and compared with the values stored in etcd.
           type: object
           required: [spec]
           x-kubernetes-validations:
@@ -79,7 +79,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: The policy, for which etcd it is, and how what is stored there is counted.
+              description: The policy, its etcd cluster, and the settings of the audit.
               type: object
               x-kubernetes-validations:
                 - rule: >-
@@ -90,8 +90,8 @@ spec:
               properties:
                 clusterRef:
                   description: >-
-                    The etcd that the API servers store in, in the namespace of this object. Left out,
-                    nothing is counted, and only a policy that every release takes is published.
+                    The etcd that the API servers store in, in the namespace of this object. If unset, nothing
+                    is counted, and only a policy that every release accepts is published.
                   type: object
                   required: [name]
                   x-kubernetes-map-type: atomic
@@ -104,22 +104,22 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     kind:
                       description: >-
-                        What the name is of: an EtcdCluster, which the etcd operator manages, or an
+                        The kind of the cluster: an EtcdCluster, which the etcd operator manages, or an
                         EtcdConnection, which says how to reach any other etcd.
                       type: string
                       enum: [EtcdCluster, EtcdConnection]
                       default: EtcdCluster
                 stage:
                   description: >-
-                    Whose fields the entries may have: those of Kubernetes 1.38 (alpha), or also rewrite,
-                    which KEP-6264 plans for its beta.
+                    Which fields the entries may have: those of Kubernetes 1.38 (alpha), or also rewrite, which
+                    KEP-6264 plans for its beta.
                   type: string
                   enum: [alpha, beta]
                   default: alpha
                 resources:
                   description: >-
-                    The entries of the file, in its order: the first that matches a resource wins. Core
-                    secrets are in no wildcard.
+                    The entries of the file, in its order: the first that matches a resource wins. Wildcards do
+                    not match core secrets.
                   type: array
                   maxItems: 256
                   x-kubernetes-list-type: atomic
@@ -146,8 +146,8 @@ spec:
                         enum: [Deflate, None]
                       minSize:
                         description: >-
-                          The size in bytes from which a value is compressed, from 64 to 1507327, such
-                          as 512 or 1Ki. Left out, the API server's own default holds (1Ki at alpha).
+                          The size in bytes from which a value is compressed, from 64 to 1507327, such as 512 or
+                          1Ki. If unset, the API server's default applies (1Ki at alpha).
                         x-kubernetes-int-or-string: true
                         # No CEL: before Kubernetes 1.34 a rule on each of 256 entries, which may be any
                         # text to it, costs more than a CRD may. Whole numbers, with Ki or without, are
@@ -173,7 +173,7 @@ spec:
                   properties:
                     compress:
                       description: >-
-                        The resources of which values are stored compressed, once every API server is proven to
+                        The resources whose values are stored compressed, once every API server is proven to
                         read the resource through a gateway.
                       type: array
                       maxItems: 256
@@ -193,7 +193,7 @@ spec:
                         disagree with it, and defragment etcd after the next compaction.
                       type: boolean
                 audit:
-                  description: How what is stored is counted; nothing is decrypted for it.
+                  description: Settings of the audit, which counts the stored values without decrypting them.
                   type: object
                   properties:
                     interval:
@@ -210,7 +210,7 @@ spec:
                             duration(self) >= duration('1m') && duration(self) <= duration('8760h'))
                           message: interval must be a duration such as 12h, from 1m to 8760h, or 0 for off
                     bytesPerSecond:
-                      description: How fast etcd is read at most, from 64Ki to 1Ti a second.
+                      description: The maximum rate at which etcd is read, from 64Ki to 1Ti a second.
                       x-kubernetes-int-or-string: true
                       maxLength: 32
                       default: 20Mi
@@ -222,12 +222,12 @@ spec:
                           message: bytesPerSecond must be a quantity such as 20Mi, from 64Ki to 1Ti
             status:
               description: >-
-                What became of the policy, and what is stored. Nothing here tells how well a resource
-                compresses: that would tell its content (KEP-6264, Risks).
+                The state of the policy and of the stored values. It has no compression ratios, which could
+                reveal the content of a resource (KEP-6264, Risks).
               type: object
               properties:
                 observedGeneration:
-                  description: The generation of the object that this was said of.
+                  description: The generation of the object that this refers to.
                   type: integer
                   format: int64
                 clusterID:
@@ -239,14 +239,12 @@ spec:
                   type: string
                 hash:
                   description: >-
-                    sha256 of the file that was published last, as API servers of KEP-6264 report it of
-                    theirs.
+                    sha256 of the file that was published last, in the form in which API servers report theirs.
                   type: string
                   pattern: ^sha256:[0-9a-f]{64}$
                 apiServer:
                   description: >-
-                    What the API server in front of this etcd says of itself; absent where it is not
-                    proven to be that.
+                    The versions that the API server reports; absent unless it is proven to use this etcd.
                   type: object
                   properties:
                     version:
@@ -286,14 +284,15 @@ spec:
                       description: The sha256 of the file that it migrates to.
                       type: string
                     phase:
-                      description: Where it is. `etcdmaint compression migrate` takes over from Blocked.
+                      description: >-
+                        The phase of the migration. `etcdmaint compression migrate` takes over from Blocked.
                       type: string
                       enum: [Waiting, Migrating, Blocked, Compacting, Defragmenting, Complete, Failed]
                     reason:
-                      description: Why, in one word.
+                      description: The reason, in CamelCase.
                       type: string
                     message:
-                      description: Why, in a sentence.
+                      description: A human-readable explanation.
                       type: string
                     progress:
                       description: How many resources are migrated, of how many.
@@ -339,7 +338,7 @@ spec:
                       type: integer
                       format: int64
                 lastAudit:
-                  description: What was found when everything stored was last counted.
+                  description: The result of the last audit.
                   type: object
                   x-kubernetes-map-type: atomic
                   properties:
@@ -356,11 +355,11 @@ spec:
                       type: string
                       format: date-time
                     firstRevision:
-                      description: The oldest revision that was read at.
+                      description: The oldest revision at which values were read.
                       type: integer
                       format: int64
                     lastRevision:
-                      description: The newest revision that was read at.
+                      description: The newest revision at which values were read.
                       type: integer
                       format: int64
                     consistent:
@@ -378,8 +377,8 @@ spec:
                       format: int64
                     reversible:
                       description: >-
-                        Whether etcd has room to store everything uncompressed; absent where nothing is
-                        compressed, or no quota is known.
+                        Whether etcd has room to store everything uncompressed; absent if nothing is compressed,
+                        or no quota is known.
                       type: boolean
                     forms:
                       description: The values by the form in which they are stored.
@@ -400,8 +399,8 @@ spec:
                             format: int64
                           bytes:
                             description: >-
-                              Their size, summed over the resources that have at least 100 values;
-                              absent where those have fewer than 100 of this form.
+                              Their size, summed over the resources that have at least 100 values; absent if
+                              those have fewer than 100 of this form.
                             type: integer
                             format: int64
                     encryption:
@@ -466,7 +465,7 @@ spec:
                       items:
                         type: string
                     compressed:
-                      description: The resources of which they store values compressed.
+                      description: The resources whose values the gateways store compressed.
                       type: array
                       x-kubernetes-list-type: atomic
                       items:
@@ -510,11 +509,11 @@ spec:
                 conditions:
                   description: >-
                     Ready (Valid, Converged, Published unless gateways are used, and Migrated), Valid (an API
-                    server would take the policy), Published (the ConfigMap has it), Converged (all API servers
-                    have loaded it, or read through gateways that apply it), Fits (etcd has room for what it
-                    stores uncompressed), Migrated (stored objects follow it), Reversible (etcd has room to store
-                    everything uncompressed), Audited (what is stored has been counted) and Damaged (values cannot
-                    be read).
+                    server would accept the policy), Published (the ConfigMap has it), Converged (all API
+                    servers have loaded it, or read through gateways that apply it), Fits (etcd has room for
+                    what it stores uncompressed), Migrated (stored objects follow it), Reversible (etcd has room
+                    to store everything uncompressed), Audited (the stored values have been counted) and Damaged
+                    (values cannot be read).
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -523,7 +522,7 @@ spec:
                     required: [type, status, lastTransitionTime, reason, message]
                     properties:
                       type:
-                        description: What the condition is about.
+                        description: The type of the condition.
                         type: string
                         maxLength: 316
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
@@ -532,21 +531,21 @@ spec:
                         type: string
                         enum: ["True", "False", Unknown]
                       observedGeneration:
-                        description: The generation of the object that this was said of.
+                        description: The generation of the object that this refers to.
                         type: integer
                         format: int64
                         minimum: 0
                       lastTransitionTime:
-                        description: When the status changed last.
+                        description: When the status last changed.
                         type: string
                         format: date-time
                       reason:
-                        description: Why, in one word.
+                        description: The reason, in CamelCase.
                         type: string
                         minLength: 1
                         maxLength: 1024
                         pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       message:
-                        description: Why, in a sentence.
+                        description: A human-readable explanation.
                         type: string
                         maxLength: 32768

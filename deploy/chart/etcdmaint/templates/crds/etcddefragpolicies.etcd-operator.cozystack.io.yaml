@@ -34,19 +34,19 @@ spec:
           jsonPath: .spec.clusterRef.name
         - name: Schedule
           type: string
-          description: When runs are made.
+          description: When runs are created.
           jsonPath: .spec.schedule.cron
         - name: Timezone
           type: string
-          description: Whose clock the schedule means.
+          description: The time zone of the schedule.
           jsonPath: .spec.schedule.timezone
         - name: Suspend
           type: boolean
-          description: Whether no run is made.
+          description: Whether the policy is suspended.
           jsonPath: .spec.suspend
         - name: Last Schedule
           type: date
-          description: The last tick of the schedule.
+          description: The last scheduled time.
           jsonPath: .status.lastScheduleTime
         # A date in the future is printed as <invalid>.
         - name: Next
@@ -58,14 +58,14 @@ spec:
           jsonPath: .metadata.creationTimestamp
         - name: Active
           type: string
-          description: Why runs are made, or not.
+          description: Why runs are created, or not.
           priority: 1
           jsonPath: .status.conditions[?(@.type=="Active")].reason
       schema:
         openAPIV3Schema:
           description: >-
-            Makes EtcdDefrags for one etcd cluster, on a schedule and when its database is about to be
-            full. Each run is an object of its own, which this one owns.
+            Creates EtcdDefrags for one etcd cluster, on a schedule and when its database is about to be full.
+            The policy owns the EtcdDefrags that it creates.
           type: object
           required: [spec]
           x-kubernetes-validations:
@@ -81,9 +81,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: >-
-                When runs are made, and what they are to do. Runs that exist keep the spec that they were
-                made with.
+              description: When runs are created, and their settings. Changes do not affect existing runs.
               type: object
               required: [clusterRef]
               x-kubernetes-validations:
@@ -106,13 +104,13 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     kind:
                       description: >-
-                        What the name is of: an EtcdCluster, which the etcd operator manages, or an
+                        The kind of the cluster: an EtcdCluster, which the etcd operator manages, or an
                         EtcdConnection, which says how to reach any other etcd.
                       type: string
                       enum: [EtcdCluster, EtcdConnection]
                       default: EtcdCluster
                 schedule:
-                  description: Make a run at each tick of a schedule.
+                  description: Create runs on a schedule.
                   type: object
                   required: [cron]
                   properties:
@@ -132,23 +130,23 @@ spec:
                             @hourly, @daily, @weekly, @monthly or @yearly
                     timezone:
                       description: >-
-                        The time zone that cron means, such as Europe/Berlin. Left out, it is UTC. A time
-                        that daylight saving skips is made up for at once, and one that comes twice counts
-                        once.
+                        The time zone of the schedule, such as Europe/Berlin. Defaults to UTC. If daylight
+                        saving skips the scheduled time, the run starts right after the change. A time that
+                        occurs twice starts one run.
                       type: string
                       maxLength: 64
                     jitterSeconds:
                       description: >-
-                        Be late by up to so many seconds: always the same for one policy, and spread over
-                        many.
+                        Delay each run by up to this many seconds. The delay is constant for one policy, and
+                        differs between policies.
                       type: integer
                       format: int32
                       minimum: 0
                       maximum: 86400
                 when:
                   description: >-
-                    Make a run at once when one of these conditions holds, whatever the schedule says. Left
-                    out, only the schedule counts.
+                    Create a run as soon as one of these conditions holds, regardless of the schedule. If unset,
+                    only the schedule applies.
                   type: object
                   x-kubernetes-validations:
                     - rule: >-
@@ -171,15 +169,15 @@ spec:
                       pattern: ^[1-9][0-9]?%$
                     fragmentationAbove:
                       description: >-
-                        A larger share than this of the file of a voting member is free.
-                        A whole percentage from 1% to 99%.
+                        More than this share of the file of a voting member is free. A whole percentage from 1%
+                        to 99%.
                       type: string
                       maxLength: 4
                       pattern: ^[1-9][0-9]?%$
                     minIntervalSeconds:
                       description: >-
-                        How long after a run of this policy has defragmented a member the two shares take no
-                        notice of it.
+                        How long quotaUsageAbove and fragmentationAbove ignore a member after this policy has
+                        defragmented it.
                       type: integer
                       format: int32
                       minimum: 0
@@ -187,36 +185,36 @@ spec:
                       default: 3600
                 suspend:
                   description: >-
-                    Make no runs. Those that exist go on, and nothing is made up for afterwards. The
+                    Create no runs. Existing runs continue, and missed ones are not started later. The
                     annotation etcdmaint.io/paused does the same.
                   type: boolean
                 concurrencyPolicy:
                   description: >-
-                    What a tick does while an earlier run of this policy is not over: Forbid skips it, Allow
-                    lets one run wait. Runs for one cluster never overlap.
+                    What happens to a scheduled run while an earlier run of this policy is unfinished: Forbid
+                    skips it, Allow lets one run wait. Runs for one cluster never overlap.
                   type: string
                   enum: [Forbid, Allow]
                   default: Forbid
                 startingDeadlineSeconds:
                   description: >-
-                    Make no run for a tick that is longer ago than this. Left out, the newest tick that was
-                    missed counts, however long ago.
+                    Skip a scheduled run that is late by more than this. If unset, the most recent missed run
+                    starts, however late.
                   type: integer
                   format: int64
                   minimum: 0
                   maximum: 315360000
                 historyLimit:
                   description: >-
-                    How many finished runs are kept. Left out, ttlSecondsAfterFinished decides, and without
-                    that 20 are kept.
+                    How many finished runs are kept. If unset, ttlSecondsAfterFinished decides, and without that
+                    20 are kept.
                   type: integer
                   format: int32
                   minimum: 0
                   maximum: 2147483647
                 rule:
                   description: >-
-                    When a member is worth defragmenting; the others are skipped. Left out, it means
-                    freeSpaceAbove: 200Mi.
+                    When a member is worth defragmenting; the others are skipped. Defaults to freeSpaceAbove:
+                    200Mi.
                   type: object
                   x-kubernetes-validations:
                     - rule: >-
@@ -247,13 +245,12 @@ spec:
                   properties:
                     all:
                       description: >-
-                        Defragment every member, whatever there is to reclaim. Excludes the other
-                        fields.
+                        Defragment every member, regardless of its reclaimable space. Excludes the other fields.
                       type: boolean
                     freeSpaceAbove:
                       description: >-
-                        Defragment a member whose reclaimable space (the size of its file less what
-                        is in use) is larger than this. 200Mi where it is left out; at most 1Ei.
+                        Defragment a member whose reclaimable space (the size of its file less what is in use)
+                        is larger than this. Defaults to 200Mi; at most 1Ei.
                       x-kubernetes-int-or-string: true
                       maxLength: 64
                       x-kubernetes-validations:
@@ -264,9 +261,9 @@ spec:
                           message: freeSpaceAbove must be a quantity such as 200Mi, greater than 0 and at most 1Ei
                     quotaUsageAbove:
                       description: >-
-                        When a member's file is larger than this share of its backend quota, a
-                        smaller win is taken too: at least minReclaim. A whole percentage from 1% to
-                        99%. Left out, the quota plays no part.
+                        Also defragment a member whose file is larger than this share of its backend quota, if
+                        that reclaims at least minReclaim. A whole percentage from 1% to 99%. If unset, the
+                        quota is ignored.
                       type: string
                       maxLength: 4
                       pattern: ^([1-9][0-9]?|100)%$
@@ -277,10 +274,9 @@ spec:
                             most is 99%
                     fragmentationAbove:
                       description: >-
-                        When a larger share of a member's file than this is free, a smaller win is
-                        taken too: at least minReclaim. A whole percentage from 1% to 99%. With 45%
-                        each member is defragmented that the usual alert on fragmentation is about.
-                        Left out, the share plays no part.
+                        Also defragment a member when more than this share of its file is free, if that reclaims
+                        at least minReclaim. A whole percentage from 1% to 99%. 45% covers every member for
+                        which the usual fragmentation alert fires. If unset, the share is ignored.
                       type: string
                       maxLength: 4
                       pattern: ^([1-9][0-9]?|100)%$
@@ -293,8 +289,7 @@ spec:
                       description: >-
                         The least reclaimable space worth a defragmentation when quotaUsageAbove or
                         fragmentationAbove is exceeded. Only together with one of them, and at most
-                        freeSpaceAbove.
-                        Left out, it is 32Mi or freeSpaceAbove, whichever is less.
+                        freeSpaceAbove. Defaults to 32Mi or freeSpaceAbove, whichever is less.
                       x-kubernetes-int-or-string: true
                       maxLength: 64
                       x-kubernetes-validations:
@@ -305,23 +300,23 @@ spec:
                           message: minReclaim must be a quantity such as 200Mi, greater than 0 and at most 1Ei
                 ttlSecondsAfterFinished:
                   description: >-
-                    Copied into each run: delete it so many seconds after it has finished.
+                    Copied into each run: delete it this many seconds after it has finished.
                   type: integer
                   format: int32
                   minimum: 0
                   maximum: 2147483647
                 leaderTransfer:
                   description: >-
-                    Whether leadership is moved to another voter before the leader is defragmented.
-                    Always is the safe choice: clients keep their leases. A transfer may drop or
-                    delay a few writes in flight, so Auto does it only where defragmenting the leader is
-                    expected to last over 2 seconds, and Never does without.
+                    Whether leadership is moved to another voter before the leader is defragmented. Always is
+                    the safe choice: clients keep their leases. A transfer may drop or delay a few writes in
+                    flight, so Auto does it only if defragmenting the leader is expected to last over 2 seconds,
+                    and Never leaves leadership where it is.
                   type: string
                   enum: [Always, Auto, Never]
                   default: Always
                 dryRun:
                   description: >-
-                    Copied into each run: touch nothing, and only say what would be defragmented. The
+                    Copied into each run: change nothing, and only report what would be defragmented. The
                     annotation etcdmaint.io/dry-run on the policy does the same.
                   type: boolean
             status:
@@ -329,11 +324,12 @@ spec:
               type: object
               properties:
                 observedGeneration:
-                  description: The generation of the object that this was said of.
+                  description: The generation of the object that this refers to.
                   type: integer
                   format: int64
                 lastScheduleTime:
-                  description: The last tick of the schedule, without its jitter, whether a run was made for it or not.
+                  description: >-
+                    The last scheduled time, without its jitter, whether a run was created for it or not.
                   type: string
                   format: date-time
                 nextScheduleTime:
@@ -345,7 +341,7 @@ spec:
                   type: string
                   format: date-time
                 active:
-                  description: The runs that are not over.
+                  description: The unfinished runs.
                   type: array
                   x-kubernetes-list-type: atomic
                   items:
@@ -357,14 +353,14 @@ spec:
                         type: string
                         default: ""
                 lastRun:
-                  description: The newest run, or the newest attempt to make one.
+                  description: The newest run, or the newest attempt to create one.
                   type: object
                   properties:
                     name:
                       description: The name of the EtcdDefrag.
                       type: string
                     cause:
-                      description: Why it was made.
+                      description: Why it was created.
                       type: string
                       enum: [Schedule, NoSpace, QuotaUsage, Fragmentation]
                     phase:
@@ -372,24 +368,24 @@ spec:
                       type: string
                       enum: [Pending, Running, Complete, Failed]
                     reason:
-                      description: Why it ended as it did, in one word.
+                      description: The reason for its result, in CamelCase.
                       type: string
                     reclaimed:
-                      description: The space that all members gave back, such as 1.2Gi.
+                      description: The space reclaimed from all members, such as 1.2Gi.
                       type: string
                     completedAt:
-                      description: When it was over.
+                      description: When it finished.
                       type: string
                       format: date-time
                 failures:
                   description: >-
-                    How many runs in a row have failed, or left the condition standing that they were made
-                    for. The more, the longer the next one waits.
+                    How many runs in a row have failed, or did not clear the condition that triggered them. The
+                    delay before the next run grows with this number.
                   type: integer
                   format: int32
                   minimum: 0
                 unsuccessfulTicks:
-                  description: How many times of the schedule have passed since a run was last Complete.
+                  description: How many scheduled times have passed since a run was last Complete.
                   type: integer
                   format: int32
                   minimum: 0
@@ -403,17 +399,17 @@ spec:
                     required: [memberID]
                     properties:
                       memberID:
-                        description: The ID that etcd knows it by, 16 hexadecimal digits.
+                        description: The member ID, as 16 hexadecimal digits.
                         type: string
                         pattern: ^[0-9a-f]{16}$
                       defragmentedAt:
-                        description: When its defragmentation was over.
+                        description: When its defragmentation finished.
                         type: string
                         format: date-time
                 conditions:
                   description: >-
-                    Active (whether runs are made; the reason says why not), Healthy (how the last run
-                    ended) and Ready, which is True unless a fault keeps runs from being made.
+                    Active (whether runs are created; the reason says why not), Healthy (how the last run ended)
+                    and Ready, which is True unless a fault keeps runs from being created.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -422,7 +418,7 @@ spec:
                     required: [type, status, lastTransitionTime, reason, message]
                     properties:
                       type:
-                        description: What the condition is about.
+                        description: The type of the condition.
                         type: string
                         maxLength: 316
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
@@ -431,22 +427,22 @@ spec:
                         type: string
                         enum: ["True", "False", Unknown]
                       observedGeneration:
-                        description: The generation of the object that this was said of.
+                        description: The generation of the object that this refers to.
                         type: integer
                         format: int64
                         minimum: 0
                       lastTransitionTime:
-                        description: When the status changed last.
+                        description: When the status last changed.
                         type: string
                         format: date-time
                       reason:
-                        description: Why, in one word.
+                        description: The reason, in CamelCase.
                         type: string
                         minLength: 1
                         maxLength: 1024
                         pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       message:
-                        description: Why, in a sentence.
+                        description: A human-readable explanation.
                         type: string
                         maxLength: 32768
 {{- end }}

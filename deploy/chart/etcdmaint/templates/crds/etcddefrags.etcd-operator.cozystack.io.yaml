@@ -43,7 +43,7 @@ spec:
           jsonPath: .status.defragmented
         - name: Reclaimed
           type: string
-          description: How much space all of them gave back.
+          description: The space reclaimed from all members.
           jsonPath: .status.reclaimed
         - name: Age
           type: date
@@ -71,7 +71,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: What is asked for. It cannot be changed once the object is created.
+              description: The settings of the run. They cannot be changed once the object is created.
               type: object
               required: [clusterRef]
               x-kubernetes-validations:
@@ -92,15 +92,15 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     kind:
                       description: >-
-                        What the name is of: an EtcdCluster, which the etcd operator manages, or an
+                        The kind of the cluster: an EtcdCluster, which the etcd operator manages, or an
                         EtcdConnection, which says how to reach any other etcd.
                       type: string
                       enum: [EtcdCluster, EtcdConnection]
                       default: EtcdCluster
                 rule:
                   description: >-
-                    When a member is worth defragmenting; the others are skipped. Left out, it means
-                    freeSpaceAbove: 200Mi.
+                    When a member is worth defragmenting; the others are skipped. Defaults to freeSpaceAbove:
+                    200Mi.
                   type: object
                   x-kubernetes-validations:
                     - rule: >-
@@ -131,13 +131,12 @@ spec:
                   properties:
                     all:
                       description: >-
-                        Defragment every member, whatever there is to reclaim. Excludes the other
-                        fields.
+                        Defragment every member, regardless of its reclaimable space. Excludes the other fields.
                       type: boolean
                     freeSpaceAbove:
                       description: >-
-                        Defragment a member whose reclaimable space (the size of its file less what
-                        is in use) is larger than this. 200Mi where it is left out; at most 1Ei.
+                        Defragment a member whose reclaimable space (the size of its file less what is in use)
+                        is larger than this. Defaults to 200Mi; at most 1Ei.
                       x-kubernetes-int-or-string: true
                       maxLength: 64
                       x-kubernetes-validations:
@@ -148,9 +147,9 @@ spec:
                           message: freeSpaceAbove must be a quantity such as 200Mi, greater than 0 and at most 1Ei
                     quotaUsageAbove:
                       description: >-
-                        When a member's file is larger than this share of its backend quota, a
-                        smaller win is taken too: at least minReclaim. A whole percentage from 1% to
-                        99%. Left out, the quota plays no part.
+                        Also defragment a member whose file is larger than this share of its backend quota, if
+                        that reclaims at least minReclaim. A whole percentage from 1% to 99%. If unset, the
+                        quota is ignored.
                       type: string
                       maxLength: 4
                       pattern: ^([1-9][0-9]?|100)%$
@@ -161,10 +160,9 @@ spec:
                             most is 99%
                     fragmentationAbove:
                       description: >-
-                        When a larger share of a member's file than this is free, a smaller win is
-                        taken too: at least minReclaim. A whole percentage from 1% to 99%. With 45%
-                        each member is defragmented that the usual alert on fragmentation is about.
-                        Left out, the share plays no part.
+                        Also defragment a member when more than this share of its file is free, if that reclaims
+                        at least minReclaim. A whole percentage from 1% to 99%. 45% covers every member for
+                        which the usual fragmentation alert fires. If unset, the share is ignored.
                       type: string
                       maxLength: 4
                       pattern: ^([1-9][0-9]?|100)%$
@@ -177,8 +175,7 @@ spec:
                       description: >-
                         The least reclaimable space worth a defragmentation when quotaUsageAbove or
                         fragmentationAbove is exceeded. Only together with one of them, and at most
-                        freeSpaceAbove.
-                        Left out, it is 32Mi or freeSpaceAbove, whichever is less.
+                        freeSpaceAbove. Defaults to 32Mi or freeSpaceAbove, whichever is less.
                       x-kubernetes-int-or-string: true
                       maxLength: 64
                       x-kubernetes-validations:
@@ -189,27 +186,26 @@ spec:
                           message: minReclaim must be a quantity such as 200Mi, greater than 0 and at most 1Ei
                 ttlSecondsAfterFinished:
                   description: >-
-                    Delete this object so many seconds after the run has finished. Left out, it is
-                    kept.
+                    Delete this object this many seconds after the run has finished. If unset, it is kept.
                   type: integer
                   format: int32
                   minimum: 0
                   maximum: 2147483647
                 leaderTransfer:
                   description: >-
-                    Whether leadership is moved to another voter before the leader is defragmented.
-                    Always is the safe choice: clients keep their leases. A transfer may drop or
-                    delay a few writes in flight, so Auto does it only where defragmenting the leader is
-                    expected to last over 2 seconds, and Never does without.
+                    Whether leadership is moved to another voter before the leader is defragmented. Always is
+                    the safe choice: clients keep their leases. A transfer may drop or delay a few writes in
+                    flight, so Auto does it only if defragmenting the leader is expected to last over 2 seconds,
+                    and Never leaves leadership where it is.
                   type: string
                   enum: [Always, Auto, Never]
                   default: Always
                 maxTurn:
                   description: >-
-                    How long the defragmentation of one member may take, a duration such as 5m, from 1s
-                    to 24h: etcd answers nothing on that member meanwhile. A member that is expected to
-                    take longer is skipped. Left out, maxTurn of the EtcdConnection counts, and without
-                    that what the member's liveness probe allows.
+                    How long the defragmentation of one member may take, a duration such as 5m, from 1s to 24h:
+                    etcd answers nothing on that member meanwhile. A member that is expected to take longer is
+                    skipped. If unset, maxTurn of the EtcdConnection applies, and without that what the member's
+                    liveness probe allows.
                   type: string
                   maxLength: 32
                   x-kubernetes-validations:
@@ -219,21 +215,21 @@ spec:
                       message: maxTurn must be a duration such as 5m, from 1s to 24h
                 dryRun:
                   description: >-
-                    Touch nothing: status says of each member whether it would be defragmented, and
+                    Change nothing: the status reports for each member whether it would be defragmented, and
                     why. The annotation etcdmaint.io/dry-run does the same.
                   type: boolean
             status:
-              description: How far the run is, and what it did.
+              description: The progress and the results of the run.
               type: object
               properties:
                 observedGeneration:
-                  description: The generation of the object that this was said of.
+                  description: The generation of the object that this refers to.
                   type: integer
                   format: int64
                 phase:
                   description: >-
-                    Pending (it waits; the condition Progressing says for what), Running, and at the
-                    end Complete or Failed, which never change any more.
+                    Pending (it waits; the condition Progressing says for what), Running, and at the end
+                    Complete or Failed, which are final.
                   type: string
                   enum: [Pending, Running, Complete, Failed]
                 startedAt:
@@ -250,11 +246,11 @@ spec:
                   format: int32
                   minimum: 0
                 reclaimedBytes:
-                  description: The space that all members gave back, in bytes.
+                  description: The space reclaimed from all members, in bytes.
                   type: integer
                   format: int64
                 reclaimed:
-                  description: The same for people, such as 1.2Gi.
+                  description: reclaimedBytes as a quantity, such as 1.2Gi.
                   type: string
                 members:
                   description: What was done to each member and why.
@@ -270,7 +266,7 @@ spec:
                         type: string
                         minLength: 1
                       memberID:
-                        description: The ID that etcd knows it by, 16 hexadecimal digits.
+                        description: The member ID, as 16 hexadecimal digits.
                         type: string
                         pattern: ^[0-9a-f]{16}$
                       role:
@@ -284,10 +280,10 @@ spec:
                         type: string
                         enum: [Pending, Skipped, Defragmented, Failed]
                       reason:
-                        description: Why, in one word.
+                        description: The reason, in CamelCase.
                         type: string
                       message:
-                        description: Why, in a sentence with the numbers.
+                        description: A human-readable explanation, with the measured sizes.
                         type: string
                       dbSizeBefore:
                         description: The size of its file before, in bytes.
@@ -298,7 +294,7 @@ spec:
                         type: integer
                         format: int64
                       quotaBytes:
-                        description: The backend quota that was reckoned with, in bytes; absent for none.
+                        description: The backend quota that the run assumed, in bytes; absent for none.
                         type: integer
                         format: int64
                       dbSizeAfter:
@@ -307,8 +303,8 @@ spec:
                         format: int64
                       reclaimedBytes:
                         description: >-
-                          How much smaller the file became, in bytes; negative where it grew
-                          meanwhile, absent while unknown.
+                          How much smaller the file became, in bytes; negative if it grew meanwhile, absent
+                          while unknown.
                         type: integer
                         format: int64
                       startedAt:
@@ -321,7 +317,7 @@ spec:
                         format: date-time
                 conditions:
                   description: >-
-                    Progressing, whose reason is the present one, Ready, which is True once the run is
+                    Progressing, whose reason says what the run is doing, Ready, which is True once the run is
                     Complete, and at the end Complete or Failed.
                   type: array
                   x-kubernetes-list-type: map
@@ -331,7 +327,7 @@ spec:
                     required: [type, status, lastTransitionTime, reason, message]
                     properties:
                       type:
-                        description: What the condition is about.
+                        description: The type of the condition.
                         type: string
                         maxLength: 316
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
@@ -340,22 +336,22 @@ spec:
                         type: string
                         enum: ["True", "False", Unknown]
                       observedGeneration:
-                        description: The generation of the object that this was said of.
+                        description: The generation of the object that this refers to.
                         type: integer
                         format: int64
                         minimum: 0
                       lastTransitionTime:
-                        description: When the status changed last.
+                        description: When the status last changed.
                         type: string
                         format: date-time
                       reason:
-                        description: Why, in one word.
+                        description: The reason, in CamelCase.
                         type: string
                         minLength: 1
                         maxLength: 1024
                         pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       message:
-                        description: Why, in a sentence.
+                        description: A human-readable explanation.
                         type: string
                         maxLength: 32768
 {{- end }}
