@@ -6,7 +6,9 @@ from contextlib import contextmanager
 
 from etcdmaint.compression import frame
 from tests.controlplane import build
+from tests.controlplane.certificates import LOOPBACK
 from tests.controlplane.etcd import EtcdCluster
+from tests.controlplane.tls import ClusterTls
 from tests.unit.compression import objects
 from tests.unit.compression.encryption.files import IDENTITY, document, entry, keyed
 
@@ -33,6 +35,7 @@ COMMANDS = (
     "defrag --all {etcd}",
     "rescue --yes --keep=0s {etcd}",
 )
+CONNECT_COMMANDS = ("connect --policy {etcd} {map} {cacert} {cert} {client_key}",)
 PROVIDERS = ("aescbc", "aesgcm", "secretbox")
 POLICY = b"""\
 apiVersion: apiserver.config.k8s.io/v1alpha1
@@ -63,6 +66,26 @@ def scene(folder):
         save = words("snapshot save {snapshot} {etcd}", places)
         subprocess.run([build.program("etcdctl"), *save], check=True, capture_output=True)
         yield places | {"gateway": cluster.members[0].gateway}
+
+
+@contextmanager
+def connect_scene(folder):
+    """Start an etcd with TLS that advertises a host name: `connect` refuses loopback addresses."""
+
+    def named(address):
+        return address.replace("127.0.0.1", "cp.example")
+
+    tls = ClusterTls(folder / "tls", server_names=[*LOOPBACK, "cp.example"])
+    with EtcdCluster(
+        folder / "named", size=1, tls=tls, advertise=lambda _, url: [url, named(url)]
+    ) as cluster:
+        address = cluster.client_urls[0].removeprefix("https://")
+        (folder / "map").write_text(f"{named(address)} {address}\n")
+        yield {
+            "etcd": f"--endpoints={address}",
+            "map": f"--etcd-address-map={folder / 'map'}",
+            **dict(zip(("cacert", "cert", "client_key"), tls.etcdctl_arguments(), strict=True)),
+        }
 
 
 def words(command, places):

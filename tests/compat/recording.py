@@ -20,13 +20,11 @@ KEYS = (b"etcdmaint.io/lock", b"etcdmaint.io/turns", b"/etcdmaint.io/gateway/reg
 
 def record(root, folder, scratch):
     os.environ.update(PYTHONPATH=str(root / "src"), ETCDCTL_DIAL_TIMEOUT="20s")
-    fields, values = {}, {}
+    values = {}
     with outputs.scene(scratch) as places:
         run = partial(_run, places)
         (folder / "scan.json").write_bytes(run("storage scan -o json {etcd}"))
-        for command in outputs.COMMANDS:
-            if output := run(f"{command} -o json"):
-                fields |= outputs.fields(command, output)
+        fields = _fields(places, outputs.COMMANDS)
         framed = run("storage encode --frame {value}") or run("storage frame {value}")
         places["frame"].write_bytes(framed)
         values["frame"] = framed.hex()
@@ -35,7 +33,7 @@ def record(root, folder, scratch):
             values[provider] = (
                 run(f"storage encode {flags}") or run(f"storage encrypt {flags}")
             ).hex()
-    surface.save(folder / "json.txt", fields | kubernetes_fields(scratch))
+    surface.save(folder / "json.txt", fields | kubernetes_fields(scratch) | connect_fields(scratch))
     with ControlPlane(scratch / "plane") as plane:
         stored = {"values": values, **_operated(root, plane)}
     text = yaml.safe_dump(stored, default_flow_style=None, width=120)
@@ -43,13 +41,22 @@ def record(root, folder, scratch):
 
 
 def kubernetes_fields(scratch):
-    fields = {}
     with ControlPlane(scratch / "outputs") as plane:
         objects.install_crds(plane)
         with kubernetes_outputs.scene(plane, "default") as places:
-            for command in kubernetes_outputs.COMMANDS:
-                if output := _run(places, f"{command} -o json"):
-                    fields |= outputs.fields(command, output)
+            return _fields(places, kubernetes_outputs.COMMANDS)
+
+
+def connect_fields(scratch):
+    with outputs.connect_scene(scratch) as places:
+        return _fields(places, outputs.CONNECT_COMMANDS)
+
+
+def _fields(places, commands):
+    fields = {}
+    for command in commands:
+        if output := _run(places, f"{command} -o json"):
+            fields |= outputs.fields(command, output)
     return fields
 
 
