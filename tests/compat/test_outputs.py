@@ -38,6 +38,7 @@ def test_json_has_every_field_of_every_release(etcdmaint, tmp_path, control_plan
     now = {}
     for scene, commands in (
         (outputs.scene(tmp_path), outputs.COMMANDS),
+        (outputs.connect_scene(tmp_path), outputs.CONNECT_COMMANDS),
         (kubernetes_outputs.scene(control_plane, namespace), kubernetes_outputs.COMMANDS),
     ):
         with scene as places:
@@ -57,6 +58,32 @@ def test_a_saved_scan_is_compared_with_the_present(run, release):
     said = run("storage scan --resource={key}2 --since={saved} -o json {etcd}", saved=saved)
     (group,) = json.loads(said.out)["groups"]
     assert group["grownBytes"] == len(VALUE) - json.loads(saved.read_bytes())["bytes"]
+
+
+@pytest.mark.parametrize("release", surface.releases())
+def test_keys_of_other_applications_are_compared_in_the_groups_of_the_saved_scan(
+    run, places, tmp_path, release
+):
+    def growth():
+        groups = json.loads(run(f"{scan} --since={saved}").out)["groups"]
+        return {each["resource"]: each["grownBytes"] for each in groups}
+
+    for key in (b"/app/meta/a", b"/app/data/b", b"/app-1", b"/app-2"):
+        places["gateway"].put(key, b"12345")
+    scan, saved = "storage scan --resource=/app -o json {etcd}", tmp_path / "scan.json"
+    then = json.loads((surface.RELEASES / release / "scan.json").read_bytes())
+    for part in then.keys() & {"resources", "groups"}:
+        then[part] = [
+            then[part][0] | {"resource": name, "known": False, "bytes": size}
+            for name, size in {"/app/": 7, "/app-1": 5, "/app-2": 5}.items()
+        ]
+    saved.write_text(json.dumps(then))
+    assert growth() == {"/app/": 3, "/app-": 0}
+    places["gateway"].put(b"/app/c", b"")
+    places["gateway"].delete(b"/app/meta/a")
+    saved.write_text(run(scan).out)
+    places["gateway"].put(b"/app/meta/a", b"12345")
+    assert growth()["/app/meta/"] == 5
 
 
 def test_a_scan_takes_a_prefix_and_a_token_and_writes_csv(run):

@@ -5,11 +5,37 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+from etcdmaint.compression.resources import stem
 from etcdmaint.errors import InvalidInput
 from etcdmaint.files import read_whole
-from etcdmaint.storage.groups import By, Group
+from etcdmaint.storage.groups import By, Group, ValueCount
 
 _MOST_OF_A_REPORT = 64 << 20
+
+
+class TopLevelScan(dict[Group, int]):
+    """A scan of 0.1.0, which grouped other applications' keys by their top-level folder."""
+
+    def regroup(self, counts: dict[Group, ValueCount]) -> dict[Group, ValueCount]:
+        """Sum up today's subtrees by the folders of this scan, so that the two can be compared."""
+        folders = [group for group in self if group.resource.endswith("/")]
+        folders.sort(key=lambda group: -len(group.resource))
+        sums: dict[Group, ValueCount] = {}
+        for group, count in counts.items():
+            inside = (each for each in folders if group.resource.startswith(each.resource))
+            into = group if group in self else next(inside, group)
+            sums[into] = sums.get(into, ValueCount()) + count
+        return sums
+
+
+def _top_level(rows: dict[Group, int], foreign: set[str]) -> TopLevelScan:
+    """Name the keys without a folder as today: `job-` for `job-17`."""
+    scan = TopLevelScan()
+    for group, size in rows.items():
+        flat = group.resource in foreign and "/" not in group.resource[1:]
+        into = Group(stem(group.resource.encode()).decode()) if flat else group
+        scan[into] = scan.get(into, 0) + size
+    return scan
 
 
 def read_earlier(path: Path, by: By) -> dict[Group, int]:
@@ -20,11 +46,15 @@ def read_earlier(path: Path, by: By) -> dict[Group, int]:
         if "groups" not in found and "member" in found:
             # The first release counted by resource only.
             groups = [row | {"namespace": "", "owner": ""} for row in found["resources"]]
-            found = {"by": By.RESOURCE, "groups": groups}
+            found = {"by": By.RESOURCE, "groups": groups, "resources": groups}
         rows = {
             Group(row["resource"], row["namespace"], row["owner"]): int(row["bytes"])
             for row in found["groups"]
         }
+        if "member" not in found:
+            # Only 0.2.0 and later write both `groups` and `member`.
+            resources = found.get("resources", ())
+            rows = _top_level(rows, {row["resource"] for row in resources if not row["known"]})
         earlier = By(found["by"])
     except (ValueError, TypeError, LookupError, RecursionError):
         raise InvalidInput("--since", f"{path} is not what `storage scan -o json` writes") from None

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
+from etcdmaint.cli.saved_scan import TopLevelScan
 from etcdmaint.cli.saved_scan import read_earlier as read_earlier
 from etcdmaint.cli.scanning import Reading, Scope
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
@@ -247,6 +248,8 @@ class Scanned:
             live = {Group(row.name): row.total for row in self.statistics}
         old = self.past.groups.counts if self.past else {}
         before = self.since or {}
+        if isinstance(before, TopLevelScan):
+            live, old = before.regroup(live), before.regroup(old)
         none = ValueCount()
         rows = []
         for group in {**live, **old, **before}:
