@@ -206,3 +206,19 @@ def test_diagnose_names_compressed_values_and_their_risk(etcd, door, etcdmaint, 
     assert "no gateway reports to this etcd" in diagnosis()
     door.put(KEY, b"{}")
     assert "compressed values" not in diagnosis()
+
+
+def test_diagnose_counts_the_live_compressed_objects_of_a_snapshot(etcd, door, etcdmaint, tmp_path):
+    def diagnosis():
+        etcd.etcdctl("snapshot", "save", str(tmp_path / "db"))
+        said = etcdmaint("diagnose", f"--file={tmp_path / 'db'}")
+        assert said.code == 0, said.everything
+        return " ".join(said.out.split())
+
+    door.put(b"/app/a", encode(PLAIN))
+    door.put(KEY + b"-zeroed", bytes(100))
+    text = diagnosis()
+    assert "this file has compressed values: 1 of pods." in text
+    assert "etcdmaint storage rewrite --to bare" in text
+    door.put(KEY, b"{}")
+    assert "compressed values" not in diagnosis()

@@ -78,7 +78,7 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
     if damaged := list(members.damaged(facts)):
         # Nothing else may be done first.
         found = [*damaged, *(replace(finding, steps=()) for finding in found)]
-    found = [*(found or [_healthy(facts)]), *gateways.in_use(facts)]
+    found = [*(found or [_healthy(facts)]), *gateways.in_use(facts), *gateways.in_file(facts)]
     return tuple(sorted(found, key=lambda each: list(State).index(each.state)))
 
 

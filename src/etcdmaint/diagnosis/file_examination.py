@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.resources import Keyspace, named
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis.examination import DecryptFor
 from etcdmaint.diagnosis.findings import Facts
@@ -16,6 +16,8 @@ from etcdmaint.etcd.database_file import DatabaseFile
 from etcdmaint.storage.activity import Activity
 from etcdmaint.storage.usage import Usage, size_of
 
+# With the magic, so that a value that damage has zeroed does not count.
+_FRAME = b"\x00k8s"
 _BUCKETS = {b"lease": LEASES, b"authUsers": USERS, b"authRoles": USERS}
 
 
@@ -25,10 +27,12 @@ def facts_of_file(
     """Read a file whole, with every bucket. Raises InvalidInput."""
     live = Usage(keyspace, decrypt_for)
     rewritten = Activity(SystemClock(), keyspace, decrypt_for)
-    old_bytes = 0
+    old_bytes, frames = 0, Counter[str]()
     for found in file.revisions():
         for entry in found.current:
             live.add(entry)
+            if entry.value[:4] == _FRAME and (resource := keyspace.resource(entry.key)):
+                frames[named(*resource)] += 1
         rewritten.add(found.old)
         old_bytes += sum(map(size_of, found.old))
     in_use, buckets, other = file.in_use, file.other_buckets(), Counter[str]()
@@ -55,6 +59,7 @@ def facts_of_file(
         members=(member,),
         alarms=frozenset(kinds),
         file_fault=file.damage(),
+        frames=frames,
         old=old_bytes,
         other=other,
         slack=max(in_use - other.total() - live.bytes - old_bytes, 0),

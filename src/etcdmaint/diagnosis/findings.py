@@ -144,6 +144,8 @@ class Facts:
     compressed: Mapping[str, bool] = field(default_factory=dict)
     """The resources with values that gateways have compressed, and whether they still do."""
     gateways: int = 0
+    frames: Mapping[str, int] = field(default_factory=dict)
+    """How many unencrypted values of each resource a file holds compressed."""
 
     @property
     def voters(self) -> list[MemberReport]:

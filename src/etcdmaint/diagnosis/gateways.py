@@ -55,6 +55,23 @@ def in_use(facts: Facts) -> Iterator[Finding]:
         )
 
 
+def in_file(facts: Facts) -> Iterator[Finding]:
+    """Say what a restore of compressed values needs. A file does not tell who will read them."""
+    if facts.frames:
+        counts = ", ".join(f"{count} of {name}" for name, count in sorted(facts.frames.items()))
+        yield Finding(
+            State.WORKS,
+            f"this file has compressed values: {counts}. API servers before 1.38 read them only through "
+            "a gateway.",
+            steps=(
+                Step(
+                    "If you restore it for such API servers without gateways, run this before you start them:",
+                    _command(facts, "storage", "rewrite", "--to", "bare"),
+                ),
+            ),
+        )
+
+
 def _command(facts: Facts, *words: str) -> str:
     prefix = ("--storage-prefix", facts.storage_prefix) if facts.storage_prefix else ()
     return facts.command(*words, *prefix)
