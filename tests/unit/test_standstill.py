@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 import sys
@@ -68,7 +69,8 @@ def test_a_test_is_repeated_with_everything_anew_only_if_the_machine_stood_still
     file.write_text(TESTS)
     command = [sys.executable, "-m", "pytest", "-p", "tests.standstill", "-n", "1"]
     command += [f"--rootdir={tmp_path}", "-p", "no:cacheprovider", str(file)]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=120)
+    env = os.environ | {"PYTEST_ADDOPTS": ""}
+    done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, timeout=120)
     said = done.stdout
     assert "2 failed, 3 passed, 3 repeated" in said, said + done.stderr
     assert re.findall(r"^____* (test_\w+) ___", said, re.MULTILINE) == [
