@@ -77,10 +77,10 @@ spec:
                   message: "auth needs tls, or auth.allowPlaintextPassword: true to send the password unencrypted"
                   fieldPath: .auth
                 - rule: "!has(self.tls) || self.endpoints.all(e, !e.lowerAscii().startsWith('http://'))"
-                  message: endpoints must not be http:// where tls is given
+                  message: endpoints must not use http:// when tls is set
                   fieldPath: .endpoints
                 - rule: "has(self.tls) || self.endpoints.all(e, !e.lowerAscii().startsWith('https://'))"
-                  message: endpoints that are https:// need tls
+                  message: endpoints that use https:// require tls
                   fieldPath: .endpoints
                 - rule: >-
                     !has(self.kubernetesStorage) || !has(self.compaction) ||
@@ -106,7 +106,7 @@ spec:
                         '/')).all(a, self.exists_one(e, (e.lowerAscii().replace('https://', '')
                         .replace('http://', '').replace('/', '').replace('[', '').replace(']', '') +
                         '/').replace(':2379/', '/') == a))
-                      message: endpoints has an endpoint twice
+                      message: endpoints must not contain duplicates
                   items:
                     type: string
                     minLength: 1
@@ -117,7 +117,7 @@ spec:
                           (!self.matches('^([a-zA-Z]+://)?[0-9.]+(:[0-9]+)?/?$') ||
                           self.matches('^([a-zA-Z]+://)?((25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])\\.){3}(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])(:[0-9]+)?/?$'))
                         message: >-
-                          an entry of endpoints is written https://host:2379, host:2379, 10.0.0.11 or
+                          endpoints must have a form such as https://host:2379, host:2379, 10.0.0.11 or
                           [fd00::1]:2379
                 tls:
                   description: TLS for every member. If unset, the connection is in plaintext.

@@ -79,7 +79,7 @@ spec:
               required: [clusterRef]
               x-kubernetes-validations:
                 - rule: has(self.schedule) || has(self.when)
-                  message: schedule is required where there is no when
+                  message: schedule is required unless spec.when is set
                   fieldPath: .schedule
                   reason: FieldValueRequired
               properties:
@@ -116,7 +116,7 @@ spec:
                       maxLength: 512
                       x-kubernetes-validations:
                         - rule: "!self.contains('TZ=')"
-                          message: "cron has no room for a time zone: set schedule.timezone"
+                          message: "cron must not contain a time zone: set schedule.timezone"
                         - rule: self.matches(r'^\s*(@(hourly|daily|weekly|monthly|yearly)|\S+(\s+\S+){4})\s*$')
                           message: >-
                             cron must have five fields (minute, hour, day of the month, month, weekday), or be
@@ -145,7 +145,7 @@ spec:
                     - rule: >-
                         (has(self.noSpace) && self.noSpace) || has(self.quotaUsageAbove) ||
                         has(self.fragmentationAbove)
-                      message: "when has nothing that can fire: set noSpace or a share, or leave it out"
+                      message: "spec.when has nothing that can fire: set noSpace, quotaUsageAbove or fragmentationAbove"
                   properties:
                     noSpace:
                       description: >-
@@ -221,9 +221,7 @@ spec:
                     - rule: >-
                         !has(self.minReclaim) || has(self.quotaUsageAbove) ||
                         has(self.fragmentationAbove)
-                      message: >-
-                        minReclaim has a meaning only together with quotaUsageAbove or
-                        fragmentationAbove
+                      message: minReclaim requires quotaUsageAbove or fragmentationAbove
                       fieldPath: .minReclaim
                     - rule: >-
                         !has(self.minReclaim) ||
@@ -233,7 +231,7 @@ spec:
                         !isQuantity(string(self.freeSpaceAbove)))) ||
                         quantity(string(self.minReclaim)).compareTo(has(self.freeSpaceAbove) ?
                         quantity(string(self.freeSpaceAbove)) : quantity('200Mi')) <= 0
-                      message: minReclaim must not exceed freeSpaceAbove (200Mi where it is left out)
+                      message: minReclaim must not exceed freeSpaceAbove (200Mi by default)
                       fieldPath: .minReclaim
                   properties:
                     all:
@@ -262,9 +260,7 @@ spec:
                       pattern: ^([1-9][0-9]?|100)%$
                       x-kubernetes-validations:
                         - rule: self != '100%'
-                          message: >-
-                            quotaUsageAbove: 100% can never be exceeded, so it would never fire; the
-                            most is 99%
+                          message: quotaUsageAbove must be at most 99%, because 100% can never be exceeded
                     fragmentationAbove:
                       description: >-
                         Also defragment a member when more than this share of its file is free, if that reclaims
@@ -275,9 +271,7 @@ spec:
                       pattern: ^([1-9][0-9]?|100)%$
                       x-kubernetes-validations:
                         - rule: self != '100%'
-                          message: >-
-                            fragmentationAbove: 100% can never be exceeded, so it would never fire; the
-                            most is 99%
+                          message: fragmentationAbove must be at most 99%, because 100% can never be exceeded
                     minReclaim:
                       description: >-
                         The least reclaimable space worth a defragmentation when quotaUsageAbove or

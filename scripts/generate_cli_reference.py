@@ -27,7 +27,8 @@ _HEAD = """\
 - Input is limited to 16 MiB for a value, 1 MiB for an API server's configuration file, and 4 MiB for other
   files. Snapshots have [their own limits](../how-to/read-a-snapshot.md#unpacking).
 - These need the extra `operator`: `operator`, `connect` (without `-o yaml`), the `compression` and
-  `gateway` commands, `storage purge`, `storage verify-downgrade`, and the flags `--connection` and
+  `gateway` commands, `storage purge`, `storage verify-downgrade`, `protect --listen-address`,
+  and the flags `--connection` and
   `--from-apiserver`. For the others, the extra `cli` is enough.
 
 ## Exit codes
@@ -41,22 +42,19 @@ These apply to every command. Codes from 10 up are listed with the commands that
 _CONNECTION = """\
 ## Reaching etcd
 
-The flags for reaching etcd are etcdctl's, with its variables as fallback; they may stand before the
-command as well as after it.
+The flags for reaching etcd are etcdctl's, with its variables as fallback; you can put them before or
+after the command.
 
 - `--endpoints` is where to start: the member list gives the rest, and every member is reached at
   the URL that it advertises. An endpoint without a scheme is dialled with TLS where `--cacert`,
   `--cert`, `--key` or `--insecure-transport=false` is given, as etcdctl does; `http://` beside
   those is refused rather than dialled in the clear. `https://` without `--cacert` is verified by
   the CAs of this machine.
-- Instead of the certificates' flags there is `--profile`, on a control-plane host; `--endpoints` may be
-  given beside it. Where nothing says which etcd is meant, neither a flag nor a variable, a command that
-  only reads uses the one profile whose files the host has, and says so; `defrag`, `rescue`, `protect` and
-  `compact`, which change etcd, refuse to choose.
-- Instead of all of them there is `--connection`; `--kubeconfig` and `--context` say where the Kubernetes API
-  is that has it. What the EtcdConnection says of metrics, volume, quota,
-  prefix and server name counts too, and while it is paused nothing is changed. It is read once, at the
-  start.
+- On a control-plane host, `--profile` finds the endpoints and certificates; `--endpoints` can be added.
+  Without any flag or variable, a command that only reads detects the host's profile, and says so.
+  `defrag`, `rescue`, `protect` and `compact` change etcd, and exit with 2 instead.
+- `--connection` reads an EtcdConnection once, at the start, using `--kubeconfig` and `--context`. Its
+  metrics port, volume size, quota, prefix and server name apply too. If it is paused, nothing is changed.
 - `--insecure-skip-tls-verify` is refused: gRPC for Python always verifies.
 - A password is only sent over TLS, unless you give `--allow-plaintext-password`.
   Without `--password`, what follows the colon in `--user` is the
@@ -81,7 +79,7 @@ _COMPLETION = """\
 _JSON = """\
 ## Output for programs
 
-Every command takes `-o table|wide|json|yaml`, but for those that say otherwise. JSON and YAML have the same
+Each command's `--output` lists its formats. JSON and YAML have the same
 fields; the reason of an exit code is among them.
 
 `status`: `clusterID`; `members[]` with `name`, `memberID`, `endpoint`, `role` (leader, follower, learner,

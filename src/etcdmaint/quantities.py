@@ -119,14 +119,17 @@ def format_count(number: int, singular: str, plural: str = "") -> str:
     return f"{number} {singular if number == 1 else plural or singular + 's'}"
 
 
+def format_part(part: int, whole: int, noun: str, singular: str = "", plural: str = "") -> str:
+    """`1 of 3 members answers`: the noun agrees with the whole, and the verb with the part."""
+    return f"{part} of {format_count(whole, noun)} {singular if part == 1 else plural}".rstrip()
+
+
 def parse_percent(value: str, field: str = "") -> Fraction:
     """A whole percentage from `1%` to `99%` as a fraction. Raises InvalidInput."""
     if not isinstance(value, str):
         raise InvalidInput(field, f"must be a percentage such as 80%, not {kind(value)}")
     if value == "100%":
-        raise InvalidInput(
-            field, "100% can never be exceeded, so it would never fire; the most is 99%"
-        )
+        raise InvalidInput(field, "must be at most 99%, because 100% can never be exceeded")
     match = _PERCENT.fullmatch(value)
     if match is None:
         raise InvalidInput(field, f"{quoted(value)} is not a whole percentage from 1% to 99%")

@@ -220,9 +220,7 @@ def test_install_waits_for_the_lease_refuses_a_missing_server_and_undoes_a_failu
 
         labels = {"apiserver.kubernetes.io/identity": "kube-apiserver"}
         it.request("POST", leases, {"metadata": {"name": "down", "labels": labels}})
-        assert "1 of 2 API servers are up" in it.etcdmaint(
-            "compression", "install", "--yes", code=3
-        )
+        assert "1 of 2 API servers is up" in it.etcdmaint("compression", "install", "--yes", code=3)
         it.request("DELETE", f"{leases}/down")
 
         for number in (signal.SIGINT, signal.SIGTERM):

@@ -162,7 +162,7 @@ def test_the_way_in_and_back_by_the_commands_of_the_guide(behind: Behind) -> Non
     assert texts == {f"{TEXT}{number}" for number in range(20)}
     said = behind.etcdmaint("gateway", "status")
     assert "Compressed when written: configmaps" in said
-    assert "1 of 1 API servers read these resources through gateways" in said
+    assert "1 of 1 API server reads these resources through gateways" in said
     said = behind.etcdmaint("gateway", "disable", "configmaps", "--yes", "--history=1s")
     assert "No value in etcd is compressed" in said
     assert not is_framed(behind.stored(7))

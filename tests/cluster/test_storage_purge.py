@@ -195,7 +195,7 @@ def test_events_in_an_etcd_of_their_own_are_purged(
         plane.kubectl("create", "-f", "-", stdin=yaml.safe_dump(event))
         flags = (endpoints(events), f"--kubeconfig={plane.kubeconfig()}")
         said = etcdmaint("storage", "purge", "events", "--writer=acme", "--yes", *flags)
-        assert "1 of 1 events were deleted" in said.out, said.everything
+        assert "1 of 1 object of events was deleted" in said.out, said.everything
 
 
 def test_the_advice_of_diagnose_leads_from_a_full_etcd_to_one_that_works(
@@ -287,4 +287,4 @@ def test_where_etcd_is_out_of_reach_the_api_server_tells_what_it_knows(
     assert "The database's file has" in said.out
     said = etcdmaint("storage", "scan", *flags, "--by=namespace")
     assert said.code == 2
-    assert "means nothing beside --from-apiserver" in one_sentence(said)
+    assert "cannot be used with --from-apiserver" in one_sentence(said)

@@ -20,6 +20,7 @@ from etcdmaint.quantities import (
     MAX_BYTES,
     format_bytes,
     format_duration,
+    format_part,
     parse_bytes,
     parse_duration,
     parse_percent,
@@ -248,3 +249,9 @@ def test_durations_are_written_as_go_would_read_them(seconds: float, text: str) 
 @given(st.integers(-(10**12), 10**12))
 def test_a_written_duration_is_read_back_to_the_millisecond(milliseconds: int) -> None:
     assert parse_duration(format_duration(milliseconds / 1000)) == milliseconds / 1000
+
+
+def test_the_noun_agrees_with_the_whole_and_the_verb_with_the_part():
+    assert format_part(1, 1, "member") == "1 of 1 member"
+    assert format_part(1, 3, "member", "votes", "vote") == "1 of 3 members votes"
+    assert format_part(2, 3, "member", "votes", "vote") == "2 of 3 members vote"

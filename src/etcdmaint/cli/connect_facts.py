@@ -20,7 +20,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics_finder import MetricsFinder
 from etcdmaint.etcd.types import Member, MemberStatus
 from etcdmaint.host.profiles import INSTALLERS, METRICS_SETTING
-from etcdmaint.quantities import format_duration
+from etcdmaint.quantities import format_duration, format_part
 
 _K0S = (
     "The operator cannot maintain this etcd. Use the command line on a controller: with several, open a "
@@ -110,7 +110,7 @@ async def _record_metrics(
             return best
     setting = INSTALLERS[place.profile].metrics_setting if place else METRICS_SETTING
     told = (
-        f"/metrics of {len(urls) - len(best)} of {len(urls)} members cannot be read from a Pod, so their "
+        f"/metrics of {format_part(len(urls) - len(best), len(urls), 'member')} cannot be read from a Pod, so "
         f"disk latency and snapshots in progress are not known: {setting}, then connect again"
     )
     if best or target.metrics_port:

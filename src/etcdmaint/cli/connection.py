@@ -253,11 +253,11 @@ def _chosen(
     file, *_ = (values.pop(str(each.name), None) for each in FILE_OPTIONS)
     events = values.pop("events_etcd", False)
     if events and not profile:
-        raise InvalidInput("--events-etcd", "means something only beside --profile")
+        raise InvalidInput("--events-etcd", "requires --profile")
     kube = Kubernetes(values.pop("kubeconfig"), values.pop("context"))
     timeouts = (values.pop("dial_timeout"), values.pop("command_timeout"))
     if (stray := typed & {"kubeconfig", "context"}) and not (ref or kubernetes):
-        raise InvalidInput(f"--{min(stray)}", "means something only beside --connection")
+        raise InvalidInput(f"--{min(stray)}", "requires --connection")
     if file:
         _refuse(typed & (_ETCDCTL | {"profile", "root", "connection"}), beside="--file")
         from etcdmaint.defrag.run import Target
@@ -287,7 +287,7 @@ def _chosen(
         if place is not None:
             print_note(f"using what {place.profile} has installed on this host")
     if root and place is None:
-        raise InvalidInput("--root", "means something only where --profile finds its files")
+        raise InvalidInput("--root", "applies only to the files of --profile")
     from etcdmaint.cli.etcdctl_options import target_from
 
     target = target_from(**values, place=place)

@@ -80,7 +80,7 @@ def checking_file(command: Callable[..., Any]) -> Callable[..., Any]:
         ctx = click.get_current_context()
         for each in () if ctx.params.get("file") else FILE_OPTIONS:
             if ctx.get_parameter_source(str(each.name)) is ParameterSource.COMMANDLINE:
-                raise InvalidInput(each.opts[0], "means something only beside --file")
+                raise InvalidInput(each.opts[0], "requires --file")
         try:
             code = command(*arguments, **keywords)
         except EtcdmaintError as error:

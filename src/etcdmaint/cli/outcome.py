@@ -13,7 +13,7 @@ from etcdmaint.cli.terminal import took
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Phase, Role, RunResult
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.health.consistency import DIFFERENCES
-from etcdmaint.quantities import format_bytes
+from etcdmaint.quantities import format_bytes, format_part
 
 CODES = {
     Ending.DONE: ExitCode.DONE,
@@ -79,7 +79,7 @@ class DefragResult(CommandResult):
             print_line(state.message)
         elif state.rows:
             print_line(
-                f"{state.defragmented} of {len(state.rows)} members defragmented, "
+                f"{format_part(state.defragmented, len(state.rows), 'member')} defragmented, "
                 f"{format_bytes(state.reclaimed_bytes)} reclaimed"
             )
 

@@ -231,7 +231,7 @@ def rule_from(
     if min_reclaim is None:
         min_reclaim = min(DEFAULT_MIN_RECLAIM, floor)
     elif quota_usage_above is None and fragmentation_above is None:
-        fault = "means something only with --quota-usage-above or --fragmentation-above"
+        fault = "requires --quota-usage-above or --fragmentation-above"
         raise InvalidInput("--min-reclaim", fault)
     elif min_reclaim > floor:
         default = " (the default)" if free_space_above is None else ""

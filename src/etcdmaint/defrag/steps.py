@@ -37,7 +37,7 @@ from etcdmaint.errors import (
     StopRequested,
 )
 from etcdmaint.health.observation import Observation
-from etcdmaint.quantities import format_bytes
+from etcdmaint.quantities import format_bytes, format_part
 
 
 @dataclass(frozen=True, slots=True)
@@ -185,7 +185,7 @@ class Steps:
                 row = replace(row, outcome=Outcome.SKIPPED, reason="WouldDefragment")
             rows.append(row)
         due = sum(row.reason == "WouldDefragment" for row in rows)
-        summary = f"dry run: {due} of {len(rows)} members would be defragmented"
+        summary = f"dry run: {format_part(due, len(rows), 'member')} would be defragmented"
         self._ending, now = Ending.DONE, self._deps.clock.now()
         await self._record.save(
             phase=Phase.COMPLETE,
@@ -258,7 +258,7 @@ def concluded(state: RunState, over: RunOver | None) -> dict[str, Any]:
     """The terminal phase with its reason and message; `over` where the run was cut short."""
     failure = (over.reason, str(over)) if over else _failure(state.rows)
     total = len(state.rows)
-    summary = f"{state.defragmented} of {total} members defragmented"
+    summary = f"{format_part(state.defragmented, total, 'member')} defragmented"
     if not total:
         summary = "nothing was touched"
     if state.defragmented:

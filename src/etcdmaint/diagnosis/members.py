@@ -16,6 +16,7 @@ from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.consistency import MIXED_CLUSTERS
+from etcdmaint.quantities import format_part
 
 CHECK_PEERS = (
     "Check that the members reach each other at their peer URLs (`etcdctl member list`): firewalls, DNS and "
@@ -134,11 +135,11 @@ def silent(facts: Facts) -> Iterator[Finding]:
 def _majority(facts: Facts) -> tuple[State, str]:
     voters = len(facts.voters)
     answer = voters - len(facts.silent)
-    counted = f"{answer} of {voters} members answer"
+    counted = format_part(answer, voters, "member", "answers", "answer")
     if not answer and facts.majority is not False:
         return State.UNKNOWN, "No member gave its status, so sizes and alarms are not known."
     if facts.majority is False or (2 * answer <= voters and not facts.majority):
-        return State.NO_MAJORITY, f"{counted}, and have no majority: they take no writes."
+        return State.NO_MAJORITY, f"{counted}, with no majority: writes there fail."
     if 2 * answer <= voters:
         return State.AT_RISK, "etcd has a majority all the same, so at least one runs."
     if not all(member.may_be_down for member in facts.silent):

@@ -12,7 +12,7 @@ from etcdmaint.health.observation import START_LAG, Observation, leadership_obje
 from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.health.survey import Survey
-from etcdmaint.quantities import format_bytes, rough_duration
+from etcdmaint.quantities import format_bytes, format_count, rough_duration
 
 _STUCK_SECONDS = 3.0
 
@@ -92,7 +92,9 @@ def members(survey: Survey) -> Check:
             urgent = True
     if faults:
         return CheckName.MEMBERS.failed("; ".join(faults), urgent=urgent)
-    return CheckName.MEMBERS.passed(f"{len(seen.members)} of {len(seen.members)} members answer")
+    return CheckName.MEMBERS.passed(
+        format_count(len(seen.members), "member answers", "members answer")
+    )
 
 
 def leader(survey: Survey) -> Check:

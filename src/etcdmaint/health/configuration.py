@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.health.survey import Survey
 from etcdmaint.health.versions import Action, find_data_defects, find_hazards, parse_version
-from etcdmaint.quantities import format_bytes, format_count, rough_duration
+from etcdmaint.quantities import format_bytes, format_count, format_part, rough_duration
 
 MANY_REVISIONS = 10_000
 """A history that is shorter needs no compaction, however old it is."""
@@ -117,7 +117,8 @@ def voters(survey: Survey) -> Check:
     """Every member adds to the failures that the cluster survives."""
     check, seen = CheckName.VOTERS, survey.observation
     number = len(seen.voters)
-    text = f"{number} of {len(seen.members)} members vote, and {(number - 1) // 2} may fail"
+    vote = format_part(number, len(seen.members), "member", "votes", "vote")
+    text = f"{vote}, and {(number - 1) // 2 or 'none'} may fail"
     if learners := sorted(str(member) for member in seen.members if member.is_learner):
         return check.failed(f"{text}: learner {', '.join(learners)} is not promoted", urgent=False)
     if number % 2 == 0:

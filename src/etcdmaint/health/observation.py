@@ -22,7 +22,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Alarm, AlarmKind, DesiredMember, Member, MemberStatus, format_id
-from etcdmaint.quantities import format_count
+from etcdmaint.quantities import format_count, format_part
 
 START_LAG = 1000
 """Raft entries that a voter may be behind when a member's turn begins (D14)."""
@@ -219,7 +219,8 @@ def leadership_objections(seen: Observation) -> Objections:
     answering = len(seen.voters)
     voters = answering + sum(not member.is_learner for member in seen.down)
     if 2 * answering <= voters:
-        yield "NoQuorum", f"{answering} of {voters} voters answer, which is no majority"
+        answer = format_part(answering, voters, "voter", "answers", "answer")
+        yield "NoQuorum", f"{answer}, which is no majority"
     leaders: dict[int, str] = {}
     terms: dict[int, str] = {}
     for name, status in seen.voices():

@@ -90,10 +90,9 @@ def _latency(
     urgent_limit: float,
 ) -> Check:
     def describe(found: Durations, when: str) -> str:
-        return (
-            f"{when}, {found.count} {what} took {1000 * found.seconds / found.count:.1f} ms on average, "
-            f"at least {found.slower_than(limit)} of them over {1000 * limit:g} ms"
-        )
+        text = f"{when}, {found.count} {what} took {1000 * found.seconds / found.count:.1f} ms on average"
+        slow = found.slower_than(limit)
+        return f"{text}, at least {slow} of them over {1000 * limit:g} ms" if slow else text
 
     def judge(member: _Metrics) -> Check | None:
         total, before = histogram(member.now), histogram(member.before)

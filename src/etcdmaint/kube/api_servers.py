@@ -24,6 +24,7 @@ from etcdmaint.compression.resources import named
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, KubeError, NotFound, read_time
 from etcdmaint.kube.resources import CONFIG_MAPS, LEASES, PODS
+from etcdmaint.quantities import format_count
 
 _ENDPOINT_SLICES: Final = Resource("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
 _IDENTITY: Final = "apiserver.kubernetes.io/identity=kube-apiserver"
@@ -97,7 +98,9 @@ async def check_routes(
             await server.close()
     if not faults and passed < len(hosts):
         names = ", ".join(sorted(hosts))
-        faults.append(f"{len(hosts)} API servers have an identity Lease ({names}), {passed} answer")
+        have = format_count(len(hosts), "API server has", "API servers have")
+        answer = format_count(passed, "answers", "answer")
+        faults.append(f"{have} an identity Lease ({names}), {answer}")
     return Routes(max(len(hosts), len(addresses)), passed, "; ".join(faults), bypassed)
 
 

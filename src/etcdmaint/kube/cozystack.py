@@ -16,7 +16,7 @@ from etcdmaint.api.objects import part_of
 from etcdmaint.defrag.run import DesiredMember, Fields, Target
 from etcdmaint.errors import ClusterNotReady, InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.quantities import parse_bytes
+from etcdmaint.quantities import format_part, parse_bytes
 
 CLUSTER_LABEL = "etcd-operator.cozystack.io/cluster"
 METRICS_PORT = 2381
@@ -145,7 +145,8 @@ def _judge_members(name: str, observed: Json, members: Sequence[Json], *, cluste
         raise ClusterNotReady("NoMembers", f"EtcdCluster {name} has no EtcdMember")
     if len(running) != replicas or len(running) != len(members):
         raise ClusterNotReady(
-            "Scaling", f"EtcdCluster {name} has {len(running)} of {replicas} members running"
+            "Scaling",
+            f"EtcdCluster {name} has {format_part(len(running), replicas, 'member')} running",
         )
 
 

@@ -14,6 +14,7 @@ from typing import Final
 from etcdmaint.kube.api_servers import api_server_addresses, api_server_hosts
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, KubeError
 from etcdmaint.kube.resources import PODS
+from etcdmaint.quantities import format_part
 
 _LABEL: Final = re.compile(r'(\w+)="([^"]*)"')
 _STARTED: Final = re.compile(r"^process_start_time_seconds (\S+)", re.MULTILINE)
@@ -100,8 +101,9 @@ async def read_fleet(api: KubeApi) -> Fleet:
     names = [pod["metadata"]["name"] for pod in pods]
     for kind, found in (("Pod", names), ("identity Lease", hosts)):
         if len(found) > len(servers):
+            up = format_part(len(servers), len(found), "API server", "is", "are")
             missing = (
-                f"{len(servers)} of {len(found)} API servers are up ({', '.join(sorted(found))}); if a host "
+                f"{up} up ({', '.join(sorted(found))}); if a host "
                 f"is gone for good, delete its {kind} in kube-system"
             )
             return Fleet(servers, missing)

@@ -133,4 +133,4 @@ def test_what_an_api_server_cannot_tell_is_refused_and_not_ignored(
     said = etcdmaint("storage", "scan", "--from-apiserver", "--kubeconfig=none", flag)
     assert said.code == 2
     name = flag.partition("=")[0]
-    assert f"{name}: means nothing beside --from-apiserver" in one_sentence(said)
+    assert f"{name}: cannot be used with --from-apiserver" in one_sentence(said)

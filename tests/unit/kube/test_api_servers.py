@@ -150,7 +150,7 @@ def _gateways_report_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
             {"a": ALWAYS},
             "a",
             "ab",
-            Routes(2, 1, "2 API servers have an identity Lease (a, b), 1 answer"),
+            Routes(2, 1, "2 API servers have an identity Lease (a, b), 1 answers"),
         ),
         ({"a": ALWAYS}, "ab", "ab", Routes(2, 1, "API server b:6443 does not answer: away")),
         (

@@ -85,10 +85,10 @@ def diagnose(
     if deep and connection.file is not None:
         raise InvalidInput("--deep", "compares running members, and cannot be given with --file")
     if max_turn is not None and not deep:
-        raise InvalidInput("--max-turn", "means something only beside --deep")
+        raise InvalidInput("--max-turn", "requires --deep")
     if report == _STANDARD_OUTPUT:
         if style != console.TABLE:
-            raise InvalidInput("--output", "means nothing beside --report=-")
+            raise InvalidInput("--output", "cannot be used with --report=-")
     elif report:
         from etcdmaint.cli.html_report import check_destination
 

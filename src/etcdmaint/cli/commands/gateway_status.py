@@ -20,7 +20,7 @@ from etcdmaint.cli.scanning import Scope, limit_rate, reading_cluster, storage_p
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
-from etcdmaint.quantities import format_bytes
+from etcdmaint.quantities import format_bytes, format_part
 
 if TYPE_CHECKING:
     from etcdmaint.api.compression import GatewaysStatus
@@ -93,10 +93,10 @@ class GatewaysResult(console.CommandResult):
             )
             console.print_line(f"Verified only: {', '.join(verified) or 'nothing'}")
         if known.api_servers:
-            console.print_line(
-                f"{known.through_gateways} of {known.api_servers} API servers read these resources through "
-                "gateways"
+            read = format_part(
+                known.through_gateways or 0, known.api_servers, "API server", "reads", "read"
             )
+            console.print_line(f"{read} these resources through gateways")
         console.print_line(self.message)
         console.print_line()
         if self.stored is not None:

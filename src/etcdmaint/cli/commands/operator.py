@@ -101,9 +101,9 @@ _OPTIONS = (
 def _operate(**options: Any) -> int:
     """Run the Kubernetes operator until SIGTERM.
 
-    It carries out EtcdDefrag objects, reports on EtcdConnection objects, has etcd compacted where
-    one of them or an EtcdCluster asks for it, and publishes StorageCompressionConfiguration objects.
-    On SIGTERM it finishes the members in flight, as long as --drain allows, and gives its Lease back.
+    It runs EtcdDefrags and EtcdDefragPolicies, monitors EtcdConnections, compacts etcd and protects its
+    quota where that is enabled, and rolls out StorageCompressionConfigurations. On SIGTERM it finishes
+    running defragmentations, within --drain, and releases its Lease.
     """
     from etcdmaint.operator import OperatorOptions, run_operator
 

@@ -123,14 +123,17 @@ class Purged(console.CommandResult):
     changed: int = 0
     failed: Counter[str] = field(default_factory=Counter)
 
+    @property
+    def _matches(self) -> str:
+        return format_count(self.matched, f"object of {self.resource}", self.resource)
+
     def tell(self, *, wide: bool) -> None:
         """One sentence, and why some are left."""
         if self.dry_run:
-            console.print_line(
-                f"{self.matched} {self.resource} would be deleted. Nothing was changed."
-            )
+            console.print_line(f"{self._matches} would be deleted. Nothing was changed.")
             return
-        console.print_line(f"{self.deleted} of {self.matched} {self.resource} were deleted.")
+        verb = "was" if self.deleted == 1 else "were"
+        console.print_line(f"{self.deleted} of {self._matches} {verb} deleted.")
         if self.waiting:
             console.print_line(
                 f"{format_count(self.waiting, 'is', 'are')} being deleted, "
@@ -210,7 +213,7 @@ def purge(
         ):
             served = await _served(api, *resource)
             if namespace and not served.namespaced:
-                raise InvalidInput("--namespace", f"means nothing here: {name} are in no namespace")
+                raise InvalidInput("--namespace", f"cannot be used: {name} are in no namespace")
             selection = replace(chosen, now=api.server_now(), namespaced=served.namespaced)
             revision, examples = await _count(etcd, scope, selection, result)
             if not await _has_one_of(api, served, examples):
@@ -228,7 +231,10 @@ def purge(
 
 def _agreed(result: Purged, rate: int) -> bool:
     names = ", ".join(result.examples) + (", …" if result.matched > len(result.examples) else "")
-    console.print_line(f"{result.matched} {result.resource} are to be deleted: {names}")
+    matches = format_count(
+        result.matched, f"object of {result.resource} is", f"{result.resource} are"
+    )
+    console.print_line(f"{matches} to be deleted: {names}")
     takes = format_duration(round(result.matched / rate) or 1)
     return console.confirm(f"Delete them? It takes at least {takes}")
 

@@ -153,7 +153,7 @@ def _refuse_others() -> None:
     for each in context.command.params:
         typed = context.get_parameter_source(each.name or "") is ParameterSource.COMMANDLINE
         if typed and each.name not in _OF_THE_API_SERVER:
-            raise InvalidInput(each.opts[0], "means nothing beside --from-apiserver")
+            raise InvalidInput(each.opts[0], "cannot be used with --from-apiserver")
 
 
 async def _from_apiserver(connection: ConnectionOptions, style: str) -> int:

@@ -94,7 +94,7 @@ class WritersReport(console.CommandResult):
     help="Count for this long, write one result, and end.",
 )
 @click.option(
-    "--interval", type=DURATION, default="2s", help="How often the figures are shown anew."
+    "--interval", type=DURATION, default="2s", help="How often the figures are refreshed."
 )
 @click.option(
     "--sort",

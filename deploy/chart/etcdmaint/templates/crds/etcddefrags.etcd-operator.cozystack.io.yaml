@@ -114,9 +114,7 @@ spec:
                     - rule: >-
                         !has(self.minReclaim) || has(self.quotaUsageAbove) ||
                         has(self.fragmentationAbove)
-                      message: >-
-                        minReclaim has a meaning only together with quotaUsageAbove or
-                        fragmentationAbove
+                      message: minReclaim requires quotaUsageAbove or fragmentationAbove
                       fieldPath: .minReclaim
                     - rule: >-
                         !has(self.minReclaim) ||
@@ -126,7 +124,7 @@ spec:
                         !isQuantity(string(self.freeSpaceAbove)))) ||
                         quantity(string(self.minReclaim)).compareTo(has(self.freeSpaceAbove) ?
                         quantity(string(self.freeSpaceAbove)) : quantity('200Mi')) <= 0
-                      message: minReclaim must not exceed freeSpaceAbove (200Mi where it is left out)
+                      message: minReclaim must not exceed freeSpaceAbove (200Mi by default)
                       fieldPath: .minReclaim
                   properties:
                     all:
@@ -155,9 +153,7 @@ spec:
                       pattern: ^([1-9][0-9]?|100)%$
                       x-kubernetes-validations:
                         - rule: self != '100%'
-                          message: >-
-                            quotaUsageAbove: 100% can never be exceeded, so it would never fire; the
-                            most is 99%
+                          message: quotaUsageAbove must be at most 99%, because 100% can never be exceeded
                     fragmentationAbove:
                       description: >-
                         Also defragment a member when more than this share of its file is free, if that reclaims
@@ -168,9 +164,7 @@ spec:
                       pattern: ^([1-9][0-9]?|100)%$
                       x-kubernetes-validations:
                         - rule: self != '100%'
-                          message: >-
-                            fragmentationAbove: 100% can never be exceeded, so it would never fire; the
-                            most is 99%
+                          message: fragmentationAbove must be at most 99%, because 100% can never be exceeded
                     minReclaim:
                       description: >-
                         The least reclaimable space worth a defragmentation when quotaUsageAbove or

@@ -74,8 +74,8 @@ spec:
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 233
               message: >-
-                metadata.name may have at most 233 characters: the ConfigMap's name is that of the object
-                and -storage-compression
+                metadata.name may have at most 233 characters, because the ConfigMap is named
+                NAME-storage-compression
           properties:
             apiVersion:
               description: The version of the schema, etcdmaint.io/v1alpha1.
@@ -92,7 +92,7 @@ spec:
                 - rule: >-
                     (has(self.stage) && self.stage == 'beta') || !has(self.resources) ||
                     self.resources.all(entry, !has(entry.rewrite))
-                  message: "rewrite is a field of stage: beta"
+                  message: "rewrite requires stage: beta"
                   fieldPath: .resources
               properties:
                 clusterRef:
