@@ -44,7 +44,7 @@ commonLabels: {}
 # in each of them, and nothing cluster-wide is read.
 watchNamespaces: []
 
-# What the operator is to do beside maintaining EtcdConnections. Its rights follow.
+# Optional features. Each gives the operator more permissions.
 features:
   # -- Maintain the EtcdClusters of Cozystack's etcd-operator. Their certificates and passwords are in their
   # own namespaces, so the operator may read the Secrets of every namespace.
@@ -68,7 +68,7 @@ crds:
     # -- Set to false where another operator owns this kind.
     install: true
   etcdDefragPolicy:
-    # -- Likewise.
+    # -- Set to false where another operator owns this kind.
     install: true
   etcdConnection:
     install: true
@@ -79,11 +79,11 @@ operator:
   # -- json or text.
   logFormat: json
   listenAddress: 0.0.0.0:8080
-  # -- Runs, on different etcd clusters, at the same time.
+  # -- How many etcd clusters may be defragmented at the same time.
   maxConcurrentRuns: 8
-  # -- How long a replica that is to end waits for a member that is being defragmented.
+  # -- How long a terminating replica waits for a member that is being defragmented.
   drain: 45s
-  # -- Work on EtcdDefrags of EtcdClusters although another controller seems to.
+  # -- Work on EtcdDefrags of EtcdClusters even if another controller for them is running.
   takeOver: false
   # -- Work with an older CRD EtcdDefrag, which drops dryRun and clusterRef.kind silently.
   acceptOlderCRD: false
@@ -112,8 +112,7 @@ serviceAccount:
 
 rbac:
   create: true
-  # -- Let Kubernetes' own roles view, edit and admin cover EtcdDefrags, EtcdConnections and
-  # StorageCompressionConfigurations.
+  # -- Let Kubernetes' own roles view, edit and admin cover all four custom resources.
   aggregateToDefaultRoles: true
 
 service:
@@ -142,7 +141,7 @@ prometheusRule:
 grafanaDashboard:
   # -- The dashboard of files/dashboard.json, in a ConfigMap for Grafana's sidecar.
   enabled: false
-  # -- By which the sidecar finds it.
+  # -- The labels that the sidecar selects.
   labels: {grafana_dashboard: "1"}
 
 networkPolicy:
@@ -158,7 +157,7 @@ networkPolicy:
 podDisruptionBudget:
   enabled: true
 
-# -- At least 25 more than operator.drain: at its end the Pod is killed.
+# -- Must be at least 25 seconds more than operator.drain.
 terminationGracePeriodSeconds: 75
 
 resources:
@@ -200,7 +199,7 @@ tolerations:
   operator: Exists
   effect: NoSchedule
 affinity: {}
-# -- Default: replicas on different nodes where that can be had.
+# -- Default: replicas on different nodes if possible.
 topologySpreadConstraints: []
 extraEnv: []
 # -- Further manifests, as objects or as text; templates in them are expanded.
