@@ -7,6 +7,7 @@ and are built anew for each such term. What they do is in handlers/.
 from __future__ import annotations
 
 import asyncio
+import gc
 import logging
 import os
 import platform
@@ -63,6 +64,7 @@ log = logging.getLogger(__name__)
 
 _KOPF_EXIT = 15.0
 _FLUSH = 2.0
+_YOUNG_OBJECTS = 10_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,6 +104,9 @@ async def run_operator(options: OperatorOptions) -> int:
     """
     configure(LogFormat(options.log_format))
     raise_file_limit()
+    # Each full collection would visit all imported code. A batch of RPCs should end before it counts as old.
+    gc.freeze()
+    gc.set_threshold(_YOUNG_OBJECTS)
     lease_timing = LeaseTiming(
         duration=options.lease_duration,
         renew_deadline=options.renew_deadline,

@@ -157,6 +157,7 @@ class OperatorProcess(Startable):
         timing: Mapping[str, Any] | None = None,
         pod: str | None = None,
         kubeconfig: Path | None = None,
+        python: str = NAMELESS[0],
         **options: Any,
     ) -> None:
         number = next(_NUMBERS)
@@ -181,7 +182,7 @@ class OperatorProcess(Startable):
         env.pop("POD_NAME", None)
         if pod is not None:
             env["POD_NAME"] = pod
-        arguments = [*NAMELESS, "tests.cluster.operator_entry", str(file)]
+        arguments = [python, *NAMELESS[1:], "tests.cluster.operator_entry", str(file)]
         self.server = Server(f"operator-{number}", arguments, self.log, env)
 
     def start(self, timeout: float = 90.0) -> Self:

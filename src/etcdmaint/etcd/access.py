@@ -11,15 +11,18 @@ import os
 import ssl
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from weakref import WeakSet
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 
 # What OpenSSL says of a key that is another certificate's, of the same kind (RSA, ECDSA) or of another.
 _MISMATCHES = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"})
+_VALID: WeakSet[Tls] = WeakSet()
+"""The operator reads each Secret again and again, and OpenSSL takes milliseconds to parse it."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, weakref_slot=True)
 class Tls:
     """PEM bytes: the CA that signs the members (or their own certificates), and what we show them.
 
@@ -41,7 +44,9 @@ class Tls:
 
         gRPC itself would only say that the handshake failed.
         """
-        self.context()
+        if self not in _VALID:
+            self.context()
+            _VALID.add(self)
 
     def context(self) -> ssl.SSLContext:
         """The same access for Python's ssl: verifies chain and host name; TLS 1.2 or newer.

@@ -55,6 +55,8 @@ class Rpc(NamedTuple):
 
     path: str
     response: Any
+    unary: bool = False
+    """Send it as a unary call, which takes less CPU time than a stream but waits for the trailers too."""
 
     @property
     def method(self) -> str:
@@ -119,8 +121,8 @@ class Answers:
         """The next one, None at the end; `timeout` is in seconds."""
         with self._caller.translated(self._rpc, timeout):
             async with asyncio.timeout(timeout):
-                data = await self._call.read()
-            if data is aio.EOF:
+                data = await (self._call if self._rpc.unary else self._call.read())
+            if data is aio.EOF or data is None:
                 return None
             # Parsed here: gRPC would log a message that it cannot parse.
             answer = self._rpc.response.FromString(data)
@@ -241,7 +243,8 @@ class Caller:
                 answers = None
                 try:
                     with self.translated(rpc, seconds):
-                        call = channel.unary_stream(rpc.path)(
+                        start = channel.unary_unary if rpc.unary else channel.unary_stream
+                        call = start(rpc.path)(
                             request.SerializeToString(),
                             timeout=None if endless else seconds + _LONGER,
                             metadata=(*metadata, ("token", token)) if token else metadata,

@@ -34,7 +34,7 @@ from etcdmaint.etcd.types import (
 
 __all__ = ["MemberClient", "MemberIdentity", "RpcObserver"]
 
-_RANGE = Rpc("/etcdserverpb.KV/Range", pb.RangeResponse)
+_RANGE = Rpc("/etcdserverpb.KV/Range", pb.RangeResponse, unary=True)
 _RANGE_STREAM = Rpc("/etcdserverpb.KV/RangeStream", pb.RangeStreamResponse)
 _PUT = Rpc("/etcdserverpb.KV/Put", pb.PutResponse)
 _DELETE_RANGE = Rpc("/etcdserverpb.KV/DeleteRange", pb.DeleteRangeResponse)
@@ -45,9 +45,9 @@ _LEASE_GRANT = Rpc("/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantResponse)
 _LEASE_REVOKE = Rpc("/etcdserverpb.Lease/LeaseRevoke", pb.LeaseRevokeResponse)
 _LEASE_KEEP_ALIVE = Rpc("/etcdserverpb.Lease/LeaseKeepAlive", pb.LeaseKeepAliveResponse)
 _LEASE_LEASES = Rpc("/etcdserverpb.Lease/LeaseLeases", pb.LeaseLeasesResponse)
-_MEMBER_LIST = Rpc("/etcdserverpb.Cluster/MemberList", pb.MemberListResponse)
+_MEMBER_LIST = Rpc("/etcdserverpb.Cluster/MemberList", pb.MemberListResponse, unary=True)
 _ALARM = Rpc("/etcdserverpb.Maintenance/Alarm", pb.AlarmResponse)
-_STATUS = Rpc("/etcdserverpb.Maintenance/Status", pb.StatusResponse)
+_STATUS = Rpc("/etcdserverpb.Maintenance/Status", pb.StatusResponse, unary=True)
 _DEFRAGMENT = Rpc("/etcdserverpb.Maintenance/Defragment", pb.DefragmentResponse)
 _HASH_KV = Rpc("/etcdserverpb.Maintenance/HashKV", pb.HashKVResponse)
 _MOVE_LEADER = Rpc("/etcdserverpb.Maintenance/MoveLeader", pb.MoveLeaderResponse)

@@ -187,11 +187,16 @@ class ClusterClient:
             seeds: list[MemberClient] = []
             try:
                 answers = await discovery.member_lists(self._clients.values(), self._timeout / 2)
-                await self._forget(
-                    i
-                    for i, c in self._clients.items()
-                    if isinstance(answers.get(c), discovery.LOST)
-                )
+                lost = {
+                    member_id: answer
+                    for member_id, client in self._clients.items()
+                    if isinstance(answer := answers.get(client), discovery.LOST)
+                }
+                # Another task may ask for such a member before it has been dialled again.
+                for member_id, fault in lost.items():
+                    what = f"member {self._members[member_id]} cannot be reached"
+                    self._faults[member_id] = discovery.unreachable(what, [fault])
+                await self._forget(lost)
                 if not discovery.known_lists(answers):
                     if self._closed:
                         raise MemberUnreachable("the connection to this cluster is closed")
@@ -210,8 +215,13 @@ class ClusterClient:
         """Take over a member list and connect to each member on it, perhaps by a seed already `met`."""
         self.cluster_id = newest.header.cluster_id
         self._members = {member.id: member for member in newest.members}
+        self._faults = {
+            member.id: self._faults.get(member.id)
+            or MemberUnreachable(f"member {member} is not connected yet")
+            for member in newest.members
+            if member.id not in self._clients
+        }
         await self._forget(self._clients.keys() - self._members.keys())
-        self._faults.clear()
         spare = {
             answer.header.member_id: client
             for client, answer in met.items()
@@ -266,6 +276,7 @@ class ClusterClient:
             await _close(client for client in clients if client is not proven)
         if proven is not None:
             self._clients[member.id] = proven
+            self._faults.pop(member.id, None)
             return
         self._faults[member.id] = discovery.unreachable(
             f"member {member} cannot be reached{discovery.loopback_advice(member, self.members)}",

@@ -52,6 +52,8 @@ class MemberConnection:
 
         Raises MemberUnreachable, TLSFailed or NotEtcd: in each case nothing was sent.
         """
+        if (channel := self.channel) is not None:
+            return channel
         begun = asyncio.get_running_loop().time()
         try:
             async with asyncio.timeout_at(deadline), self._connecting:

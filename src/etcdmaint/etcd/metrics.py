@@ -9,20 +9,38 @@ from __future__ import annotations
 import asyncio
 import math
 import re
+import ssl
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
+from weakref import WeakValueDictionary
 
 from etcdmaint.errors import MemberUnreachable, NotEtcd, RPCTimeout
-from etcdmaint.etcd.access import Access
+from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.diagnosis import connection, refusal
 from etcdmaint.etcd.endpoint import Endpoint
 
 # etcd's page is 0.2 MB; this is a bound for what is not etcd.
 _LARGEST_PAGE = 16 * 1024 * 1024
-_SAMPLE = re.compile(r"([A-Za-z_:][A-Za-z0-9_:]*)(?:\{(.*)\})? (\S+)")
+# Only the lines that are needed, a twentieth of the page: to parse all takes longer than to fetch them.
+_SAMPLE = re.compile(
+    r"""\n(
+        etcd_(?:
+            disk_(?:wal_fsync|backend_commit|backend_defrag|defrag)
+            | network_(?:peer_round_trip|snapshot_[a-z]+_inflights)
+            | server_(?:id|quota|leader_changes|proposals)
+            | debugging_mvcc_(?:db_compaction_last|compact_revision|total_put)
+            | mvcc_db_total
+        )\w*
+        | process_start_time_seconds
+        | grpc_server_(?:started|handled)_total(?=.*"Snapshot")
+    )(?:\{(.*)\})?\ (\S+)""",
+    re.VERBOSE,
+)
+_OF_ETCD = re.compile(r"\netcd_\w*(?:\{.*\})? [-+.\d]")
 _BOUND = re.compile(r'\ble="(\d+(?:\.\d+)?)"')
 _SERVER_ID = re.compile(r'server_id="([0-9a-f]{1,16})"')
+_CONTEXTS = WeakValueDictionary[Tls, ssl.SSLContext]()
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +111,7 @@ async def read_metrics(
         raise MemberUnreachable(f"{where}: https:// needs a CA to verify it with")
     try:
         async with asyncio.timeout(timeout):
-            context = tls.context() if tls is not None else None
+            context = _context(tls) if tls is not None else None
             async with connection(dialled, context, server_name) as (reader, writer):
                 # etcd may be told which hosts it goes by (--host-whitelist): by the one it advertises.
                 writer.write(f"GET /metrics HTTP/1.0\r\nHost: {endpoint.target}\r\n\r\n".encode())
@@ -112,6 +130,11 @@ async def read_metrics(
     return found
 
 
+def _context(tls: Tls) -> ssl.SSLContext:
+    """One context for the members that are read at the same time: each takes a millisecond to make."""
+    return _CONTEXTS.get(tls) or _CONTEXTS.setdefault(tls, tls.context())
+
+
 async def _read(reader: asyncio.StreamReader) -> bytes:
     page = bytearray()
     while piece := await reader.read(1 << 16):
@@ -123,22 +146,17 @@ async def _read(reader: asyncio.StreamReader) -> bytes:
 
 def parse_metrics(page: str) -> MemberMetrics | None:
     """Read the text format; None where no metric of etcd's is on the page."""
+    page = f"\n{page}"
+    if not _OF_ETCD.search(page):
+        return None
     samples: dict[str, list[tuple[str, float]]] = {}
-    for line in page.splitlines():
-        # More than half of the page counts RPCs.
-        if line.startswith("grpc_") and "Snapshot" not in line:
-            continue
-        sample = _SAMPLE.match(line)
-        if sample is None:
-            continue
+    for name, labels, text in _SAMPLE.findall(page):
         try:
-            value = float(sample[3])
+            value = float(text)
         except ValueError:
             continue
         if math.isfinite(value):
-            samples.setdefault(sample[1], []).append((sample[2] or "", value))
-    if not any(name.startswith("etcd_") for name in samples):
-        return None
+            samples.setdefault(name, []).append((labels, value))
 
     def total(name: str, label: str = "") -> float | None:
         rows = [value for labels, value in samples.get(name, ()) if label in labels]

@@ -37,6 +37,8 @@ class ClusterObject(Tracked):
 class ClusterObjectController(Controller[ClusterObject]):
     """Measures the clusters of all objects of one kind, and has them compacted."""
 
+    polls = True
+
     def __init__(
         self,
         deps: Dependencies,

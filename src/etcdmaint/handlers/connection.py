@@ -111,7 +111,8 @@ def _certificate(expires: datetime, secret: str, now: datetime) -> Condition:
 
 def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
     """The whole status, or None when what stands there is good enough."""
-    old = EtcdConnectionStatus.of(obj)
+    # The samples take longer to read than all the rest, and only a write needs them.
+    old = EtcdConnectionStatus.model_validate({**part_of(obj, "status"), "sizes": []})
     conditions = {
         ConnectionCondition.READY: ready(found.reachable, found.healthy),
         ConnectionCondition.REACHABLE: found.reachable,
@@ -143,9 +144,12 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         conditions=tuple(set_conditions(kept, conditions, generation_of(obj), now)),
         forecast=old.forecast,
         incidents=old.incidents,
-        sizes=old.sizes if found.cluster_id in (None, old.cluster_id) else (),
     )
-    return _with_forecast(new, found, now).to_wire() if _worth_writing(old, new, now) else None
+    if not _worth_writing(old, new, now):
+        return None
+    if found.cluster_id in (None, old.cluster_id):
+        new = new.model_copy(update={"sizes": EtcdConnectionStatus.of(obj).sizes})
+    return _with_forecast(new, found, now).to_wire()
 
 
 def _with_forecast(
@@ -179,7 +183,7 @@ def _with_forecast(
 def _worth_writing(old: EtcdConnectionStatus, new: EtcdConnectionStatus, now: datetime) -> bool:
     if old.measured_at is None or now - old.measured_at >= _STALE:
         return True
-    figures = {"measured_at": None, "members": (), "compaction": None, "sizes": ()}
+    figures = {"measured_at": None, "members": (), "compaction": None}
     if old.model_copy(update=figures) != new.model_copy(update=figures):
         return True
     if (old.compaction is None) != (new.compaction is None) or len(old.members) != len(new.members):

@@ -36,6 +36,8 @@ from etcdmaint.kube.resources import ObjectRef
 log = logging.getLogger(__name__)
 
 _LONGEST_RETRY = 30.0
+_TICK = 2.5
+"""Seconds. An RPC for which the process has to wake up takes three times the CPU time of one among twenty."""
 _INTENT = ("generation", "annotations", "deletionTimestamp")
 """What of the metadata tells that a person wants something else."""
 
@@ -94,6 +96,8 @@ class Controller(ABC, Generic[T]):
     """All objects of one kind; a subclass says what is done for one."""
 
     resource: ClassVar[Resource]
+    polls: ClassVar[bool] = False
+    """Whether long pauses may end a little early, so that many objects are reconciled in one wake-up."""
 
     def __init__(self, deps: Dependencies) -> None:
         self._deps = deps
@@ -259,11 +263,16 @@ class Controller(ABC, Generic[T]):
                 if pause is None:
                     await it.changed.wait()
                 else:
-                    await wait_for_event(self._deps.clock, pause * share, it.changed)
+                    await wait_for_event(self._deps.clock, self._aligned(pause * share), it.changed)
                 share = 1.0
         finally:
             it.task = None
             await self.release(it)
+
+    def _aligned(self, pause: float) -> float:
+        if not self.polls or pause < 4 * _TICK:
+            return pause
+        return pause - (self._deps.clock.monotonic() + pause) % _TICK
 
     async def _attempt(self, it: T) -> float | None:
         about = {"kind": self.resource.kind, "object": str(it.ref)}

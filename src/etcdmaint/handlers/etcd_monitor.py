@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import contextlib
 import math
+import zlib
 from collections import deque
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
@@ -26,8 +28,10 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.handlers.measurement import Measurement, measurement_of, unreachable
 from etcdmaint.health.performance import RECENT_SECONDS
+from etcdmaint.health.result import Check
 from etcdmaint.health.survey import Scrape, Survey, take_survey
 from etcdmaint.kube.client import KubeError
+from etcdmaint.kube.connection_pool import SharedConnection
 from etcdmaint.kube.dependencies import Dependencies
 from etcdmaint.kube.resources import ObjectRef
 
@@ -66,10 +70,13 @@ class EtcdMonitor:
         self._ref = ref
         self._intervals = intervals
         self._generation = -1
-        self._read_at = self._refreshed_at = self._probed_at = self._scraped_at = -math.inf
+        self._phase = zlib.crc32(ref.uid.encode()) / 2**32
+        self._connection: SharedConnection | None = None
+        self._read_at = self._probed_at = self._scraped_at = -math.inf
         self._counted_at = -math.inf
         self._probe_error: EtcdError | None = None
         self._survey: Survey | None = None
+        self._checks: tuple[Check, ...] = ()
         self._scrapes: deque[Scrape] = deque()
 
     async def open(self, generation: int) -> ClusterClient | None:
@@ -78,57 +85,62 @@ class EtcdMonitor:
         Raises KubeError where the API server must be asked and does not answer.
         """
         now = self._deps.clock.monotonic()
-        stale = now - self._read_at >= self._intervals.reread_secrets
+        stale = self._is_due(self._read_at, self._intervals.reread_secrets)
         try:
-            if self.client is None or stale or generation != self._generation:
-                self.client = await self._connect(generation)
-                self._read_at = now
-            if now - self._refreshed_at >= self._intervals.refresh_members:
-                await self.client.refresh()
-                self._refreshed_at = now
+            if self._connection is None or stale or generation != self._generation:
+                self._connection = await self._connect(generation)
+                self.client, self._read_at = self._connection.client, now
+            await self._connection.refresh(now, self._intervals.refresh_members)
         except KubeError:
             raise
         except EtcdmaintError as error:
             self.error = error
+            if self._connection is not None:
+                self._deps.connections.retire(self._connection)
             await self.close()
             self.distrust()
         return self.client
 
+    def _is_due(self, last: float, period: float) -> bool:
+        """Whether a period has begun since `last`. Each object has its own, so costly work is spread out."""
+        now = self._deps.clock.monotonic()
+        return not period or now - last > (now + self._phase * period) % period
+
     def distrust(self) -> None:
         """Something failed: read the object, its Secrets, the member list and the metrics again."""
-        self._read_at = self._refreshed_at = self._scraped_at = -math.inf
+        self._read_at = self._scraped_at = -math.inf
+        if self._connection is not None:
+            self._connection.refreshed_at = -math.inf
 
     async def close(self) -> None:
-        """Close the connection; `open` makes another."""
-        client, self.client = self.client, None
-        if client is not None:
-            await client.close()
+        """Release the connection; `open` gets another."""
+        connection, self._connection, self.client = self._connection, None, None
+        if connection is not None:
+            await self._deps.connections.release(connection)
 
-    async def _connect(self, generation: int) -> ClusterClient:
+    async def _connect(self, generation: int) -> SharedConnection:
         """A connection by what the object and its Secrets say now: the present one if that is the same."""
         ref = ClusterRef(name=self._ref.name, kind=ClusterKind(self._ref.resource.kind))
         try:
             target = await self._deps.clusters.find(self._ref.namespace, ref)
         except (KubeError, ClusterNotReady):
-            if self.client is None or generation != self._generation:
+            if self._connection is None or generation != self._generation:
                 raise
             # The API server is away, and this etcd may be why; or the cluster is being changed.
-            return self.client
+            return self._connection
         except EtcdmaintError:
             self.target = None
             raise
-        same = self.target is not None and _address(target) == _address(self.target)
+        address = target.seeds, target.access, target.metrics_port
         self.target, self._generation = target, generation
-        if self.client is not None and same:
-            return self.client
+        if self._connection is not None and self._connection.address == address:
+            return self._connection
         await self.close()
         self._survey = None
         self._scrapes.clear()
-        client = await self._deps.dial(
-            target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE
-        )
-        self._refreshed_at = self._deps.clock.monotonic()
-        return client
+        deps = self._deps
+        dial = partial(deps.dial, target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE)
+        return await deps.connections.acquire(self._ref.uid, address, dial, deps.clock)
 
     async def measure(self, generation: int) -> Measurement:
         """One Status RPC a member and a read of one key; the rest as `open`.
@@ -141,9 +153,10 @@ class EtcdMonitor:
             return unreachable(self.error)
         assert self.target is not None
         now = self._deps.clock.monotonic()
-        whole = self._survey is None or now - self._scraped_at >= self._intervals.refresh_members
+        period = self._intervals.refresh_members
+        whole = self._survey is None or self._is_due(self._scraped_at, period)
         # A difference in the keys stops the compactor, so it must show here, and until it is gone.
-        count = (whole and now - self._counted_at >= self._intervals.refresh_members) or bool(
+        count = (whole and self._is_due(self._counted_at, period)) or bool(
             self._survey and self._survey.data.differences
         )
         if count:
@@ -162,8 +175,11 @@ class EtcdMonitor:
             survey = self._with_earlier(survey)
         if survey.silent:
             self.distrust()
-        self._survey = survey
-        return measurement_of(survey)
+        before, self._survey = self._survey, survey
+        same = not whole and before and before.observation.members == survey.observation.members
+        found = measurement_of(survey, of_same_metrics=self._checks if same else ())
+        self._checks = found.checks
+        return found
 
     async def _probe(self, client: ClusterClient, prefix: str) -> EtcdError | None:
         now = self._deps.clock.monotonic()
@@ -184,10 +200,6 @@ class EtcdMonitor:
         earlier = scrapes[0] if scrapes else Scrape()
         scrapes.append(latest)
         return replace(survey, latest=latest, earlier=earlier)
-
-
-def _address(target: Target) -> tuple[object, ...]:
-    return target.seeds, target.access, target.metrics_port
 
 
 async def probe(client: ClusterClient, prefix: str) -> EtcdError | None:

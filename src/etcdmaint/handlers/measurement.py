@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
@@ -88,8 +88,8 @@ def measured(
     )
 
 
-def measurement_of(survey: Survey) -> Measurement:
-    """Return the conditions, the members and the checks of a survey."""
+def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> Measurement:
+    """Return the conditions, the members and the checks of a survey; `of_same_metrics` as in `run_checks`."""
     observation = survey.observation
     defragmenting = [
         each for each, told in observation.metrics.items() if told and told.defrag_inflight
@@ -98,7 +98,7 @@ def measurement_of(survey: Survey) -> Measurement:
     return Measurement(
         reachable=_reachable(observation, defragmenting, survey.read_error),
         healthy=_healthy(survey),
-        checks=run_checks(survey),
+        checks=run_checks(survey, of_same_metrics=of_same_metrics),
         cluster_id=survey.cluster_id,
         members=tuple(
             _row(member, observation, survey.quota(member.id)) for member in observation.members

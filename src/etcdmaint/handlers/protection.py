@@ -53,6 +53,8 @@ class ProtectedCluster(Tracked):
 class ProtectionController(Controller[ProtectedCluster]):
     """Protects the clusters of all objects of one kind."""
 
+    polls = True
+
     def __init__(self, deps: Dependencies, intervals: ConnectionIntervals) -> None:
         super().__init__(deps)
         self._intervals = intervals

@@ -2,10 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from etcdmaint.health import availability, configuration, performance
 from etcdmaint.health.result import Check
 from etcdmaint.health.survey import Survey
 
+# These read only the scrapes and the member list.
+_OF_METRICS = (
+    performance.wal_fsync,
+    performance.backend_commit,
+    performance.peer_latency,
+    performance.leader_changes,
+    performance.proposals,
+)
 _CHECKS = (
     availability.same_data,
     availability.same_hashes,
@@ -15,11 +25,7 @@ _CHECKS = (
     availability.leader,
     availability.raft_lag,
     availability.space,
-    performance.wal_fsync,
-    performance.backend_commit,
-    performance.peer_latency,
-    performance.leader_changes,
-    performance.proposals,
+    *_OF_METRICS,
     configuration.same_quota,
     configuration.same_release,
     configuration.known_defects,
@@ -28,6 +34,12 @@ _CHECKS = (
 )
 
 
-def run_checks(survey: Survey) -> tuple[Check, ...]:
-    """Return the result of every check, the gravest first."""
-    return tuple(check(survey) for check in _CHECKS)
+def run_checks(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> tuple[Check, ...]:
+    """Return the result of every check, the gravest first.
+
+    `of_same_metrics` is the result for a survey with the same scrapes and members, which are not judged again.
+    """
+    return tuple(
+        of_same_metrics[at] if of_same_metrics and check in _OF_METRICS else check(survey)
+        for at, check in enumerate(_CHECKS)
+    )

@@ -96,7 +96,8 @@ async def take_survey(
     `read` is the caller's linearizable read, and gives its error. `count_keys` has each member walk its index.
     With a `previous` survey, its scrapes and a comparison that passed are kept: one Status a member is left.
     """
-    wanted = [] if previous else [member.id for member in cluster.members]
+    members = cluster.members
+    wanted = [] if previous else [member.id for member in members]
     statuses, scraped, read_error = await asyncio.gather(
         cluster.statuses(timeout), scrape(cluster, wanted, now=now, timeout=timeout), read
     )
@@ -104,7 +105,7 @@ async def take_survey(
         # Only /metrics tells whether such a member is being defragmented.
         blocked = [each for each, status in statuses.items() if isinstance(status, RPCTimeout)]
         scraped = await scrape(cluster, blocked, now=now, timeout=timeout)
-    seen = Observation(members=cluster.members, statuses=statuses, metrics=scraped.members)
+    seen = Observation(members=members, statuses=statuses, metrics=scraped.members)
     found = Survey(
         cluster_id=cluster.cluster_id,
         observation=seen,

@@ -8,13 +8,18 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection, KubernetesStorageSpec
+from etcdmaint.api.connection import (
+    ETCD_CONNECTIONS,
+    EtcdConnection,
+    KubernetesStorageSpec,
+    TlsSpec,
+)
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.defrag.run import Fields, Target
 from etcdmaint.defrag.turn_limit import Controllers
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, CredentialsUnavailable, InvalidInput
-from etcdmaint.etcd.access import Access
+from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.kube import cozystack
 from etcdmaint.kube.client import Json, KubeApi, NotFound
@@ -64,22 +69,7 @@ class Clusters:
         if connection.metadata.deletion_timestamp:
             raise ClusterNotReady("ClusterDeleting", f"EtcdConnection {name} is being deleted")
         spec = connection.spec
-        tls = None
-        if spec.tls is not None:
-            authority = await read_secret(self.api, namespace, spec.tls.ca_secret_ref.name)
-            make_tls(authority, spec.tls.ca_secret_ref.key)  # what is wrong with it is told first
-            identity = None
-            if spec.tls.client_cert_secret_ref is not None:
-                ref = spec.tls.client_cert_secret_ref
-                identity = await read_secret(self.api, namespace, ref.name)
-                # It was named for an identity, so an empty one is a mistake, not a choice.
-                identity.require("tls.crt")
-            tls = make_tls(
-                authority,
-                spec.tls.ca_secret_ref.key,
-                identity=identity,
-                server_name=spec.tls.server_name,
-            )
+        tls = None if spec.tls is None else await self._tls(namespace, spec.tls)
         login = None
         if spec.auth is not None:
             ref = spec.auth.credentials_secret_ref
@@ -103,6 +93,20 @@ class Clusters:
             controllers=Controllers(plane.renew_deadline, plane.enforce) if plane else None,
             fields=_CONNECTION_FIELDS,
         )
+
+    async def _tls(self, namespace: str, spec: TlsSpec) -> Tls:
+        authority = await read_secret(self.api, namespace, spec.ca_secret_ref.name)
+        key, identity = spec.ca_secret_ref.key, None
+        if spec.client_cert_secret_ref is not None:
+            try:
+                identity = await read_secret(self.api, namespace, spec.client_cert_secret_ref.name)
+                # It was named for an identity, so an empty one is a mistake, not a choice.
+                identity.require("tls.crt")
+                identity.require("tls.key")
+            except CredentialsUnavailable:
+                make_tls(authority, key)  # what is wrong with the CA is told first
+                raise
+        return make_tls(authority, key, identity=identity, server_name=spec.server_name)
 
     async def _cluster(self, namespace: str, name: str) -> Target:
         try:

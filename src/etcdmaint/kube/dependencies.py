@@ -13,6 +13,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.kube.authority import Authority
 from etcdmaint.kube.client import Conflict, Json, KubeApi, merge_patch, read_exactly
 from etcdmaint.kube.clusters import Clusters
+from etcdmaint.kube.connection_pool import ConnectionPool
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.resources import ObjectRef
 
@@ -37,6 +38,7 @@ class Dependencies:
     """Those that are watched; empty for all."""
     list_interval: float = 600.0
     """Seconds between two lists of a kind, which correct what watching missed."""
+    connections: ConnectionPool = field(default_factory=ConnectionPool)
 
     async def dial(
         self, target: Target, *, timeout: float, keepalive: float = 10.0

@@ -112,12 +112,13 @@ class World:
 
         class FakeDependencies(Dependencies):
             async def dial(self, target: Target, **_: Any) -> Cluster:
+                await asyncio.sleep(0)
                 client = Cluster([world.etcd], world.cluster_id, quota=world.quota)
                 client.metrics_answer = world.metrics_answer
                 world.dialled.append(client)
                 return client
 
-        deps = FakeDependencies(
+        deps = self.deps = FakeDependencies(
             api=self.api,
             clusters=self,
             events=self,

@@ -308,3 +308,17 @@ async def test_kopf_only_watches_and_hands_over_what_it_saw() -> None:
     for note in notes:
         await note.fn(type="DELETED", body=body, uid="uid-etcd")
     assert [*house.connections, *house.clusters] == []
+
+
+async def test_objects_that_are_polled_wake_up_together_and_never_late() -> None:
+    house, times = House(), {}
+    house.connections.polls, house.connections.pause = True, 30.0
+    house.connections.work = lambda name: times.setdefault(name, []).append(house.clock.monotonic())
+    for number in range(40):
+        house.put(f"etcd-{number}")
+    async with house.running():
+        await house.clock.advance(60)
+    assert 1 < len({round(each[1], 3) for each in times.values()}) <= 7
+    for first, second, third, *_ in times.values():
+        assert second - first <= 30
+        assert third - second == pytest.approx(30)
