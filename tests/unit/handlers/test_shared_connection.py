@@ -77,7 +77,7 @@ async def test_each_cluster_is_scraped_once_in_five_minutes_and_not_all_at_once(
         for each in many:
             each.client.metrics_asked = 0
             await each.measure(1)
-        scraped.append(sum(each.client.metrics_asked for each in many))
+        scraped.append(sum(bool(each.client.metrics_asked) for each in many))
         await world.clock.advance(30)
     assert (scraped[0], sum(scraped[1:])) == (40, 40)
     assert max(scraped[1:]) <= 10
