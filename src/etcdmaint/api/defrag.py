@@ -79,7 +79,7 @@ class RuleSpec(Spec):
         if not given & {"quota_usage_above", "fragmentation_above"}:
             raise InvalidInput(
                 "minReclaim",
-                "has a meaning only together with quotaUsageAbove or fragmentationAbove",
+                "requires quotaUsageAbove or fragmentationAbove",
             )
         if self.min_reclaim > self.free_space_above:
             left_out = "" if "free_space_above" in given else ", which is left out and thus"

@@ -47,7 +47,7 @@ class WhenSpec(Spec):
             and self.fragmentation_above is None
         ):
             raise InvalidInput(
-                "", "has nothing that can fire: set noSpace or a share, or leave it out"
+                "", "has nothing that can fire: set noSpace, quotaUsageAbove or fragmentationAbove"
             )
         return self
 
@@ -65,7 +65,7 @@ class EtcdDefragPolicySpec(RunSpec):
     @model_validator(mode="after")
     def _is_ever_due(self) -> EtcdDefragPolicySpec:
         if self.schedule is None and self.when is None:
-            raise InvalidInput("schedule", "is required where there is no when")
+            raise InvalidInput("schedule", "is required unless spec.when is set")
         return self
 
 
