@@ -18,10 +18,13 @@ import asyncio
 import hashlib
 import json
 import os
+import random
+import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -76,9 +79,10 @@ def main() -> None:
                         PROXY: f"https://127.0.0.1:{port}",
                         GATEWAY: gateway.urls[0],
                     }
+                    # First: `calls` leaves values that are no ConfigMaps, and would break a watch cache.
+                    print(f"{through_api_servers(cluster, addresses, folder, quick)}\n")
                     for size in (2000, 14000):
                         print(f"values of {size} bytes\n\n{calls(tls, addresses, size, quick)}\n")
-                print(f"{through_api_servers(cluster, gateway, folder, quick)}\n")
             print(connections(cluster, tls, folder))
 
 
@@ -130,29 +134,43 @@ def calls(tls: ClusterTls, addresses: dict[str, str], size: int, quick: bool) ->
 
 
 def through_api_servers(
-    cluster: EtcdCluster, gateway: GatewayProcess, folder: Path, quick: bool
+    cluster: EtcdCluster, addresses: dict[str, str], folder: Path, quick: bool
 ) -> str:
-    """Objects of 14 KB through an API server at etcd, and through one at the gateway, in turns."""
-    with (
-        ControlPlane(
-            folder / "direct", etcd=cluster, extra_arguments=["--etcd-prefix=/direct"]
-        ) as one,
-        ControlPlane(folder / "behind", etcd=cluster, etcd_urls=gateway.urls) as two,
-    ):
-        planes, turns = {DIRECT: one, GATEWAY: two}, 3 if quick else 31
-        found: dict[str, dict[str, list[float]]] = {name: {} for name in planes}
-        for turn in range(turns):
-            for name in sorted(planes, reverse=bool(turn % 2)):
-                for what, rate in requests(planes[name], turn, 100 if quick else 40).items():
-                    found[name].setdefault(what, []).append(rate)
-    rows = []
-    for what in found[DIRECT]:
-        ratios = sorted(
-            b / a for a, b in zip(found[DIRECT][what], found[GATEWAY][what], strict=True)
-        )
-        middle = [sorted(found[name][what])[turns // 2] for name in planes]
-        rows.append([what, *(f"{rate:.0f}" for rate in middle), f"{ratios[turns // 2]:.2f}"])
-    return table(["requests a second", "direct", "gateway", "ratio"], rows)
+    """Objects of 14 KB through an API server at each address.
+
+    Short runs of random length and order keep periodic work, such as garbage collection, from always
+    falling on the same kind of request.
+    """
+    chance = random.Random(1)
+    found: dict[str, dict[str, list[float]]] = {}
+    with ExitStack() as stack:
+        planes = {}
+        for name, url in addresses.items():
+            flags = [] if name == GATEWAY else [f"--etcd-prefix=/{name}"]
+            if name == PROXY:
+                # It drops requests for progress, for which informers would wait at the start.
+                flags += ["--feature-gates=WatchListClient=false"]
+            plane = ControlPlane(
+                folder / name, etcd=cluster, etcd_urls=[url], extra_arguments=flags
+            )
+            planes[name] = stack.enter_context(plane)
+        for turn in range(10 if quick else 120):
+            count = chance.randint(10, 30)
+            for name in chance.sample(list(planes), len(planes)):
+                for what, seconds in requests(planes[name], turn, count).items():
+                    found.setdefault(what, {each: [] for each in planes})[name] += seconds
+    rows = [
+        [
+            what,
+            name,
+            f"{1000 * statistics.median(seconds):.2f}",
+            f"{len(seconds) / sum(seconds):.0f}",
+            f"{sum(ways[DIRECT]) / sum(seconds):.2f}",
+        ]
+        for what, ways in found.items()
+        for name, seconds in ways.items()
+    ]
+    return table(["", "", "p50 ms", "requests/s", "relative to direct"], rows)
 
 
 def starts(folder: Path) -> str:
@@ -206,13 +224,14 @@ async def fill(cluster: EtcdCluster, model: bytes) -> None:
                 group.create_task(write(first))
 
 
-def requests(plane: ControlPlane, turn: int, count: int) -> dict[str, float]:
-    """One client that creates, updates and reads objects over one connection; each a second."""
-    path, rates = "/api/v1/namespaces/default/configmaps", {}
+def requests(plane: ControlPlane, turn: int, count: int) -> dict[str, list[float]]:
+    """One client that creates, updates and reads objects over one connection; the seconds of each."""
+    path, seconds = "/api/v1/namespaces/default/configmaps", {}
     connection, headers = plane.api.connection()
+    connection.connect()
     for what, method in (("creates", "POST"), ("updates", "PUT"), ("uncached GETs", "GET")):
-        began = time.perf_counter()
         for number in range(count):
+            began = time.perf_counter()
             name = f"t{turn}-{number}"
             body = {"metadata": {"name": name}, "data": {method: OBJECT}}
             where = path if method == "POST" else f"{path}/{name}"
@@ -222,9 +241,9 @@ def requests(plane: ControlPlane, turn: int, count: int) -> dict[str, float]:
             with connection.getresponse() as answer:
                 content = answer.read()
                 assert answer.status < 300, content
-        rates[what] = count / (time.perf_counter() - began)
+            seconds.setdefault(what, []).append(time.perf_counter() - began)
     connection.close()
-    return rates
+    return seconds
 
 
 if __name__ == "__main__":
