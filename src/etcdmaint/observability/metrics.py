@@ -64,12 +64,12 @@ LEADER = Gauge(
 )
 EVENT_LOOP_LAG = Histogram(
     "etcdmaint_event_loop_lag_seconds",
-    "How much later than asked for the event loop woke up a task, sampled once a second.",
+    "How late the event loop woke up a task, sampled once a second.",
     buckets=(0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 30.0),
 )
 MAX_CONCURRENT_RUNS = Gauge(
     "etcdmaint_max_concurrent_runs",
-    "How many runs, on different etcd clusters, this process carries out at the same time at most.",
+    "The maximum number of concurrent runs in this process, each on a different etcd cluster.",
 )
 ORPHANED_RUNS = StateGauge(
     "etcdmaint_orphaned_runs",
@@ -78,7 +78,7 @@ ORPHANED_RUNS = StateGauge(
 )
 ACTIVE_RUNS = StateGauge(
     "etcdmaint_active_runs",
-    "Runs that hold their etcd cluster's lock in this process now; those that wait are not among them.",
+    "Runs in this process that hold their etcd cluster's lock, not counting those that wait for it.",
     ["operation"],
 )
 
@@ -94,7 +94,7 @@ ETCD_RPC_DURATION = Histogram(
 KUBERNETES_REQUEST_DURATION = Histogram(
     "etcdmaint_kubernetes_request_duration_seconds",
     "Duration of this program's own requests to the Kubernetes API, by verb, resource and result; "
-    "the watches of kopf are not among them.",
+    "watches are not counted.",
     ["verb", "resource", "result"],
     buckets=(0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0),
 )
@@ -108,7 +108,7 @@ STATUS_WRITE_CONFLICTS = Counter(
 
 RUNS_TERMINAL = Counter(
     "etcdmaint_runs_terminal_total",
-    "Runs that reached their last phase, by phase and reason.",
+    "Runs that reached a final phase, by phase and reason.",
     ["operation", "phase", "reason"],
 )
 _begin_at_zero(RUNS_TERMINAL, DEFRAGMENT, "Complete", "Complete")
@@ -121,7 +121,7 @@ _begin_at_zero(
 )
 MEMBERS_PROCESSED = Counter(
     "etcdmaint_members_processed_total",
-    "Members that a run was done with, by outcome and reason.",
+    "Members that runs have processed, by outcome and reason.",
     ["outcome", "reason"],
 )
 _begin_at_zero(MEMBERS_PROCESSED, "Defragmented", "")
@@ -138,7 +138,7 @@ _begin_at_zero(
 )
 RECLAIMED_BYTES = Counter(
     "etcdmaint_member_reclaimed_bytes_total",
-    "Bytes that defragmentation gave back to the disks; a member that grew counts as nothing.",
+    "Bytes that defragmentation gave back to the disks; a member that grew counts as zero.",
 )
 DEFRAG_DURATION = Histogram(
     "etcdmaint_member_defrag_duration_seconds",
@@ -175,7 +175,7 @@ RUNS = StateGauge(
 )
 RUN_START = StateGauge(
     "etcdmaint_run_start_timestamp_seconds",
-    "Since when a run that is not finished has been Running, as Unix time.",
+    "When an unfinished run became Running, as Unix time.",
     ["namespace", "name", "operation"],
 )
 LAST_SUCCESS = StateGauge(
@@ -212,12 +212,12 @@ POLICY_LAST_SUCCESS = StateGauge(
 )
 POLICY_UNSUCCESSFUL_TICKS = StateGauge(
     "etcdmaint_policy_unsuccessful_ticks",
-    "How many times of the schedule of this EtcdDefragPolicy have passed since a run of it was last completed.",
+    "How many scheduled times of this EtcdDefragPolicy have passed since a run of it was last completed.",
     ["namespace", "name"],
 )
 POLICY_DECISIONS = Counter(
     "etcdmaint_policy_decisions_total",
-    "Ticks and conditions that asked EtcdDefragPolicies for a run, by cause and by what came of it.",
+    "Times that a schedule or condition of an EtcdDefragPolicy called for a run, by cause and result.",
     ["cause", "result"],
 )
 _begin_at_zero(POLICY_DECISIONS, "Schedule", "MissedSchedule ConcurrencyForbidden")
@@ -263,12 +263,12 @@ CLUSTER_ALARM = StateGauge(
 )
 CLUSTER_REVISION = StateGauge(
     "etcdmaint_cluster_revision",
-    "The newest revision of the etcd cluster behind this object: every write makes one.",
+    "The newest revision of the etcd cluster behind this object: every write creates one.",
     _CLUSTER,
 )
 CLUSTER_FULL = StateGauge(
     "etcdmaint_cluster_full_timestamp_seconds",
-    "When that size reaches the quota at the pace of the last days, as Unix time: `in_use` or `file`; absent "
+    "When that size reaches the quota at the recent growth rate, as Unix time: `in_use` or `file`; absent "
     "where that is not known, or more than two weeks away.",
     [*_CLUSTER, "size"],
 )
@@ -302,7 +302,7 @@ COMPACTION_ROUNDS = Counter(
 )
 COMPACTION_REVISION = StateGauge(
     "etcdmaint_compaction_revision",
-    "The newest revision known to be compacted away in the etcd cluster of that ID.",
+    "The newest revision known to be compacted in the etcd cluster of that ID.",
     ["cluster"],
 )
 COMPACTION_CLOCK = StateGauge(
@@ -312,7 +312,7 @@ COMPACTION_CLOCK = StateGauge(
 )
 COMPACTION_LAST_SUCCESS = StateGauge(
     "etcdmaint_compaction_last_success_timestamp_seconds",
-    "When the compacted revision last advanced, by whomever, as Unix time.",
+    "When the compacted revision last advanced, by any compactor, as Unix time.",
     ["cluster"],
 )
 COMPACTION_STALLED = StateGauge(
@@ -380,18 +380,18 @@ GATEWAY_LAST_DAMAGE = StateGauge(
 )
 STORAGE_AUDITS = Counter(
     "etcdmaint_storage_audits_total",
-    "Audits of what is stored that are over, by result; inconsistent ones read more than one revision.",
+    "Finished storage audits, by result; inconsistent ones read more than one revision.",
     ["result"],
 )
 _begin_at_zero(STORAGE_AUDITS, "consistent inconsistent failed")
 STORAGE_AUDIT_DURATION = Histogram(
     "etcdmaint_storage_audit_duration_seconds",
-    "Duration of the audits of what is stored, whatever their result; waiting for others is included.",
+    "Duration of storage audits, whatever their result; waiting for others is included.",
     buckets=(0.1, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0, 10800.0),
 )
 STORAGE_LAST_AUDIT = StateGauge(
     "etcdmaint_storage_last_audit_timestamp_seconds",
-    "When what is stored was last counted for this StorageCompressionConfiguration, as Unix time.",
+    "When stored values were last counted for this StorageCompressionConfiguration, as Unix time.",
     _CONFIGURATION,
 )
 STORAGE_VALUES = StateGauge(
