@@ -226,7 +226,8 @@ def _explain(error: BaseException) -> ExitCode:
     if isinstance(error, click.UsageError):
         code = ExitCode.USAGE
         asked = f"; see `{error.ctx.command_path} --help`" if error.ctx is not None else ""
-        text = one_line(error.format_message()).rstrip(".") + asked
+        text = one_line(error.format_message()).rstrip(".")
+        text += asked.replace("; see", " See") if text.endswith(("?", "?)")) else asked
     elif isinstance(error, click.ClickException):
         text = error.format_message()
     elif isinstance(error, EtcdmaintError):
