@@ -74,6 +74,7 @@ class EtcdMonitor:
         self._connection: SharedConnection | None = None
         self._read_at = self._probed_at = self._scraped_at = -math.inf
         self._counted_at = -math.inf
+        self._distrusted = False
         self._probe_error: EtcdError | None = None
         self._survey: Survey | None = None
         self._checks: tuple[Check, ...] = ()
@@ -90,7 +91,9 @@ class EtcdMonitor:
             if self._connection is None or stale or generation != self._generation:
                 self._connection = await self._connect(generation)
                 self.client, self._read_at = self._connection.client, now
-            await self._connection.refresh(now, self._intervals.refresh_members)
+            interval = 0.0 if self._distrusted else self._intervals.refresh_members
+            self._distrusted = False
+            await self._connection.refresh(now, interval)
         except KubeError:
             raise
         except EtcdmaintError as error:
@@ -109,8 +112,8 @@ class EtcdMonitor:
     def distrust(self) -> None:
         """Something failed: read the object, its Secrets, the member list and the metrics again."""
         self._read_at = self._scraped_at = -math.inf
-        if self._connection is not None:
-            self._connection.refreshed_at = -math.inf
+        # Only this user waits for a silent member: protection may have no seconds to spare.
+        self._distrusted = True
 
     async def close(self) -> None:
         """Release the connection; `open` gets another."""
@@ -123,11 +126,15 @@ class EtcdMonitor:
         ref = ClusterRef(name=self._ref.name, kind=ClusterKind(self._ref.resource.kind))
         try:
             target = await self._deps.clusters.find(self._ref.namespace, ref)
-        except (KubeError, ClusterNotReady):
-            if self._connection is None or generation != self._generation:
+        except (KubeError, ClusterNotReady) as error:
+            if self.target is None or generation != self._generation:
                 raise
             # The API server is away, and this etcd may be why; or the cluster is being changed.
-            return self._connection
+            if self._connection is not None:
+                return self._connection
+            if isinstance(error, ClusterNotReady):
+                raise
+            target = self.target
         except EtcdmaintError:
             self.target = None
             raise
@@ -136,7 +143,7 @@ class EtcdMonitor:
         if self._connection is not None and self._connection.address == address:
             return self._connection
         await self.close()
-        self._survey = None
+        self._survey, self._distrusted = None, False
         self._scrapes.clear()
         deps = self._deps
         dial = partial(deps.dial, target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE)

@@ -7,6 +7,7 @@ waits for the other's requests to the Kubernetes API, and protection stays conne
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from weakref import WeakValueDictionary
@@ -33,7 +34,8 @@ class SharedConnection:
         """Read the member list if that is due, unless another user is reading it. Raises as the client does."""
         if self.refreshing or now - self.refreshed_at < interval:
             return
-        self.refreshing = True
+        # One that fails or is cancelled may have closed channels, so it stays due for every user.
+        self.refreshing, self.refreshed_at = True, -math.inf
         try:
             await self.client.refresh()
             self.refreshed_at = now

@@ -3,7 +3,7 @@
 import asyncio
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.errors import WrongMember
+from etcdmaint.errors import MemberUnreachable, WrongMember
 from etcdmaint.handlers.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ObjectRef
@@ -81,3 +81,20 @@ async def test_each_cluster_is_scraped_once_in_five_minutes_and_not_all_at_once(
         await world.clock.advance(30)
     assert (scraped[0], sum(scraped[1:])) == (40, 40)
     assert max(scraped[1:]) <= 10
+
+
+async def test_protection_does_not_dial_a_silent_member_in_place_of_the_leader():
+    _, leader, protection = await monitors("a", "a")
+    leader.client.refresh = asyncio.Event().wait
+    leader.distrust()
+    opening = asyncio.create_task(protection.open(1))
+    await settle()
+    assert opening.done()
+
+
+async def test_an_etcd_that_restarts_is_dialled_again_while_the_api_server_is_away():
+    world, leader, protection = await monitors("a", "a")
+    world.lead_to, leader.client.error = Unavailable("away"), MemberUnreachable("refused")
+    leader.distrust()
+    assert await leader.open(1) is await protection.open(1) is None
+    assert await protection.open(1) is world.dialled[1]
