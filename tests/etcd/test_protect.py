@@ -2,6 +2,8 @@
 
 import re
 import urllib.request
+from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
@@ -46,6 +48,8 @@ def test_it_heals_names_the_cause_and_shows_metrics(etcd_cluster_factory, versio
     assert not is_full(cluster)
     assert "100 % of the latest bytes were /service/" in said
     assert "xxxx" not in said
+    assert re.findall(r"(\d) of 1 members? defragmented", said) == ["1"]
+    assert said.count("the run has started") == 1
     assert (
         'action_timestamp_seconds{kind="Standalone",name="patroni",namespace="",type="NoSpace"}'
         in shown
@@ -106,11 +110,25 @@ def test_a_rescue_that_stopped_after_its_compaction_is_finished(etcd_cluster_fac
     assert not is_full(cluster)
 
 
+def test_it_heals_after_the_member_at_its_only_endpoint_was_removed(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA)
+    gone = cluster.followers()[0]
+    with protect(SimpleNamespace(client_urls=[gone.client_url], folder=cluster.folder)) as service:
+        wait_said(service, "The rescue is on")
+        remove = partial(cluster.etcdctl, "member", "remove", gone.id_hex, member=cluster.leader())
+        gone.kill()
+        wait_until(lambda: not remove(check=False).returncode, "the member is removed", 60)
+        fill(cluster)
+        service.wait_until(lambda: re.search("Rescued:|Unreach", service.log_text()), "ends", 120)
+    assert "Rescued:" in service.log_text()
+
+
 def test_without_tickets_only_a_person_rescues(etcd_cluster_factory, etcdmaint):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     fill(cluster)
     with protect(cluster) as service:
         wait_said(service, "Run `etcdmaint rescue`")
+        assert service.log_text().count("etcd refused writes") == 1
         assert compacted_to(cluster.members[0]) <= 0
         assert etcdmaint("rescue", "--yes", endpoints(cluster)).code == 0
         wait_said(service, "The rescue is on")

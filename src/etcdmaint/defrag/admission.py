@@ -167,6 +167,8 @@ class Admission:
         rows = tuple(self._new_row(observation, member) for member in observation.members)
         members = f"{len(rows)} members, one at a time" if len(rows) > 1 else "one member"
         message = f"the run has started: {members}"
+        if not self._deps.request.defragment:
+            message = "the health check has passed"
         now = self._deps.clock.now()
         await self._record.save(
             phase=Phase.RUNNING, reason="Running", message=message, rows=rows, started_at=now

@@ -213,7 +213,8 @@ class Steps:
         over, now = self.over, self._deps.clock.now()
         why = str(over) if over else "a member before this one failed"
         self._record.amend(rows=stopped_rows(self._record.state, why, now))
-        self._record.amend(**concluded(self._record.state, over), completed_at=now)
+        end = concluded(self._record.state, over, defragment=self._deps.request.defragment)
+        self._record.amend(**end, completed_at=now)
         self._ending = over.ending if over else ending_of(self._record.state)
         if alarm_left and self._ending is Ending.DONE:
             self._ending = Ending.ALARM_LEFT
@@ -254,13 +255,15 @@ def stopped_rows(state: RunState, why: str, now: datetime) -> tuple[MemberRow, .
     return tuple(map(stopped, state.rows))
 
 
-def concluded(state: RunState, over: RunOver | None) -> dict[str, Any]:
+def concluded(state: RunState, over: RunOver | None, *, defragment: bool = True) -> dict[str, Any]:
     """The terminal phase with its reason and message; `over` where the run was cut short."""
     failure = (over.reason, str(over)) if over else _failure(state.rows)
     total = len(state.rows)
     summary = f"{format_part(state.defragmented, total, 'member')} defragmented"
     if not total:
         summary = "nothing was touched"
+    elif not defragment:
+        summary = "checked the alarms"
     if state.defragmented:
         summary += f", {format_bytes(state.reclaimed_bytes)} reclaimed"
     if failure is None:

@@ -35,6 +35,7 @@ from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.consistency import RECOUNT_AFTER
 from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.health.versions import refused_releases
+from etcdmaint.protection.dialler import RescueDialler
 from etcdmaint.protection.early_compaction import compact_early
 from etcdmaint.protection.growth import Growth, Retention
 from etcdmaint.protection.healer import Healer
@@ -106,7 +107,8 @@ class Protector:
         self._recorder = deps.recorder
         self._timeout = deps.timing.rpc_timeout
         self._find_cause = find_cause
-        self._healer = Healer(deps, connect)
+        self._dialler = RescueDialler(connect)
+        self._healer = Healer(deps, self._dialler.connect)
         self._growth = Growth()
         self._cluster_id = 0
         self._compared_at = -math.inf
@@ -118,7 +120,13 @@ class Protector:
         pause = await self._step(cluster, target, allowed)
         news = news_in(self.incidents, incidents)
         for each in news:
-            self._recorder.event(Severity.WARNING, each.type, describe(each))
+            if each.type is IncidentType.NO_SPACE and not self.condition.status:
+                # The outage and its cause were logged when it began.
+                self._recorder.event(
+                    Severity.WARNING, self.condition.reason, self.condition.message
+                )
+            else:
+                self._recorder.event(Severity.WARNING, each.type, describe(each))
         if not news and allowed != Protection():
             self._report(condition)
         return pause
@@ -213,6 +221,7 @@ class Protector:
         self._note(kind, self._full_since)
         outcome: Condition | None = Condition(False, "RescueOff", "Not rescued: the rescue is off.")
         if allowed.rescue:
+            self._dialler.remember(cluster, target, self.sampler.sizes)
             outcome = await self._healer.heal(member, self.sampler.sizes[member_id])
         if outcome is None:
             return _ALERT_PAUSE

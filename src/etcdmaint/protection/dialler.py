@@ -1,0 +1,46 @@
+"""Connects a rescue to the cluster that is being sampled, also after its given endpoints have gone.
+
+Sampling follows the member list, so it goes on when the members at those endpoints are replaced.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Any
+
+from etcdmaint.defrag.connection import Connect
+from etcdmaint.defrag.run import Target
+from etcdmaint.errors import MemberUnreachable
+from etcdmaint.etcd.access import Access
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.endpoint import Endpoint
+
+
+class RescueDialler:
+    """Dials the given endpoints, and if none answers, the members that were found through them."""
+
+    def __init__(self, connect: Connect) -> None:
+        self._connect = connect
+        self._seeds: Sequence[Endpoint] = ()
+        self._members: Sequence[Endpoint] = ()
+        self._cluster_id = 0
+
+    def remember(self, cluster: ClusterClient, target: Target, answering: Collection[int]) -> None:
+        """Note where these members of the target's cluster are reached."""
+        self._seeds, self._cluster_id = target.seeds, cluster.cluster_id
+        self._members = [cluster.endpoint(m.id) for m in cluster.members if m.id in answering]
+
+    async def connect(
+        self, seeds: Sequence[Endpoint], access: Access, **options: Any
+    ) -> ClusterClient:
+        """As `ClusterClient.connect`."""
+        try:
+            return await self._connect(seeds, access, **options)
+        except MemberUnreachable:
+            if seeds != self._seeds or set(self._members) <= set(seeds):
+                raise
+            cluster = await self._connect(self._members, access, **options)
+            if cluster.cluster_id != self._cluster_id:
+                await cluster.close()
+                raise
+            return cluster
