@@ -111,8 +111,8 @@ def test_one_status_a_member_is_all_that_a_measurement_costs(
     """By etcd's own count of RPCs; the health probe of one voter apart."""
     etcd = etcd_cluster_factory()
     connect(plane, namespace, etcd)
-    # A member that does not answer in time would be looked for again.
-    patient = {"rpc_timeout": 30.0, "refresh_members": 3600.0}
+    # A member that does not answer in time would be looked for again. A period can end at any moment.
+    patient = {"rpc_timeout": 30.0, "refresh_members": 1e9}
     start_operator(connection_intervals={**QUICK, "interval": 0.2, **patient})
     until(lambda: verdict(plane, namespace, "Healthy")[0] == "True", "healthy")
     member = etcd.members[0]

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import gc
+import tracemalloc
 
 import pytest
 
@@ -355,3 +357,18 @@ async def test_a_read_outlives_a_change_of_leader(
                 await client.move_leader(other.id)
         ended = True
     assert reads > 100
+
+
+async def test_large_messages_are_freed_without_a_garbage_collection(etcd_cluster_factory):
+    async with client_of(etcd_cluster_factory(size=1).members[0]) as client:
+        gc.disable()
+        tracemalloc.start()
+        try:
+            for _ in range(20):
+                await client.put(b"large", bytes(1_000_000))
+                await client.range(b"large")
+            held, _ = tracemalloc.get_traced_memory()
+        finally:
+            tracemalloc.stop()
+            gc.enable()
+    assert held < 5_000_000
