@@ -263,7 +263,7 @@ def test_a_connection_is_listed_with_its_state(plane: ControlPlane, namespace: s
     [
         ("edf.spec.rule.minReclaim", "32Mi or freeSpaceAbove"),
         ("edf.spec.leaderTransfer", "keep their leases"),
-        ("edf.status.members.reason", "Why, in one word"),
+        ("edf.status.members.reason", "in CamelCase"),
         ("ec.spec.tls.caSecretRef.key", "PEM"),
         ("ec.spec.metricsPort", "2381"),
     ],

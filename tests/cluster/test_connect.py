@@ -119,7 +119,7 @@ def host(
     plane.kubectl(
         *("delete", "--namespace", NAMESPACE, "--ignore-not-found"),
         *("secret/kube-etcd-ca", "secret/kube-etcd-client", "etcdconnection/kube-etcd"),
-        "etcddefragpolicy/kube-etcd",
+        *("etcddefragpolicy/kube-etcd", "pod/etcd-a", "--force"),
     )
 
 
@@ -281,8 +281,8 @@ def test_renew_copies_certificates_and_changes_no_spec(host, plane):
 def test_on_k3s_only_a_new_connection_gets_the_controllers_limit(
     host, plane, tmp_path, monkeypatch
 ):
-    """D25."""
-    monkeypatch.setattr("etcdmaint.defrag.turn_limit.ASSUMED_RATE", 1000)
+    """D25. At this rate, even an empty database takes longer than the controllers wait."""
+    monkeypatch.setattr("etcdmaint.defrag.turn_limit.ASSUMED_RATE", 100)
     server = tmp_path / "var/lib/rancher/k3s/server"
     host.authority.issue("root", names=()).write(server / "tls/etcd", "client")
     (server / "tls/etcd/server-ca.crt").write_bytes(host.authority.certificate)

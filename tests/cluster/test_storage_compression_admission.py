@@ -82,7 +82,7 @@ def test_every_field_that_is_found_out_is_kept(plane: ControlPlane, namespace: s
 
 def test_kubectl_explains_it(plane: ControlPlane) -> None:
     for field, said in (
-        ("scconf.spec.resources.minSize", "own default"),
+        ("scconf.spec.resources.minSize", "the API server's default applies"),
         ("scconf.spec.clusterRef", "nothing is counted"),
         ("scconf.status.lastAudit.forms.bytes", "at least 100 values"),
     ):

@@ -20,6 +20,8 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.compaction import condition_of
 from etcdmaint.handlers.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.health.consistency import Comparison, compare_members
+from etcdmaint.kube.connection_pool import ConnectionPool
+from etcdmaint.kube.resources import ObjectRef
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import LOCK, endpoints, patient
 from tests.etcd.compacting import all_rpcs, connect, running, until
@@ -63,10 +65,11 @@ async def test_a_key_that_is_missing_at_the_same_revision_is_found(etcd_cluster_
     assert found.member_ids == (odd.id,)
     assert "number of keys" in found.message
     async with await connect(cluster) as client:
-        deps = Mock(clock=SystemClock(), dial=AsyncMock(return_value=client))
+        deps = Mock(
+            clock=SystemClock(), dial=AsyncMock(return_value=client), connections=ConnectionPool()
+        )
         deps.clusters.find = AsyncMock(return_value=Target(seeds=()))
-        ref = Mock(resource=ETCD_CONNECTIONS)
-        ref.name = "etcd"
+        ref = ObjectRef(ETCD_CONNECTIONS, "default", "etcd", "uid")
         monitor = EtcdMonitor(deps, ref, ConnectionIntervals(rpc_timeout=20))
         for _ in range(2):
             assert (await monitor.measure(1)).healthy.reason == "MembersDiffer"
