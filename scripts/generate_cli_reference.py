@@ -52,7 +52,7 @@ after the command.
   the CAs of this machine.
 - On a control-plane host, `--profile` finds the endpoints and certificates; `--endpoints` can be added.
   Without any flag or variable, a command that only reads detects the host's profile, and says so.
-  `defrag`, `rescue`, `protect` and `compact` change etcd, and exit with 2 instead.
+  `defrag`, `rescue`, `protect`, `compact` and `storage rewrite` change etcd, and exit with 2 instead.
 - `--connection` reads an EtcdConnection once, at the start, using `--kubeconfig` and `--context`. Its
   metrics port, volume size, quota, prefix and server name apply too. If it is paused, nothing is changed.
 - `--insecure-skip-tls-verify` is refused: gRPC for Python always verifies.

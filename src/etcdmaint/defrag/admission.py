@@ -150,7 +150,7 @@ class Admission:
         """The gate, and whether there is time enough for the whole sweep."""
         observation = await self._lock.gate()
         needed = self._deps.timing.sweep_seconds(self._view.timeouts.values())
-        self._view.check_time(needed, "the sweep")
+        self._view.check_time(needed, "the run")
         return observation
 
     async def _begin(self, took: float) -> None:

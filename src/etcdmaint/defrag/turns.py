@@ -173,7 +173,7 @@ class Turns:
         self._warn(
             "ControllersMayRestart",
             "Controllers may lose their leader election and exit",
-            f"the API server beside {row.name} stands still for about {rough_duration(expected)}, and "
+            f"the API server beside {row.name} does not answer for about {rough_duration(expected)}, and "
             f"kube-controller-manager waits {rough_duration(deadline)}. On k3s, etcd exits with it",
         )
 

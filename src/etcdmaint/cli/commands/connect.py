@@ -269,8 +269,8 @@ def _tell(made: Json, facts: ConnectionFacts, *, new: bool) -> None:
         console.print_note(_PROTECTED)
     if new and spec.get("controlPlane", {}).get("enforce"):
         console.print_note(
-            f"{name}: k3s exits when its API server stands still for too long, so a member that may need more "
-            f"than {spec['controlPlane']['renewDeadline']} is skipped unless etcd is full: "
+            f"{name}: k3s exits when its API server does not answer for too long, so a member that may need "
+            f"more than {spec['controlPlane']['renewDeadline']} is skipped unless etcd is full: "
             "see spec.controlPlane"
         )
     if "quotaBackendBytes" in facts.spec:
