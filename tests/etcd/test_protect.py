@@ -148,6 +148,17 @@ def test_with_authentication_root_heals_and_another_user_is_told(etcd_cluster_fa
     assert "hunter2" not in app.log_text() + root.log_text()
 
 
+def test_a_user_who_may_not_compact_is_told_before_the_outage(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1)
+    cluster.enable_auth("hunter2", {"app": ("hunter2", ["writer"])})
+    with protect(cluster, "--user=app:hunter2", "--allow-plaintext-password") as app:
+        wait_said(app, "PermissionDenied")
+    assert "The rescue is on" not in app.log_text()
+    with protect(cluster, "--user=root:hunter2", "--allow-plaintext-password") as root:
+        wait_said(root, "The rescue is on")
+    assert compacted_to(cluster.members[0]) <= 0
+
+
 def test_history_is_compacted_early_through_the_election(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     (member,) = cluster.members

@@ -37,7 +37,8 @@ class RunRequest:
     `accept_down` names the members that may be down (D28); only a person can accept that.
     `allow_unsafe_version` has releases, separated by commas. Without `defragment` the run only checks the
     cluster and disarms NOSPACE, which no defect of a release concerns. `urgent`: etcd is full and compacted,
-    so a small copy needs only a small reserve on the disk.
+    so a small copy needs only a small reserve on the disk. An `unattended` run leaves the last tickets
+    to a person.
     """
 
     name: str
@@ -54,6 +55,7 @@ class RunRequest:
     accept_down: frozenset[str] = frozenset()
     defragment: bool = True
     urgent: bool = False
+    unattended: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -55,7 +55,9 @@ class RunLock:
         self.deps = deps
         self.record = record
         self.view = view
-        self.tickets = tickets or TicketLock(deps.clock, deps.timing)
+        self.tickets = tickets or TicketLock(
+            deps.clock, deps.timing, unattended=deps.request.unattended
+        )
         self._own_tickets = tickets is None
         self._break_lock = break_lock
         self._mine = LockValue(
@@ -163,8 +165,8 @@ class RunLock:
 
     async def _take_ticket(self, client: MemberClient, found: Tickets, lock_revision: int) -> None:
         if not self.tickets.suffice(found):
-            if self.tickets.automatic:
-                raise LockHeld("there are not enough tickets")
+            if self.tickets.automatic or (self.tickets.unattended and found.count):
+                raise LockHeld("etcd is full, and its last tickets are left for `etcdmaint rescue`")
             return
         # A run whose record lies in this etcd fails here, and leaves the tickets to the rescue.
         await self.record.save(message=f"etcd is full: taking ticket {found.lowest}")

@@ -105,17 +105,21 @@ async def refill(client: MemberClient, takeover: float, *, timeout: float) -> Ti
 class TicketLock:
     """One client's part in the protocol. Its methods raise EtcdError.
 
-    An `automatic` client leaves the reserve, and changes a full etcd only while it holds a ticket.
+    An `unattended` client leaves the reserve. An `automatic` one does too, and changes a full etcd only while
+    it holds a ticket.
     """
 
-    def __init__(self, clock: Clock, timing: Timing, *, automatic: bool = False) -> None:
+    def __init__(
+        self, clock: Clock, timing: Timing, *, automatic: bool = False, unattended: bool = False
+    ) -> None:
         self.automatic = automatic
+        self.unattended = unattended or automatic
         self.taken = 0
         """How often this client has taken the lock."""
         self._clock = clock
         self._timeout = timing.rpc_timeout
         self._validity = timing.lock_margin / 2
-        self._reserve = RESERVE if automatic else 1
+        self._reserve = RESERVE if self.unattended else 1
         self._number: int | None = None
         self._renewed_at = -math.inf
         self._seen: Compare | None = None
@@ -176,7 +180,7 @@ class TicketLock:
         found = await self.read(client)
         # One more is for the release. A person goes on without moves: no automation runs with so few.
         step = 2 if found.count >= self._reserve + 3 else 0
-        if self.automatic and not step:
+        if self.unattended and not step:
             raise LockLost(f"the last {RESERVE} tickets are left for `etcdmaint rescue`")
         began = self._clock.monotonic()
         if found.lowest != self._number or (

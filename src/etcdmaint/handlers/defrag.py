@@ -169,6 +169,7 @@ class DefragController(Controller[Tracked]):
             created=defrag.created.isoformat(),
             cluster_ref=f"{it.ref.namespace}/{spec.cluster_ref.kind}/{spec.cluster_ref.name}",
             age=own.api.age(it.obj),
+            unattended=True,
         )
         deps = RunDependencies(
             request=request,

@@ -80,11 +80,14 @@ class EtcdMonitor:
         self._checks: tuple[Check, ...] = ()
         self._scrapes: deque[Scrape] = deque()
 
-    async def open(self, generation: int) -> ClusterClient | None:
+    async def open(self, generation: int, *, urgent: bool = False) -> ClusterClient | None:
         """Connect, and again where the spec (by its generation) or a Secret has changed.
 
+        `urgent` postpones the periodic reading of Secrets and members, which can take half a minute.
         Raises KubeError where the API server must be asked and does not answer.
         """
+        if urgent and self.client and not self._distrusted and generation == self._generation:
+            return self.client
         now = self._deps.clock.monotonic()
         stale = self._is_due(self._read_at, self._intervals.reread_secrets)
         try:

@@ -141,7 +141,7 @@ class ProtectionController(Controller[ProtectedCluster]):
 
     async def _step(self, it: ProtectedCluster, allowed: Protection) -> tuple[float, Condition]:
         etcd, now = it.etcd, self._deps.clock.monotonic()
-        cluster = await etcd.open(it.generation)
+        cluster = await etcd.open(it.generation, urgent=it.protector.urgent)
         if cluster is None or etcd.target is None:
             assert etcd.error is not None
             it.protector.unreachable(Condition(False, etcd.error.reason, str(etcd.error)))

@@ -10,14 +10,16 @@ from typing import Any
 
 from etcdmaint.defrag.connection import Connect
 from etcdmaint.defrag.run import Target
-from etcdmaint.errors import MemberUnreachable
+from etcdmaint.errors import RPCTimeout, WrongMember
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.discovery import LOST
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.types import format_id
 
 
 class RescueDialler:
-    """Dials the given endpoints, and if none answers, the members that were found through them."""
+    """Dials the given endpoints, and if that cluster is not there, the members that were found through them."""
 
     def __init__(self, connect: Connect) -> None:
         self._connect = connect
@@ -33,14 +35,22 @@ class RescueDialler:
     async def connect(
         self, seeds: Sequence[Endpoint], access: Access, **options: Any
     ) -> ClusterClient:
-        """As `ClusterClient.connect`."""
+        """As `ClusterClient.connect`. Raises WrongMember if only another cluster answers."""
         try:
-            return await self._connect(seeds, access, **options)
-        except MemberUnreachable:
+            return await self._connect_same(seeds, access, options)
+        except (*LOST, RPCTimeout):
             if seeds != self._seeds or set(self._members) <= set(seeds):
                 raise
-            cluster = await self._connect(self._members, access, **options)
-            if cluster.cluster_id != self._cluster_id:
-                await cluster.close()
-                raise
-            return cluster
+            return await self._connect_same(self._members, access, options)
+
+    async def _connect_same(
+        self, seeds: Sequence[Endpoint], access: Access, options: dict[str, Any]
+    ) -> ClusterClient:
+        cluster = await self._connect(seeds, access, **options)
+        if cluster.cluster_id != self._cluster_id:
+            await cluster.close()
+            raise WrongMember(
+                f"the endpoints lead to cluster {format_id(cluster.cluster_id)}, and not to "
+                f"{format_id(self._cluster_id)}, which is full"
+            )
+        return cluster

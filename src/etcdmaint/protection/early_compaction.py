@@ -6,16 +6,70 @@ API servers learn from that key what is gone, and its compare-and-swap lets seve
 from __future__ import annotations
 
 import contextlib
+import math
 from collections.abc import Collection
 
+from etcdmaint.clock import Clock
 from etcdmaint.compaction.election import Result, State, advertised, read_key, run_round
-from etcdmaint.errors import RevisionCompacted, RPCTimeout
+from etcdmaint.errors import (
+    EtcdError,
+    EtcdmaintError,
+    PermissionDenied,
+    RevisionCompacted,
+    RPCTimeout,
+)
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.health.consistency import require_same_data
+from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
 
 _COMPARISON = 1.0
 """Seconds. A member that is being defragmented is silent, and must not delay the round."""
+# Seconds.
+_RETRY = 10.0
+_RIGHTS_INTERVAL = 600.0
+_ALWAYS_COMPACTED = -1
+"""etcd checks the caller's role, and then answers that this revision is compacted."""
+
+
+class EarlyCompactor:
+    """Compacts one cluster, and keeps checks that load it from being repeated at every sample."""
+
+    def __init__(self, clock: Clock, timeout: float) -> None:
+        self._clock = clock
+        self._timeout = timeout
+        self._compared_at = self._retry_at = self._rights_at = -math.inf
+        self._refusal: EtcdmaintError | None = None
+
+    async def check_rights(self, member: MemberClient) -> None:
+        """Raise PermissionDenied unless this user may compact. It changes nothing in etcd."""
+        if self._clock.monotonic() < self._rights_at:
+            return
+        try:
+            await member.compact(_ALWAYS_COMPACTED, timeout=self._timeout)
+        except PermissionDenied:
+            raise
+        except EtcdError as error:
+            pause = _RIGHTS_INTERVAL if isinstance(error, RevisionCompacted) else _RETRY
+            self._rights_at = self._clock.monotonic() + pause
+
+    async def compact(
+        self, cluster: ClusterClient, member: MemberClient, revision: int, silent: Collection[int]
+    ) -> bool:
+        """As `compact_early`. A refusal is raised again for ten seconds, without asking etcd."""
+        now = self._clock.monotonic()
+        if self._refusal is not None and now < self._retry_at:
+            raise self._refusal.with_traceback(None)
+        thorough = now - self._compared_at > RECOUNT_AFTER
+        try:
+            won = await compact_early(
+                cluster, member, revision, timeout=self._timeout, silent=silent, thorough=thorough
+            )
+        except (MembersDiffer, PermissionDenied) as error:
+            self._refusal, self._retry_at = error, self._clock.monotonic() + _RETRY
+            raise
+        if won and thorough:
+            self._compared_at = now
+        return won
 
 
 async def compact_early(

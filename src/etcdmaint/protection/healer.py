@@ -21,7 +21,7 @@ from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.defrag.tickets import TicketLock, refill
 from etcdmaint.defrag.turn_limit import predict, still_valid
 from etcdmaint.defrag.turns import read_turns
-from etcdmaint.errors import ForeignDefragmentation, NoDiskSpace
+from etcdmaint.errors import EtcdError, ForeignDefragmentation, NoDiskSpace
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.protection.incidents import RESCUED
@@ -99,6 +99,11 @@ class Healer:
         self._live.defragmented = False
         try:
             rescued = await rescue.carry_out(0.0)
+        except EtcdError as error:
+            # Once the alarm is gone, all clients retry at once, and etcd may be too busy to answer.
+            rescued = rescue.interrupted(error)
+            if not rescued.disarmed:
+                raise
         finally:
             # An attempt that the health check refuses costs no ticket, and is soon repeated.
             self._failures += self._tickets.taken > taken

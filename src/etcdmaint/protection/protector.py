@@ -32,11 +32,10 @@ from etcdmaint.errors import EtcdmaintError, SpaceExceeded, UnsafeEtcdVersion
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health.consistency import RECOUNT_AFTER
 from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.health.versions import refused_releases
 from etcdmaint.protection.dialler import RescueDialler
-from etcdmaint.protection.early_compaction import compact_early
+from etcdmaint.protection.early_compaction import EarlyCompactor
 from etcdmaint.protection.growth import Growth, Retention
 from etcdmaint.protection.healer import Healer
 from etcdmaint.protection.incidents import SERIES_GAP, describe, news_in, with_incident
@@ -45,6 +44,8 @@ from etcdmaint.protection.sampler import Sampler
 IDLE_PAUSE = 15.0
 """Seconds between two samples of a cluster that is far from its quota."""
 _ALERT_PAUSE = 1.0
+_CAUSE_KEEPS = 60.0
+"""Seconds for which a cause is used again, while attempts to compact fail or are lost."""
 _COMPACTED = "Compacted history ahead of the regular compaction."
 
 FindCause = Callable[[MemberClient, str], Awaitable[IncidentCause | None]]
@@ -111,8 +112,16 @@ class Protector:
         self._healer = Healer(deps, self._dialler.connect)
         self._growth = Growth()
         self._cluster_id = 0
-        self._compared_at = -math.inf
+        self._compactor = EarlyCompactor(deps.clock, self._timeout)
+        self._cause: IncidentCause | None = None
+        self._cause_at = -math.inf
         self._full_since: datetime | None = None
+
+    @property
+    def urgent(self) -> bool:
+        """Whether the quota is so near that slow work between two steps has to wait."""
+        sampling = bool(self.sampler.sizes) and not self.sampler.alarms
+        return sampling and self._growth.pause(IDLE_PAUSE) < IDLE_PAUSE
 
     async def step(self, cluster: ClusterClient, target: Target, allowed: Protection) -> float:
         """Take one step, and return the seconds until the next. What fails shows in `condition`."""
@@ -175,6 +184,8 @@ class Protector:
         finally:
             if allowed.retention is not None:
                 await self._compact(cluster, member, target, allowed.retention)
+        if target.access.login or (target.access.tls and target.access.tls.certificate):
+            await self._compactor.check_rights(member)
         if sizes.quota == UNKNOWN_QUOTA:
             why = f"The members' quota is not known: set {target.fields.quota}."
             self.condition = Condition(False, "QuotaUnknown", why)
@@ -194,16 +205,14 @@ class Protector:
         cut = self._growth.plan(retention, await read_compacted(member, timeout=self._timeout))
         if cut is None:
             return
-        kind, cause = IncidentType.EARLY_COMPACTION, None
+        kind, cause, now = IncidentType.EARLY_COMPACTION, None, self._clock.monotonic()
         if kind not in self.acted_at or self._now() - self.acted_at[kind] > SERIES_GAP:
-            cause = await self._find_cause(member, target.kubernetes_prefix)
-        now = self._clock.monotonic()
-        thorough = now - self._compared_at > RECOUNT_AFTER
+            if now - self._cause_at > _CAUSE_KEEPS:
+                self._cause = await self._find_cause(member, target.kubernetes_prefix)
+                now = self._cause_at = self._clock.monotonic()
+            cause = self._cause
         silent = {each.id for each in cluster.members} - self.sampler.sizes.keys()
-        if await compact_early(
-            cluster, member, cut.revision, timeout=self._timeout, silent=silent, thorough=thorough
-        ):
-            self._compared_at = now if thorough else self._compared_at
+        if await self._compactor.compact(cluster, member, cut.revision, silent):
             self.acted_at[kind] = self._now()
             self._note(kind, self._now(), action=_COMPACTED, cause=cause, kept=int(now - cut.at))
 

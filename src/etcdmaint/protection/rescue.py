@@ -179,6 +179,10 @@ class Rescue:
             except LockLost as lost:
                 return self._ended(Ending.HELD, lost.reason, str(lost))
 
+    def interrupted(self, error: EtcdError) -> Rescued:
+        """Return what was done before `carry_out` raised this error."""
+        return self._ended(Ending.FAILED, error.reason, str(error))
+
     async def _heal_and_release(self, connection: ClusterConnection, keep: float) -> Rescued:
         try:
             return await self._heal(connection, keep)

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from etcdmaint.clock import Clock
 from etcdmaint.defrag.members import member_sizes
-from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes
 from etcdmaint.defrag.run import Target
 from etcdmaint.errors import EtcdError, MemberUnreachable
 from etcdmaint.etcd.cluster import ClusterClient
@@ -22,7 +22,7 @@ _TIMEOUT = 2.0
 _ALL_EVERY = 8
 """Every so many samples ask all members."""
 _QUOTA_INTERVAL = 300.0
-_QUOTA_INTERVAL_WHEN_FULL = 10.0
+_QUOTA_INTERVAL_WHEN_NEEDED = 10.0
 """Seconds between two readings of /metrics, where etcd is too old to report its quota in Status."""
 _FULLER = 1.05
 """Growth is measured at one member, so another one is followed only if it is fuller by this factor."""
@@ -42,20 +42,24 @@ class Sampler:
     async def sample(self, cluster: ClusterClient, target: Target) -> MemberStatus:
         """Return the status of the fullest voter. Raises EtcdError if none answers."""
         self._samples += 1
-        if self._fullest in self.sizes and self._samples % _ALL_EVERY and not self.alarms:
+        fullest = self.sizes.get(self._fullest)
+        needs_quota = bool(self.alarms) or (fullest is not None and fullest.quota == UNKNOWN_QUOTA)
+        if fullest and self._samples % _ALL_EVERY and not needs_quota:
             with contextlib.suppress(EtcdError):
                 status = await cluster.client(self._fullest).status(timeout=_TIMEOUT)
                 if not status.errors:
                     self._seen = replace(self._seen, statuses={self._fullest: status})
                     self.sizes[self._fullest] = member_sizes(target, self._seen, self._fullest)
                     return status
-        return await self._sample_all(cluster, target)
+        interval = _QUOTA_INTERVAL_WHEN_NEEDED if needs_quota else _QUOTA_INTERVAL
+        return await self._sample_all(cluster, target, interval)
 
-    async def _sample_all(self, cluster: ClusterClient, target: Target) -> MemberStatus:
+    async def _sample_all(
+        self, cluster: ClusterClient, target: Target, interval: float
+    ) -> MemberStatus:
         statuses = await cluster.statuses(_TIMEOUT)
         answers = {i: each for i, each in statuses.items() if isinstance(each, MemberStatus)}
         metrics, now = dict(self._seen.metrics), self._clock.monotonic()
-        interval = _QUOTA_INTERVAL_WHEN_FULL if self.alarms else _QUOTA_INTERVAL
         if due := now - self._scraped_at >= interval:
             self._scraped_at = now
         for member_id, status in answers.items():
@@ -69,6 +73,9 @@ class Sampler:
             faults = (each for each in statuses.values() if isinstance(each, EtcdError))
             raise next(faults, MemberUnreachable("no voter answers"))
         self.alarms = frozenset(alarm.kind for alarm in seen.alarms)
+        if self._fullest not in voters:
+            # A follower with a slow disk would show the growth late.
+            self._fullest = answers[voters[0]].leader
         # A member without a leader is cut off, and its figures stand still.
         self._fullest = max(voters, key=lambda i: (answers[i].leader != 0, self._share(i)))
         return answers[self._fullest]

@@ -62,7 +62,8 @@ class ProtectionService:
         try:
             target = await self._deps.environment.look()
             cluster = await self._connection.connect(target)
-            if now - self._refreshed_at >= _REFRESH or not self.protector.sampler.sizes:
+            due = now - self._refreshed_at >= _REFRESH and not self.protector.urgent
+            if due or not self.protector.sampler.sizes:
                 await cluster.refresh()
                 self._refreshed_at = now
         except EtcdmaintError as error:

@@ -98,3 +98,15 @@ async def test_an_etcd_that_restarts_is_dialled_again_while_the_api_server_is_aw
     leader.distrust()
     assert await leader.open(1) is await protection.open(1) is None
     assert await protection.open(1) is world.dialled[1]
+
+
+async def test_near_the_quota_only_a_changed_spec_is_read_again():
+    world, protection = await monitors("a")
+    connection = protection.client
+    connection.refresh = asyncio.Event().wait
+    await world.clock.advance(600)
+    opening = asyncio.create_task(protection.open(1, urgent=True))
+    await settle()
+    assert opening.result() is connection
+    await world.connect(2, endpoints=["two:2379"])
+    assert await protection.open(2, urgent=True) is world.dialled[1]

@@ -17,7 +17,7 @@ from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY, TicketLock, refill
-from etcdmaint.errors import EtcdmaintError, KubeError
+from etcdmaint.errors import EtcdmaintError, KubeError, RPCTimeout
 from etcdmaint.protection import healer
 from tests.unit.defrag.pretended import (
     QUOTA,
@@ -187,5 +187,32 @@ def test_a_member_that_restarted_in_its_defragmentation_is_not_asked_again(prepa
         await asyncio.sleep(10)
         world.restart(next(each for each in world.members.values() if each.busy))
         assert await healing == ["MemberRestarted"]
+
+    timeless(main())
+
+
+def test_a_rescue_is_reported_also_if_etcd_is_too_busy_to_answer_after_it(prepared, monkeypatch):
+    async def busy(*_):
+        raise RPCTimeout("no answer")
+
+    async def main():
+        monkeypatch.setattr(FakeHistory, "publish", busy)
+        assert await keep_healing(await prepared(), "a") == ["Rescued"]
+
+    timeless(main())
+
+
+@pytest.mark.parametrize("left", [0, RESERVE, RESERVE + 8])
+def test_an_unattended_run_leaves_the_reserve_and_needs_no_tickets_where_none_were(prepared, left):
+    async def main():
+        world = await prepared(left)
+        if not left:
+            del world.keys[TICKETS_KEY]
+        process = Process(world, "operator")
+        rule = replace(process.dependencies().request.rule, all=True)
+        result = await process.sweep(rule=rule, unattended=True, patience=60.0).run()
+        assert len(tickets(world)) >= min(left, RESERVE)
+        assert (result.state.defragmented == 3) == (not left)
+        assert ("left for `etcdmaint rescue`" in result.state.message) == bool(left)
 
     timeless(main())

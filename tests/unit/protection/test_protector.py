@@ -1,0 +1,86 @@
+"""The parts of a step of quota protection, beside stand-ins for etcd that can fail at a chosen moment."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.defrag.run import Target, Timing
+from etcdmaint.errors import NotEtcd, PermissionDenied, RPCTimeout, WrongMember
+from etcdmaint.etcd.access import Access
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.types import Member
+from etcdmaint.protection import early_compaction, protector
+from etcdmaint.protection.dialler import RescueDialler
+from etcdmaint.protection.growth import Retention
+from etcdmaint.protection.sampler import Sampler
+from tests.unit.clock import FakeClock
+from tests.unit.health.observations import status
+
+QUOTA = 100 << 20
+TARGET = Target(seeds=("seed",))
+
+
+def cluster_of(*statuses, cluster_id=7):
+    cluster = AsyncMock(cluster_id=cluster_id, endpoint="member-{}".format)
+    by_id = cluster.statuses.return_value = {each.header.member_id: each for each in statuses}
+    cluster.members = tuple(Member(each, f"etcd-{each}") for each in by_id)
+    cluster.client = lambda member_id: Mock(status=AsyncMock(return_value=by_id[member_id]))
+    return cluster
+
+
+def using(percent, member_id=1, **changes):
+    one, size = status(member_id), QUOTA * percent // 100
+    one = replace(one, header=replace(one.header, revision=10 + percent))
+    return replace(
+        one, **{"db_size": size, "db_size_in_use": size, "db_size_quota": QUOTA, **changes}
+    )
+
+
+async def test_a_quota_that_the_first_scrape_missed_is_known_at_the_next_sample():
+    clock, cluster = FakeClock(stepped=True), cluster_of(using(10, db_size_quota=0))
+    cluster.metrics.side_effect = [None, MemberMetrics(quota=QUOTA)]
+    sampler = Sampler(clock)
+    for _ in range(4):
+        await sampler.sample(cluster, TARGET)
+        await clock.advance(15)
+    assert (sampler.sizes[1].quota, cluster.metrics.await_count) == (QUOTA, 2)
+
+
+@pytest.mark.parametrize(("percent", "followed"), [(50, 2), (60, 1)])
+async def test_the_leader_is_followed_unless_another_member_is_fuller(percent, followed):
+    cluster = cluster_of(using(percent, 1, leader=2), using(50, 2, leader=2))
+    found = await Sampler(FakeClock()).sample(cluster, TARGET)
+    assert found.header.member_id == followed
+
+
+async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(monkeypatch):
+    compact, find_cause = AsyncMock(side_effect=PermissionDenied("no role")), AsyncMock()
+    monkeypatch.setattr(early_compaction, "compact_early", compact)
+    monkeypatch.setattr(protector, "read_compacted", AsyncMock(return_value=0))
+    clock = FakeClock(stepped=True)
+    deps = protector.rescue_dependencies(None, Mock(), clock, None, Timing())
+    one, reasons, urgent = protector.Protector(deps, find_cause), [], []
+    for percent in range(80, 96):
+        await one.step(cluster_of(using(percent)), TARGET, protector.Protection(Retention(1, 1)))
+        reasons.append(one.condition.reason)
+        urgent.append(one.urgent)
+        await clock.advance(1)
+    assert reasons == ["Protected"] + 15 * ["PermissionDenied"]
+    assert urgent == [False] + 15 * [True]
+    assert (find_cause.await_count, compact.await_count) == (1, 2)
+
+
+@pytest.mark.parametrize("at_seed", [RPCTimeout("silent"), NotEtcd("nginx"), "another cluster"])
+async def test_a_rescue_reaches_the_cluster_that_was_sampled(at_seed):
+    full, other = cluster_of(using(99)), cluster_of(cluster_id=8)
+    connect = AsyncMock(
+        side_effect=[other if isinstance(at_seed, str) else at_seed, full, other, other]
+    )
+    dialler = RescueDialler(connect)
+    dialler.remember(full, TARGET, [1])
+    assert await dialler.connect(TARGET.seeds, Access()) is full
+    assert connect.await_args.args[0] == ["member-1"]
+    with pytest.raises(WrongMember):
+        await dialler.connect(TARGET.seeds, Access())
+    assert other.close.await_count == 2 + isinstance(at_seed, str)
