@@ -172,7 +172,7 @@ def test_the_way_in_and_back_by_the_commands_of_the_guide(behind: Behind) -> Non
 def test_an_absent_api_server_is_reported_and_compression_goes_on(
     behind: Behind,
 ) -> None:
-    """G20: one whose identity Lease is there and that does not answer counts."""
+    """G20: one whose identity Lease is there and that does not answer counts. `enable` resumes without it."""
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes")
     behind.fill(range(1))
     assert is_framed(behind.stored(0))
@@ -186,6 +186,11 @@ def test_an_absent_api_server_is_reported_and_compression_goes_on(
     behind.fill(range(1, 2))
     assert is_framed(behind.stored(1))
     assert behind.read(0) == f"{TEXT}0"
+    behind.plane.api.request("DELETE", path_of(f"{KIND.lower()}s", "default", "gateway"))
+    until(lambda: not behind.etcd.leader().gateway.get_value(policy_key("/registry")), "it stops")
+    behind.etcdmaint("gateway", "enable", "configmaps", "--yes")
+    behind.fill(range(3, 4))
+    assert is_framed(behind.stored(3))
     behind.plane.api.request("DELETE", f"{leases}/b")
     behind.wait("Converged")
     behind.fill(range(2, 3))

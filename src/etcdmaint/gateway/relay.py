@@ -326,7 +326,9 @@ class Relay:
         that it sends is read: otherwise the kernel resets the connection, and the last answers are lost.
         """
         with suppress(ConnectionError):
-            self.client.go_away(_ANY_STREAM)
+            if not self.draining:
+                # grpc-go ends the connection if a later GOAWAY names a higher stream.
+                self.client.go_away(_ANY_STREAM)
             await self.client.ping()
             self.drain()
             while self.busy:  # noqa: ASYNC110  # once in its life

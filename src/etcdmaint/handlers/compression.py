@@ -278,7 +278,9 @@ class CompressionController(Controller[ConfigurationState]):
         known = it.gateways or StorageCompressionStatus.of(it.obj).gateways
         it.converged, it.gateways = None, known
         if spec is None or not it.file.valid.status:
-            # Gateways go by the last policy that was valid.
+            if known is not None:
+                kept = "Gateways keep the last valid policy, and API servers are not checked"
+                it.converged = Condition(None, "InvalidSpec", f"{it.file.valid.message}. {kept}")
             return
         if spec.gateway is None and known is None:
             return
@@ -301,7 +303,12 @@ class CompressionController(Controller[ConfigurationState]):
                     await it.publisher.withdraw(cluster)
                     it.gateways = None
                 else:
-                    it.converged, it.gateways = await it.publisher.converge(cluster, spec)
+                    edited = (
+                        StorageCompressionStatus.of(it.obj).observed_generation != it.generation
+                    )
+                    it.converged, it.gateways = await it.publisher.converge(
+                        cluster, spec, edited=edited
+                    )
         except Unavailable:
             raise
         except EtcdmaintError as error:

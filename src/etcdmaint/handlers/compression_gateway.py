@@ -64,11 +64,12 @@ class GatewayPublisher:
         self._largest = 0
 
     async def converge(
-        self, cluster: ClusterClient, spec: StorageCompressionSpec
+        self, cluster: ClusterClient, spec: StorageCompressionSpec, *, edited: bool = False
     ) -> tuple[Condition, GatewaysStatus]:
         """Write the policy to etcd, and report how far gateways and API servers are.
 
-        Raises EtcdError and KubeError.
+        What has begun is known from the policy in etcd: whoever removes it there has asked to stop. A spec that
+        was just `edited` asks to go on with every resource that it names. Raises EtcdError and KubeError.
         """
         assert spec.gateway is not None
         selected = list(_compressed(spec))
@@ -85,7 +86,10 @@ class GatewayPublisher:
             self._largest = await _largest_value(cluster)
         self._wanted = wanted
         usable = [name for name in names if name not in self._encrypted]
-        compress, paused = await self._choose(cluster, keys, [n for n in usable if n in wanted])
+        begun = {*keys.policy.compress, *keys.policy.paused, *(keys.marked if edited else ())}
+        compress, paused = await self._choose(
+            cluster, keys, [n for n in usable if n in wanted], begun
+        )
         owner, stored = await self._owner(), tuple(map(_stored_name, compress))
         policy = GatewayPolicy(_file(spec, names), stored, owner, self._largest, paused=paused)
         # Raises InvalidInput for a policy that gateways could not apply.
@@ -138,18 +142,15 @@ class GatewayPublisher:
         return _converged(status, faults), status
 
     async def _choose(
-        self, cluster: ClusterClient, keys: GatewayKeys, wanted: list[str]
+        self, cluster: ClusterClient, keys: GatewayKeys, wanted: list[str], begun: set[str]
     ) -> tuple[list[str], tuple[str, ...]]:
-        """Return the resources to compress, and those that are paused because of a bypass.
-
-        What has begun is known from the policy in etcd: whoever removes it there has asked to stop.
-        """
+        """Return the resources to compress, and those that are paused because of a bypass."""
         compress, paused = [], []
         for name in wanted:
             route = self._checker.routes[name]
             if not route.fault:
                 compress.append(name)
-            elif _stored_name(name) in (*keys.policy.compress, *keys.policy.paused):
+            elif _stored_name(name) in begun:
                 if route.bypassed:
                     paused.append(_stored_name(name))
                 elif (await ask_any(cluster, partial(has_frames, prefix=keys.prefix_of(name))))[1]:

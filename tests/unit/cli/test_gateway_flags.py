@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import cast
 
@@ -12,6 +13,7 @@ import yaml
 
 from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionStatus
 from etcdmaint.cli.commands.gateway_enable import _is_enabled
+from etcdmaint.cli.commands.gateway_status import _outdated
 from etcdmaint.cli.gateway_flags import host_flags, policy_flags
 from etcdmaint.cli.gateway_object import GATEWAY_URL, GatewayObject, api_server_flags
 from etcdmaint.cli.options import ObjectName
@@ -190,3 +192,18 @@ def test_flags_that_may_move_a_resource_to_another_etcd_come_with_a_warning(
     assert not capsys.readouterr().err
     assert host_flags(["events"], GATEWAY_URL)
     assert (events in capsys.readouterr().err) is warned
+
+
+@pytest.mark.parametrize(
+    ("generation", "checked", "said"),
+    [
+        (1, "11:49", ""),
+        (1, "11:40", "The operator has not checked the API servers for 20m"),
+        (2, "11:59", "The operator has not seen the latest change"),
+    ],
+)
+def test_status_does_not_take_an_old_report_for_the_present(generation, checked, said):
+    status = {"observedGeneration": 1, "gateways": {"checkedAt": f"2026-01-01T{checked}:00Z"}}
+    obj = {"metadata": {"generation": generation}, "status": status}
+    noon = datetime(2026, 1, 1, 12, tzinfo=UTC)
+    assert _outdated(obj, StorageCompressionStatus.of(obj), noon) == said

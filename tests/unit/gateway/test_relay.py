@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from unittest.mock import Mock
 
 import h2.events
 import h2.settings
@@ -541,3 +542,14 @@ async def test_the_question_of_the_operator_is_noted() -> None:
     for key in (probe, KEY, probe, probe.replace(b"default", b"n" * 1000)):
         await wire.ask("KV/Range", pb.RangeRequest(key=key).SerializeToString())
     assert wire.values.probes == {probe.decode(): 2}
+
+
+async def test_a_gateway_that_leaves_after_its_member_names_no_higher_stream():
+    wire = await Wire().start()
+    wire.relay.client.go_away = go_away = Mock()
+    wire.relay.drain()
+    leaving = asyncio.create_task(wire.relay.leave())
+    await asyncio.sleep(0)
+    wire.relay.close("the test ends")
+    await leaving
+    go_away.assert_called_once_with(0)

@@ -25,7 +25,7 @@ class Policies(dict[int, tuple[str, ...]]):
     prefix = "/registry"
 
     async def converge(
-        self, cluster: Any, spec: StorageCompressionSpec
+        self, cluster: Any, spec: StorageCompressionSpec, *, edited: bool
     ) -> tuple[Condition, GatewaysStatus]:
         assert spec.gateway is not None
         self[cluster.cluster_id] = spec.gateway.compress
@@ -89,6 +89,7 @@ async def test_a_faulty_spec_in_between_does_not_hide_the_policy(
     world.put(spec=COMPRESS | entry(resources=["configmaps"], minSize=63), generation=2)
     await world.until(lambda: world.said("Valid") == ("False", "InvalidSpec"))
     assert policies
+    assert world.said("Converged") == ("Unknown", "InvalidSpec")
     world.put(spec=WITHOUT, generation=3)
     await world.until(lambda: not policies)
 

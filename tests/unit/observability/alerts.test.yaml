@@ -334,11 +334,13 @@ tests:
           objects.
         runbook: docs/runbooks/Compression.md
 
-- name: The operator goes while values are compressed
+- name: The etcd with compressed values is no longer watched, and another one is
   interval: 1m
   input_series:
-  - series: etcdmaint_storage_gateway_resources{instance="a"}
+  - series: etcdmaint_storage_gateway_resources{instance="a", name="kube-etcd"}
     values: 1x30
+  - series: etcdmaint_storage_gateway_resources{instance="a", name="kube-etcd-events"}
+    values: 0x200
   alert_rule_test:
   - {alertname: EtcdCompressedValuesUnwatched, eval_time: 40m}
   - alertname: EtcdCompressedValuesUnwatched

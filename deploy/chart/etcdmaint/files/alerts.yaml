@@ -285,8 +285,10 @@ groups:
       runbook: docs/runbooks/Compression.md
   - alert: EtcdCompressedValuesUnwatched
     expr: |-
-      last_over_time((max by (cluster) (etcdmaint_storage_gateway_resources))[7d:1m]) > 0
-      unless on (cluster) etcdmaint_storage_gateway_resources
+      max by (cluster) (
+        last_over_time((max by (cluster, namespace, name) (etcdmaint_storage_gateway_resources))[7d:1m]) > 0
+        unless on (cluster, namespace, name) etcdmaint_storage_gateway_resources)
+      unless on (cluster) (etcdmaint_storage_gateway_resources > 0)
     for: 15m
     labels:
       severity: warning

@@ -89,6 +89,11 @@ async def _enable(
             raise click.ClickException(f"the API server serves no {name}")
         switch = GatewayObject(api, connection.object_name)
         known = await switch.find()
+        if not compress and name in compressed(known):
+            console.print_note(
+                f"{name} was compressed until now, so etcd grows with each update: `etcdmaint gateway status` "
+                "shows whether it fits. To compress it again, leave out --verify"
+            )
         others = [*selected(known), *await _with_frames(connection)]
         obj = await switch.select(name, min_size, compress=compress)
         try:
@@ -99,11 +104,6 @@ async def _enable(
             await switch.restore(name, known)
             raise
     if not compress:
-        if name in compressed(known):
-            console.print_note(
-                f"{name} was compressed until now, so etcd grows with each update: `etcdmaint gateway status` "
-                "shows whether it fits. To compress it again, leave out --verify"
-            )
         console.print_line(
             f"Gateways verify {name}, and store it uncompressed. Their metric "
             "etcdmaint_gateway_verified_values_total counts the values that were verified: those with "

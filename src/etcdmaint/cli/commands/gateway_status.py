@@ -20,10 +20,16 @@ from etcdmaint.cli.scanning import Scope, limit_rate, reading_cluster, storage_p
 from etcdmaint.cli.signals import run
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
-from etcdmaint.quantities import format_bytes, format_part
+from etcdmaint.quantities import format_bytes, format_part, rough_duration
 
 if TYPE_CHECKING:
-    from etcdmaint.api.compression import GatewaysStatus
+    from datetime import datetime
+
+    from etcdmaint.api.compression import GatewaysStatus, StorageCompressionStatus
+    from etcdmaint.kube.client import Json
+
+_CHECK_KEEPS = 900.0
+"""Seconds. The operator checks the API servers every ten minutes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,12 +172,26 @@ async def _reported(connection: ConnectionOptions) -> GatewaysResult:
 
     async with connection.kubernetes.api() as api:
         obj = await GatewayObject(api, connection.object_name).find()
+        now = api.server_now()
     status = StorageCompressionStatus.of(obj or {})
     message = "No resource is selected for gateways: run `etcdmaint gateway enable RESOURCE`."
     if obj and obj["spec"].get("gateway"):
         message = str(condition_of(status).get("message", "The operator has not seen it yet."))
     known = status.gateways or GatewaysStatus()
-    return GatewaysResult(is_converged(status), message, known, resources=selected(obj))
+    converged = is_converged(status)
+    if obj and status.gateways and (outdated := _outdated(obj, status, now)):
+        converged, message = False, f"{outdated}: check that it runs. Its last report: {message}"
+    return GatewaysResult(converged, message, known, resources=selected(obj))
+
+
+def _outdated(obj: Json, status: StorageCompressionStatus, now: datetime) -> str:
+    """Say why the operator's report may no longer be true, or return ""."""
+    if status.observed_generation != obj["metadata"].get("generation"):
+        return "The operator has not seen the latest change"
+    checked = status.gateways and status.gateways.checked_at
+    if checked and (age := (now - checked).total_seconds()) > _CHECK_KEEPS:
+        return f"The operator has not checked the API servers for {rough_duration(age)}"
+    return ""
 
 
 async def _stored(
