@@ -176,15 +176,29 @@ class Http2Connection(asyncio.Protocol):
         self._write_headers(stream, headers, False)
         return stream
 
-    def send(self, stream: Stream, output: Output) -> None:
-        """Send this after everything that already waits on the stream; nothing where it is over."""
+    def send(self, stream: Stream, output: Output, *, later: bool = False) -> None:
+        """Send this after everything that already waits on the stream; nothing where it is over.
+
+        `later` lets whatever else has just arrived be sent first.
+        """
         if stream.closed:
             _discard(output)
             return
         stream.outputs.append(output)
         if len(stream.outputs) == 1 and stream.piece is None:
-            self._ready.append(stream)
+            if later:
+                self._loop.call_soon(self._resume, stream)
+            else:
+                self._ready.append(stream)
+                self._pump()
+
+    def _resume(self, stream: Stream) -> None:
+        self._ready.append(stream)
+        self._flush_due = True
+        try:
             self._pump()
+        finally:
+            self._flush()
 
     def grant(self, stream: Stream, size: int) -> None:
         """Let the peer send so many bytes more on the stream."""

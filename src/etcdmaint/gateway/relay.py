@@ -201,7 +201,9 @@ class _Member(Http2Connection):
                     return
                 message, call.revision, call.original = inner, 0, b""
                 self._release_headers(call)
-            client.send(call.client, self._answer(call, reader, message))
+            # The event of a write arrives with its answer, which must not wait until that is inflated.
+            event = call.method == "Watch"
+            client.send(call.client, self._answer(call, reader, message), later=event)
         if end:
             client.send(call.client, (reader.rest(), True))
 

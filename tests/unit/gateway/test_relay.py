@@ -204,6 +204,20 @@ def changed(value: bytes) -> bytes:
     return message(pb.WatchResponse(events=[pb.Event(kv=kv(value))]).SerializeToString())
 
 
+async def test_an_answer_leaves_before_the_event_that_arrived_with_it():
+    wire = await Wire().start()
+    watch, call = await wire.ask("Watch/Watch", b"", end=False), await wire.ask("KV/Range", b"")
+    for stream in (1, 3):
+        wire.member.h2.send_headers(stream, ANSWERED)
+    wire.member.h2.send_data(1, changed(encode(TEXT)) + changed(b"next"))
+    wire.member.h2.send_data(3, message(ranged(b"a")))
+    wire.member.deliver()
+    wire.client.deliver()
+    assert (wire.client.data(watch), wire.client.data(call)) == (b"", message(ranged(b"a")))
+    await wire.settle()
+    assert wire.client.data(watch) == changed(TEXT) + changed(b"next")
+
+
 async def test_a_watch_that_fails_holds_nothing_of_what_came_after() -> None:
     """G27."""
     wire = await Wire().start()
