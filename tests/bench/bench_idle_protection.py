@@ -3,7 +3,7 @@
 So many do not fit on one machine. The 200 EtcdConnections lead to one real etcd, with one or three members.
 Each has its own client certificate, its own channels and two days of samples in its status. The operators run
 side by side for ten minutes, to cover each periodic check, and are scraped as often as the chart asks for.
-With ETCDMAINT_BEFORE, that release runs the clusters without protection.
+The standby does nothing but protect the leader's clusters. ETCDMAINT_BEFORE adds a release without protection.
 """
 
 import os
@@ -12,6 +12,7 @@ import tempfile
 import time
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 
 from etcdmaint.defrag.run import Timing
@@ -28,7 +29,9 @@ from tests.controlplane.tls import ClusterTls
 
 CLUSTERS, SECONDS, SCRAPE_INTERVAL = 200, 600, 30
 BEFORE = os.environ.get("ETCDMAINT_BEFORE")
-CASES = [(size, mode) for size in (1, 3) for mode in ("on", "before" if BEFORE else "off")]
+LEADER, STANDBY, OFF, EARLIER = "leader", "standby", "unprotected", "earlier"
+MODES = (LEADER, STANDBY, OFF, *([EARLIER] if BEFORE else []))
+CASES = [(size, mode) for size in (1, 3) for mode in MODES]
 
 
 def add_connections(plane, namespace, etcd, on):
@@ -68,26 +71,27 @@ def start(folder, stack, cases):
     usual = {name: getattr(OperatorOptions(), name) for name in LEASE}
     usual["timing"] = {name: getattr(Timing(), name) for name in QUICK}
     operators = []
-    for size, protection in cases:
-        name, on = f"{size}-{protection}", protection == "on"
-        plane.api.create_namespace(name)
-        grant_in(plane, "operator", name)
-        add_connections(plane, name, clusters[size], on)
-        python = BEFORE if protection == "before" else sys.executable
+    for size, mode in cases:
+        name = f"{size}-{LEADER if mode == STANDBY else mode}"
+        if mode != STANDBY:
+            plane.api.create_namespace(name)
+            grant_in(plane, "operator", name)
+            add_connections(plane, name, clusters[size], mode == LEADER)
+        python = BEFORE if mode == EARLIER else sys.executable
         operator = stack.enter_context(
             OperatorProcess(
                 folder, plane, python=python, namespaces=[name], lease_namespace=name, **usual
             )
         )
-        wait_until(lambda o=operator, on=on: is_idle(o, on), "all are measured", 300, pause=3)
+        wait_until(partial(is_idle, operator, mode), "all are measured", 300, pause=3)
         operators.append(operator)
     return operators
 
 
-def is_idle(operator, protected):
+def is_idle(operator, mode):
     page = operator.metrics()
     counts = page.count("etcdmaint_cluster_info{"), page.count('reason="Protected"} 1')
-    return counts == (CLUSTERS, CLUSTERS if protected else 0)
+    return counts == (CLUSTERS * (mode != STANDBY), CLUSTERS * (mode in (LEADER, STANDBY)))
 
 
 def main(folder, stack):
@@ -98,7 +102,7 @@ def main(folder, stack):
     for due in range(SCRAPE_INTERVAL, SECONDS + 1, SCRAPE_INTERVAL):
         for case, each in operators.items():
             used = cpu_seconds(each.server.pid)
-            assert is_idle(each, case[1] == "on")
+            assert is_idle(each, case[1])
             scraping[case] += cpu_seconds(each.server.pid) - used
         time.sleep(began + due - time.monotonic())
     rows = [
@@ -110,7 +114,7 @@ def main(folder, stack):
         )
         for case, each in operators.items()
     ]
-    head = ("members", "protection", "CPU, % of a core", "of that, during scrapes", "resident MiB")
+    head = ("members", "replica", "CPU, % of a core", "of that, during scrapes", "resident MiB")
     print(table(head, rows))
 
 

@@ -11,15 +11,15 @@ import os
 import ssl
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 
 # What OpenSSL says of a key that is another certificate's, of the same kind (RSA, ECDSA) or of another.
 _MISMATCHES = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"})
-_VALID: WeakSet[Tls] = WeakSet()
-"""The operator reads each Secret again and again, and OpenSSL takes milliseconds to parse it."""
+_CONTEXTS: WeakKeyDictionary[Tls, ssl.SSLContext] = WeakKeyDictionary()
+"""The operator reads Secrets and /metrics again and again, and a context takes milliseconds to make."""
 
 
 @dataclass(frozen=True, slots=True, weakref_slot=True)
@@ -44,9 +44,11 @@ class Tls:
 
         gRPC itself would only say that the handshake failed.
         """
-        if self not in _VALID:
-            self.context()
-            _VALID.add(self)
+        self.shared_context()
+
+    def shared_context(self) -> ssl.SSLContext:
+        """As `context`, for callers that do not change it."""
+        return _CONTEXTS.get(self) or _CONTEXTS.setdefault(self, self.context())
 
     def context(self) -> ssl.SSLContext:
         """The same access for Python's ssl: verifies chain and host name; TLS 1.2 or newer.

@@ -9,14 +9,12 @@ from __future__ import annotations
 import asyncio
 import math
 import re
-import ssl
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
-from weakref import WeakValueDictionary
 
 from etcdmaint.errors import MemberUnreachable, NotEtcd, RPCTimeout
-from etcdmaint.etcd.access import Access, Tls
+from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.diagnosis import connection, refusal
 from etcdmaint.etcd.endpoint import Endpoint
 
@@ -40,7 +38,6 @@ _SAMPLE = re.compile(
 _OF_ETCD = re.compile(r"\netcd_\w*(?:\{.*\})? [-+.\d]")
 _BOUND = re.compile(r'\ble="(\d+(?:\.\d+)?)"')
 _SERVER_ID = re.compile(r'server_id="([0-9a-f]{1,16})"')
-_CONTEXTS = WeakValueDictionary[Tls, ssl.SSLContext]()
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,7 +108,7 @@ async def read_metrics(
         raise MemberUnreachable(f"{where}: https:// needs a CA to verify it with")
     try:
         async with asyncio.timeout(timeout):
-            context = _context(tls) if tls is not None else None
+            context = tls.shared_context() if tls is not None else None
             async with connection(dialled, context, server_name) as (reader, writer):
                 # etcd may be told which hosts it goes by (--host-whitelist): by the one it advertises.
                 writer.write(f"GET /metrics HTTP/1.0\r\nHost: {endpoint.target}\r\n\r\n".encode())
@@ -128,11 +125,6 @@ async def read_metrics(
     if found is None:
         raise NotEtcd(f"{where}: the page is not etcd's", endpoint=str(endpoint))
     return found
-
-
-def _context(tls: Tls) -> ssl.SSLContext:
-    """One context for the members that are read at the same time: each takes a millisecond to make."""
-    return _CONTEXTS.get(tls) or _CONTEXTS.setdefault(tls, tls.context())
 
 
 async def _read(reader: asyncio.StreamReader) -> bytes:

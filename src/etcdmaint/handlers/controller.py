@@ -36,7 +36,7 @@ from etcdmaint.kube.resources import ObjectRef
 log = logging.getLogger(__name__)
 
 _LONGEST_RETRY = 30.0
-_TICK = 2.5
+_TICK = 5.0
 """Seconds. An RPC for which the process has to wake up takes three times the CPU time of one among twenty."""
 _INTENT = ("generation", "annotations", "deletionTimestamp")
 """What of the metadata tells that a person wants something else."""
@@ -270,7 +270,7 @@ class Controller(ABC, Generic[T]):
             await self.release(it)
 
     def _aligned(self, pause: float) -> float:
-        if not self.polls or pause < 4 * _TICK:
+        if not self.polls or pause < 2 * _TICK:
             return pause
         return pause - (self._deps.clock.monotonic() + pause) % _TICK
 
