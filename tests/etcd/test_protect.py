@@ -9,6 +9,7 @@ import pytest
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.run import Target, Timing
+from etcdmaint.defrag.tickets import TICKETS_KEY
 from etcdmaint.health import versions
 from etcdmaint.protection.growth import Retention
 from etcdmaint.protection.progress import LoggedProgress
@@ -123,6 +124,15 @@ def test_it_heals_after_the_member_at_its_only_endpoint_was_removed(etcd_cluster
     assert "Rescued:" in service.log_text()
 
 
+def test_it_writes_the_tickets_again_after_a_restore(etcd_cluster_factory, tmp_path):
+    cluster = etcd_cluster_factory(size=1)
+    cluster.etcdctl("snapshot", "save", str(tmp_path / "before.db"))
+    with protect(cluster) as service:
+        wait_said(service, "The rescue is on")
+        cluster.restore(tmp_path / "before.db")
+        wait_until(lambda: cluster.leader().gateway.get_value(TICKETS_KEY), "tickets", 120)
+
+
 def test_without_tickets_only_a_person_rescues(etcd_cluster_factory, etcdmaint):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     fill(cluster)
@@ -132,6 +142,15 @@ def test_without_tickets_only_a_person_rescues(etcd_cluster_factory, etcdmaint):
         assert compacted_to(cluster.members[0]) <= 0
         assert etcdmaint("rescue", "--yes", endpoints(cluster)).code == 0
         wait_said(service, "The rescue is on")
+
+
+def test_its_tickets_do_not_raise_the_alarm_that_a_person_has_disarmed(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
+    fill(cluster)
+    cluster.etcdctl("alarm", "disarm")
+    with protect(cluster) as service:
+        wait_said(service, "Run `etcdmaint defrag`")
+    assert not is_full(cluster)
 
 
 def test_with_authentication_root_heals_and_another_user_is_told(etcd_cluster_factory):
@@ -152,7 +171,7 @@ def test_a_user_who_may_not_compact_is_told_before_the_outage(etcd_cluster_facto
     cluster = etcd_cluster_factory(size=1)
     cluster.enable_auth("hunter2", {"app": ("hunter2", ["writer"])})
     with protect(cluster, "--user=app:hunter2", "--allow-plaintext-password") as app:
-        wait_said(app, "PermissionDenied")
+        wait_said(app, "needs an etcd user with the role root")
     assert "The rescue is on" not in app.log_text()
     with protect(cluster, "--user=root:hunter2", "--allow-plaintext-password") as root:
         wait_said(root, "The rescue is on")

@@ -31,6 +31,8 @@ from etcdmaint.quantities import format_bytes
 
 _LONGEST_BACKOFF = 900.0
 _SUPPLY_INTERVAL = 300.0
+_SUPPLY_BYTES = 128 << 10
+"""More than writing all tickets adds to the file."""
 _HARMFUL = frozenset({"MemberRestarted", NoDiskSpace.reason})
 """Failures of a member that another attempt would repeat, and that take it down."""
 
@@ -39,6 +41,12 @@ _NO_TICKETS = Condition(
     "NoTickets",
     "Not rescued: etcd has no tickets for an automatic rescue, and none can be written while it is full. "
     "Run `etcdmaint rescue`.",
+)
+_NO_ROOM = Condition(
+    False,
+    "NoTickets",
+    "etcd's file is at its quota, so writing the tickets for an automatic rescue would raise NOSPACE. "
+    "Run `etcdmaint defrag`.",
 )
 
 
@@ -54,12 +62,23 @@ class Healer:
         self._failures = 0
         self._retry_at = self._supply_at = -math.inf
 
-    async def prepare(self, member: MemberClient, member_id: int, sizes: MemberSizes) -> None:
-        """While etcd accepts writes: refill the tickets, and release one whose holder is gone."""
+    def recheck(self) -> None:
+        """Have `prepare` read the tickets again: a restore may have removed them."""
+        self._supply_at = -math.inf
+
+    async def prepare(
+        self, member: MemberClient, member_id: int, sizes: MemberSizes
+    ) -> Condition | None:
+        """While etcd accepts writes: refill the tickets, and release one whose holder is gone.
+
+        Return why there can be no tickets, or None.
+        """
         clock, timing = self._deps.clock, self._deps.timing
         if clock.monotonic() < self._supply_at:
-            return
+            return None
         self._live, self._failures, self._retry_at = LiveData(clock, self._timeout), 0, -math.inf
+        if sizes.quota and sizes.db_size + _SUPPLY_BYTES > sizes.quota:
+            return None if self._tickets.suffice(await self._tickets.read(member)) else _NO_ROOM
         # A full member can have its whole quota in use.
         size = sizes.quota or sizes.db_size
         turns = still_valid(await read_turns(member, timeout=self._timeout), clock.now())
@@ -68,6 +87,7 @@ class Healer:
             self._supply_at = clock.monotonic() + _SUPPLY_INTERVAL
         elif not self._tickets.holder(await self._tickets.read(member)):
             await self._tickets.free(member)
+        return None
 
     async def heal(self, member: MemberClient, sizes: MemberSizes) -> Condition | None:
         """Under NOSPACE: rescue if that may help now, and say how it ended. None while it waits."""

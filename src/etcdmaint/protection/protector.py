@@ -10,7 +10,7 @@ import math
 import uuid
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import Incident, IncidentCause, IncidentType
@@ -28,7 +28,14 @@ from etcdmaint.defrag.run import (
     Target,
     Timing,
 )
-from etcdmaint.errors import EtcdmaintError, SpaceExceeded, UnsafeEtcdVersion
+from etcdmaint.errors import (
+    AuthenticationRequired,
+    EtcdmaintError,
+    MemberUnreachable,
+    PermissionDenied,
+    SpaceExceeded,
+    UnsafeEtcdVersion,
+)
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
@@ -112,6 +119,7 @@ class Protector:
         self._healer = Healer(deps, self._dialler.connect)
         self._growth = Growth()
         self._cluster_id = 0
+        self._raft = (0, 0)
         self._compactor = EarlyCompactor(deps.clock, self._timeout)
         self._cause: IncidentCause | None = None
         self._cause_at = -math.inf
@@ -144,6 +152,7 @@ class Protector:
         """Note that the caller could not connect to the cluster."""
         before, self.condition = self.condition, why
         self.sampler.sizes.clear()
+        self._healer.recheck()
         self._report(before)
 
     def _report(self, before: Condition) -> None:
@@ -155,7 +164,10 @@ class Protector:
         if cluster.cluster_id != self._cluster_id:
             self._cluster_id, self._growth = cluster.cluster_id, Growth()
         try:
-            status = await self.sampler.sample(cluster, target)
+            status = await self.sampler.sample(cluster, target, urgent=self.urgent)
+            (term, index), self._raft = self._raft, (status.raft_term, status.raft_index)
+            if status.raft_term != term or status.raft_index < index:
+                self._healer.recheck()
             quota = self.sampler.sizes[status.header.member_id].quota
             self._growth.add(self._clock.monotonic(), status, quota)
             if target.paused or allowed == Protection():
@@ -168,7 +180,11 @@ class Protector:
             await self._prevent(cluster, status, target, allowed)
         except SpaceExceeded:
             return _ALERT_PAUSE
+        except (PermissionDenied, AuthenticationRequired) as error:
+            why = f"Protection needs an etcd user with the role root: {error}"
+            self.condition = Condition(False, error.reason, why)
         except EtcdmaintError as error:
+            self._healer.recheck()
             self.condition = Condition(False, error.reason, str(error))
         return _ALERT_PAUSE if self._full_since else self._growth.pause(IDLE_PAUSE)
 
@@ -177,10 +193,10 @@ class Protector:
     ) -> None:
         member_id = status.header.member_id
         member, sizes = cluster.client(member_id), self.sampler.sizes[member_id]
-        self._full_since = None
+        self._full_since, unprepared = None, None
         try:
             if allowed.rescue:
-                await self._healer.prepare(member, member_id, sizes)
+                unprepared = await self._healer.prepare(member, member_id, sizes)
         finally:
             if allowed.retention is not None:
                 await self._compact(cluster, member, target, allowed.retention)
@@ -192,6 +208,11 @@ class Protector:
         elif allowed.rescue and (unsafe := refused_releases([status.version])):
             why = f"A rescue will not defragment {unsafe[status.version]}."
             self.condition = Condition(False, UnsafeEtcdVersion.reason, why)
+        elif allowed.rescue and (down := self.sampler.down):
+            why = f"A rescue would wait for the members that do not answer: {', '.join(down)}."
+            self.condition = Condition(False, MemberUnreachable.reason, why)
+        elif unprepared:
+            self.condition = unprepared
         else:
             actions = {"Early compaction": allowed.retention, "The rescue": allowed.rescue}
             told = " ".join(f"{name} is {'on' if on else 'off'}." for name, on in actions.items())
@@ -222,7 +243,13 @@ class Protector:
         kind, member_id = IncidentType.NO_SPACE, status.header.member_id
         member = cluster.client(member_id)
         if self._full_since is None:
-            self._full_since = self._now()
+            # An outage in the same second as the last rescue would count as that incident.
+            ended = (
+                each.last_seen_at + timedelta(seconds=1)
+                for each in self.incidents
+                if each.type is kind
+            )
+            self._full_since = max((self._now(), *ended))
             self.condition = Condition(None, "Rescuing", "etcd is full, and waits for its rescue.")
             cause = await self._find_cause(member, target.kubernetes_prefix)
             self._note(kind, self._full_since, cause=cause)

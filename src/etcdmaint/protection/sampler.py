@@ -19,6 +19,7 @@ from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.observation import Observation
 
 _TIMEOUT = 2.0
+_DOWN_AFTER = 60.0
 _ALL_EVERY = 8
 """Every so many samples ask all members."""
 _QUOTA_INTERVAL = 300.0
@@ -38,13 +39,26 @@ class Sampler:
         self._seen = Observation(members=(), statuses={})
         self._fullest = self._samples = 0
         self._scraped_at = -math.inf
+        self._silent_since: dict[str, float] = {}
 
-    async def sample(self, cluster: ClusterClient, target: Target) -> MemberStatus:
-        """Return the status of the fullest voter. Raises EtcdError if none answers."""
+    @property
+    def down(self) -> list[str]:
+        """The voters that have not answered for a minute, which is longer than most restarts take."""
+        now = self._clock.monotonic()
+        return [name for name, since in self._silent_since.items() if now - since >= _DOWN_AFTER]
+
+    async def sample(
+        self, cluster: ClusterClient, target: Target, *, urgent: bool = False
+    ) -> MemberStatus:
+        """Return the status of the fullest voter. Raises EtcdError if none answers.
+
+        A silent voter is asked again at each sample, unless that is `urgent`.
+        """
         self._samples += 1
         fullest = self.sizes.get(self._fullest)
         needs_quota = bool(self.alarms) or (fullest is not None and fullest.quota == UNKNOWN_QUOTA)
-        if fullest and self._samples % _ALL_EVERY and not needs_quota:
+        ask_all = needs_quota or (self._silent_since and not urgent)
+        if fullest and self._samples % _ALL_EVERY and not ask_all:
             with contextlib.suppress(EtcdError):
                 status = await cluster.client(self._fullest).status(timeout=_TIMEOUT)
                 if not status.errors:
@@ -68,6 +82,8 @@ class Sampler:
                 metrics[member_id] = found or metrics.get(member_id)
         seen = self._seen = Observation(members=cluster.members, statuses=statuses, metrics=metrics)
         self.sizes = {member_id: member_sizes(target, seen, member_id) for member_id in answers}
+        silent = (str(each) for each in seen.voters if each.id not in answers)
+        self._silent_since = {name: self._silent_since.get(name, now) for name in silent}
         voters = [member_id for member_id, status in answers.items() if not status.is_learner]
         if not voters:
             faults = (each for each in statuses.values() if isinstance(each, EtcdError))

@@ -5,6 +5,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag.run import Target, Timing
 from etcdmaint.errors import NotEtcd, PermissionDenied, RPCTimeout, WrongMember
 from etcdmaint.etcd.access import Access
@@ -84,3 +85,31 @@ async def test_a_rescue_reaches_the_cluster_that_was_sampled(at_seed):
     with pytest.raises(WrongMember):
         await dialler.connect(TARGET.seeds, Access())
     assert other.close.await_count == 2 + isinstance(at_seed, str)
+
+
+def rescuer(monkeypatch, clock):
+    healer = Mock(prepare=AsyncMock(return_value=None), heal=AsyncMock())
+    monkeypatch.setattr(protector, "Healer", lambda *_: healer)
+    deps = protector.rescue_dependencies(None, Mock(), clock, None, Timing())
+    return protector.Protector(deps, AsyncMock(return_value=None)), healer
+
+
+async def test_a_member_that_stays_down_ends_the_promise_of_a_rescue(monkeypatch):
+    clock, reasons = FakeClock(stepped=True), []
+    one, _ = rescuer(monkeypatch, clock)
+    for answers in [False] * 5 + [True]:
+        cluster = cluster_of(*(using(10, member_id) for member_id in (1, 2, 3)))
+        if not answers:
+            cluster.statuses.return_value[3] = RPCTimeout("silent")
+        await clock.advance(await one.step(cluster, TARGET, protector.Protection(rescue=True)))
+        reasons.append(one.condition.reason)
+    assert reasons == [*4 * ["Protected"], "MemberUnreachable", "Protected"]
+
+
+async def test_an_outage_right_after_a_rescue_is_not_called_rescued(monkeypatch):
+    one, healer = rescuer(monkeypatch, FakeClock(stepped=True))
+    healer.heal.side_effect = [Condition(True, "Rescued", "Rescued: all."), None]
+    full = cluster_of(using(100, errors=("memberID:1 alarm:NOSPACE ",)))
+    for _ in range(2):
+        await one.step(full, TARGET, protector.Protection(rescue=True))
+    assert [each.action for each in one.incidents] == ["Rescued: all.", None]
