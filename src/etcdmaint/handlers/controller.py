@@ -169,6 +169,16 @@ class Controller(ABC, Generic[T]):
             listener(it, True)
         return it
 
+    def _on_read(self, obj: Json, known: Json | None) -> T:
+        """Keep the result of a consistent read. Only after a restore is it older than what was `known`."""
+        it = self._tracked.get(obj["metadata"]["uid"])
+        if it is not None and it.obj is known and _is_older(obj, known):
+            it.obj = {
+                **known,
+                "metadata": {**known["metadata"], "resourceVersion": "", "generation": 0},
+            }
+        return self.on_update(obj)
+
     def on_delete(self, uid: str) -> None:
         """The object is gone."""
         it = self._tracked.pop(uid, None)
@@ -216,8 +226,9 @@ class Controller(ABC, Generic[T]):
 
     async def refresh(self, it: T) -> bool:
         """Read the object as it is, where what a watch has told may be too old; False if it is gone."""
+        known = it.obj
         try:
-            self.on_update(await read_exactly(self._deps.api, it.ref))
+            self._on_read(await read_exactly(self._deps.api, it.ref), known)
         except NotFound:
             self.on_delete(it.ref.uid)
             return False
@@ -296,10 +307,11 @@ class Controller(ABC, Generic[T]):
         found: set[str] = set()
         refused: list[Forbidden] = []
         namespaces = self._deps.namespaces or ("",)
+        known = {it.ref.uid: it.obj for it in self}
         for namespace in namespaces:
             try:
                 async for obj in self._deps.api.iterate(self.resource, namespace):
-                    found.add(self.on_update(obj).ref.uid)
+                    found.add(self._on_read(obj, known.get(obj["metadata"]["uid"])).ref.uid)
             except NotFound:
                 if self._installed:
                     log.info("a kind is not installed", extra={"kind": self.resource.kind})

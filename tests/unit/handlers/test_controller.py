@@ -142,6 +142,20 @@ async def test_what_is_older_than_what_is_known_turns_nothing_back() -> None:
         assert [it.obj for it in house.connections] == [newer]
 
 
+@pytest.mark.parametrize("read", ["get", "list"])
+async def test_a_restore_turns_an_object_back(read):
+    house = House()
+    restored = house.put()
+    async with house.running():
+        it = house.connections.on_update(house.put(generation=2))
+        await settle()
+        house.api.objects["etcdconnections", "ns", "etcd"] = restored
+        await (house.connections.refresh(it) if read == "get" else house.clock.advance(600))
+        await settle()
+        assert (it.obj, it.generation) == (restored, 1)
+        assert house.connections.reconciled == ["etcd"] * 3
+
+
 async def test_a_kind_that_may_not_be_listed_keeps_no_other_from_it(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
