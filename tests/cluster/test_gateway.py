@@ -188,6 +188,8 @@ def test_an_absent_api_server_is_reported_and_compression_goes_on(
     assert behind.read(0) == f"{TEXT}0"
     behind.plane.api.request("DELETE", path_of(f"{KIND.lower()}s", "default", "gateway"))
     until(lambda: not behind.etcd.leader().gateway.get_value(policy_key("/registry")), "it stops")
+    said = behind.run("gateway", "status").stdout
+    assert "Gateways have stopped compressing configmaps" in said
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes")
     behind.fill(range(3, 4))
     assert is_framed(behind.stored(3))

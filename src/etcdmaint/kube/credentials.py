@@ -58,7 +58,7 @@ async def read_secret(api: KubeApi, namespace: str, name: str) -> SecretData:
             raise
         raise CredentialsUnavailable(
             f"Secret {namespace}/{name} may not be read: the Kubernetes API denies it. The Helm "
-            "chart's value secretNamespaces lists the namespaces where the operator may"
+            "chart's value secretNamespaces lists the namespaces where the operator may read Secrets"
         ) from None
     data: dict[str, bytes] = {}
     for key, value in (secret.get("data") or {}).items():

@@ -11,9 +11,10 @@ import click
 import pytest
 import yaml
 
-from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionStatus
+from etcdmaint.api.compression import COMPRESSIONS, GatewaysStatus, StorageCompressionStatus
+from etcdmaint.cli.commands.gateway_disable import _is_disabled
 from etcdmaint.cli.commands.gateway_enable import _is_enabled
-from etcdmaint.cli.commands.gateway_status import _outdated
+from etcdmaint.cli.commands.gateway_status import GatewaysResult, StoredFrames, _compared, _outdated
 from etcdmaint.cli.gateway_flags import host_flags, policy_flags
 from etcdmaint.cli.gateway_object import GATEWAY_URL, GatewayObject, api_server_flags
 from etcdmaint.cli.options import ObjectName
@@ -207,3 +208,24 @@ def test_status_does_not_take_an_old_report_for_the_present(generation, checked,
     obj = {"metadata": {"generation": generation}, "status": status}
     noon = datetime(2026, 1, 1, 12, tzinfo=UTC)
     assert _outdated(obj, StorageCompressionStatus.of(obj), noon) == said
+
+
+@pytest.mark.parametrize(
+    ("reported", "in_etcd", "agrees"),
+    [
+        (("events.events.k8s.io",), ("events",), True),
+        (("configmaps",), (), False),
+        ((), ("configmaps",), False),
+    ],
+)
+def test_status_compares_the_report_with_the_policy_in_etcd(reported, in_etcd, agrees):
+    stored = StoredFrames({}, 0, compressing=in_etcd)
+    result = _compared(GatewaysResult(True, "well", GatewaysStatus(compressed=reported), stored))
+    assert (result.converged, result.message == "well") == (agrees, agrees)
+
+
+def test_disable_does_not_wait_for_an_invalid_object():
+    invalid = {"type": "Converged", "reason": "InvalidSpec", "message": "spec.resources[1]"}
+    status = {"conditions": [invalid], "gateways": {"verified": ["pods"]}}
+    with pytest.raises(click.ClickException, match="correct the"):
+        _is_disabled("pods", StorageCompressionStatus.of({"status": status}))

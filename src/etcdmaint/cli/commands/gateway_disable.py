@@ -16,7 +16,7 @@ from etcdmaint.cli.compacting import compact_until_now
 from etcdmaint.cli.compression_object import RESOURCE
 from etcdmaint.cli.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.gateway_object import GatewayObject
+from etcdmaint.cli.gateway_object import GatewayObject, condition_of
 from etcdmaint.cli.rewriting import (
     BARE,
     count_frames,
@@ -35,6 +35,7 @@ from etcdmaint.compression.resources import named
 from etcdmaint.quantities import format_bytes, format_count, format_duration
 
 if TYPE_CHECKING:
+    from etcdmaint.api.compression import StorageCompressionStatus
     from etcdmaint.compression.encryption.chain import EncryptionChain
 
 
@@ -94,18 +95,15 @@ async def _disable(
     async with connection.kubernetes.api() as api:
         switch = GatewayObject(api, connection.object_name)
         if await switch.find() is not None:
-            await switch.wait(
-                await switch.deselect(name),
-                lambda status: status.gateways is None or name not in status.gateways.verified,
-            )
+            await switch.wait(await switch.deselect(name), partial(_is_disabled, name))
     # etcd compares the policy with each write: what it says is what counts, and not the object.
     async with await connection.open() as cluster:
         policy, _ = await gateway_policy(scope, cluster)
     if name in policy.compress:
         raise click.ClickException(
             f"the policy in etcd still compresses {name}, and no StorageCompressionConfiguration was found "
-            "that says so: name its EtcdConnection by --connection. If the operator was uninstalled, run "
-            "`etcdmaint storage rewrite --to bare`, which also removes the policy"
+            "that says so: check that --connection names its EtcdConnection, and that the operator runs. "
+            "Without one, run `etcdmaint storage rewrite --to bare`, which also removes the policy"
         )
     result = await rewrite_all(connection, scope, BARE)
     result.tell(wide=False)
@@ -119,6 +117,17 @@ async def _disable(
     )
     await compact_until_now(connection, history)
     return await _conclude(connection, name, replace(scope, resources=()))
+
+
+def _is_disabled(name: str, status: StorageCompressionStatus) -> bool:
+    """Whether gateways leave this resource alone. Raises ClickException where waiting changes nothing."""
+    if status.gateways is None or name not in status.gateways.verified:
+        return True
+    if (condition := condition_of(status)).get("reason") == "InvalidSpec":
+        raise click.ClickException(
+            f"correct the StorageCompressionConfiguration first: {condition['message']}"
+        )
+    return False
 
 
 async def _conclude(connection: ConnectionOptions, name: str, everything: Scope) -> int:

@@ -37,6 +37,7 @@ class StoredFrames:
     """Compressed values by resource, and how many bytes more they take uncompressed.
 
     `uncompressed` is what the fullest member would then have in use. It and `quota` are None without a quota.
+    `compressing` is what the policy in etcd says, and `stopped` has compressed values but is not in it.
     """
 
     values: Mapping[str, int]
@@ -44,6 +45,8 @@ class StoredFrames:
     uncompressed: int | None = None
     quota: int | None = None
     fits: bool | None = None
+    compressing: Sequence[str] = ()
+    stopped: Sequence[str] = ()
 
     def tell(self) -> None:
         """The values, and their size against the quota."""
@@ -61,6 +64,11 @@ class StoredFrames:
             else ""
         )
         console.print_line(f"Uncompressed, etcd would use {size}.{warning}")
+        for name in self.stopped:
+            console.print_line(
+                f"Gateways have stopped compressing {name}, so etcd grows with each update. `etcdmaint gateway "
+                f"enable {name}` resumes, and `disable` writes the values back."
+            )
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,7 +172,23 @@ async def _read(connection: ConnectionOptions, scope: Scope) -> GatewaysResult:
         result = replace(result, unknown=str(error))
     if fault and not result.resources:
         raise fault
-    return result
+    return result if fault else _compared(result)
+
+
+def _compared(result: GatewaysResult) -> GatewaysResult:
+    """Contradict the operator's report if the policy in etcd says something else, as after a restore."""
+    from etcdmaint.compression.resources import named
+    from etcdmaint.storage.gateway_keys import stored_resource
+
+    reported = {named(*stored_resource(name)) for name in result.gateways.compressed}
+    if result.stored is None or reported == set(result.stored.compressing):
+        return result
+    message = (
+        f"The policy in etcd has gateways compress {', '.join(result.stored.compressing) or 'nothing'}, which "
+        "is not what the operator reports. Check that it runs; after a restore, restart it and the API "
+        f"servers. Its report: {result.message}"
+    )
+    return replace(result, converged=False, message=message)
 
 
 async def _reported(connection: ConnectionOptions) -> GatewaysResult:
@@ -218,7 +242,12 @@ async def _stored(
             usage = await quota_usage(etcd.cluster, connection.target.quota_bytes)
         except ClusterNotHealthy:
             usage = QuotaUsage()
-    stored = StoredFrames(dict(count.resources), max(count.growth, 0))
+    stored = StoredFrames(
+        dict(count.resources),
+        max(count.growth, 0),
+        compressing=keys.policy.compress,
+        stopped=sorted(keys.marked.intersection(count.resources).difference(keys.policy.compress)),
+    )
     if usage != QuotaUsage():
         fits = usage.share(stored.growth) <= ROOM
         stored = replace(
