@@ -275,7 +275,8 @@ class CompressionController(Controller[ConfigurationState]):
     async def _converge(self, it: ConfigurationState, older: list[ConfigurationState]) -> None:
         """Write the policy of the gateways to etcd, or remove it."""
         spec, timeout = it.file.spec, self._intervals.rpc_timeout
-        known = it.gateways or StorageCompressionStatus.of(it.obj).gateways
+        status = StorageCompressionStatus.of(it.obj)
+        known, edited = it.gateways or status.gateways, status.observed_generation != it.generation
         it.converged, it.gateways = None, known
         if spec is None or not it.file.valid.status:
             if known is not None:
@@ -303,9 +304,6 @@ class CompressionController(Controller[ConfigurationState]):
                     await it.publisher.withdraw(cluster)
                     it.gateways = None
                 else:
-                    edited = (
-                        StorageCompressionStatus.of(it.obj).observed_generation != it.generation
-                    )
                     it.converged, it.gateways = await it.publisher.converge(
                         cluster, spec, edited=edited
                     )

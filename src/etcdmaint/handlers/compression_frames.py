@@ -130,7 +130,7 @@ class FrameController(Controller[FrameState]):
             await GatewayPublisher(self._deps.api, self._deps.clock, prefix, 0).withdraw(cluster)
             keys = await read_keys(cluster, prefix)
         it.keys = keys = await self._update_markers(it, cluster, keys)
-        if not (stopped := _stopped(keys)):
+        if not (stopped := keys.stopped):
             return {}
         message = (
             f"{', '.join(stopped)} still have compressed values, and are now written uncompressed, so etcd "
@@ -158,7 +158,7 @@ class FrameController(Controller[FrameState]):
         self, it: FrameState, cluster: ClusterClient, keys: GatewayKeys
     ) -> GatewayKeys:
         """Count frames if that is due, and have the markers say which resources hold any."""
-        stopped, now = _stopped(keys), self._deps.clock.monotonic()
+        stopped, now = keys.stopped, self._deps.clock.monotonic()
         found: Sequence[str] = ()
         if (
             not keys.records
@@ -187,7 +187,7 @@ class FrameController(Controller[FrameState]):
         for name in set(stopped).difference(found):
             await unmark(cluster, keys, name)
         keys = await read_keys(cluster, keys.prefix)
-        it.counted = [name for name in _stopped(keys) if name in found]
+        it.counted = [name for name in keys.stopped if name in found]
         return keys
 
     async def _api_servers_read_frames(self) -> bool:
@@ -201,7 +201,7 @@ class FrameController(Controller[FrameState]):
         self, it: FrameState, cluster: ClusterClient, keys: GatewayKeys
     ) -> dict[str, Condition]:
         """Check the routes of the resources that no object reports on in its condition Converged."""
-        names = set(_stopped(keys))
+        names = set(keys.stopped)
         for each in self._configurations:
             if each.cluster_id == cluster.cluster_id and each.converged and each.gateways:
                 names.difference_update(each.gateways.verified)
@@ -240,10 +240,6 @@ def _controls(configuration: ConfigurationState, connection: ObjectRef) -> bool:
         and configuration.ref.namespace == connection.namespace
         and part_of(spec, "clusterRef").get("name") == connection.name
     )
-
-
-def _stopped(keys: GatewayKeys) -> list[str]:
-    return sorted(keys.marked.difference(keys.policy.compress))
 
 
 def _reads_frames(version: Json) -> bool:

@@ -22,7 +22,6 @@ from etcdmaint.compression.gateway_policy import (
     owner_of,
 )
 from etcdmaint.compression.policy_file import REQUEST_HEADROOM_BYTES, PolicyEntry, render
-from etcdmaint.compression.resources import named
 from etcdmaint.compression.rule import CompressionAlgorithm
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.errors import InvalidInput, LeaseNotFound, MessageTooLarge
@@ -39,7 +38,7 @@ from etcdmaint.storage.gateway_keys import (
     mark,
     read_keys,
     replace_policy,
-    stored_resource,
+    stored_name,
 )
 
 # Gateways that run apply a new policy within this time.
@@ -90,7 +89,7 @@ class GatewayPublisher:
         compress, paused = await self._choose(
             cluster, keys, [n for n in usable if n in wanted], begun
         )
-        owner, stored = await self._owner(), tuple(map(_stored_name, compress))
+        owner, stored = await self._owner(), tuple(map(stored_name, compress))
         policy = GatewayPolicy(_file(spec, names), stored, owner, self._largest, paused=paused)
         # Raises InvalidInput for a policy that gateways could not apply.
         GatewayPolicy.parse(policy.render())
@@ -150,9 +149,9 @@ class GatewayPublisher:
             route = self._checker.routes[name]
             if not route.fault:
                 compress.append(name)
-            elif _stored_name(name) in begun:
+            elif stored_name(name) in begun:
                 if route.bypassed:
-                    paused.append(_stored_name(name))
+                    paused.append(stored_name(name))
                 elif (await ask_any(cluster, partial(has_frames, prefix=keys.prefix_of(name))))[1]:
                     compress.append(name)
         return compress, tuple(paused)
@@ -254,10 +253,6 @@ async def _takes(cluster: ClusterClient, size: int) -> bool:
     except MessageTooLarge:
         return False
     return True
-
-
-def _stored_name(name: str) -> str:
-    return named(*stored_resource(name))
 
 
 def _compressed(spec: StorageCompressionSpec) -> Iterable[str]:

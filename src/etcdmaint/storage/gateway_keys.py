@@ -19,7 +19,7 @@ from etcdmaint.compression.gateway_policy import (
     policy_key,
     records_prefix,
 )
-from etcdmaint.compression.resources import Keyspace, shown, stored_as
+from etcdmaint.compression.resources import Keyspace, named, shown, stored_as
 from etcdmaint.errors import EtcdError, InvalidInput, PermissionDenied
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
@@ -48,6 +48,11 @@ class GatewayKeys:
         return sorted(self.marked.union(self.policy.compress))
 
     @property
+    def stopped(self) -> list[str]:
+        """Those of them that the policy no longer compresses."""
+        return sorted(self.marked.difference(self.policy.compress))
+
+    @property
     def unchanged(self) -> Compare:
         """The condition that the policy is still the same."""
         return Compare.mod_revision(
@@ -63,6 +68,11 @@ def stored_resource(name: str) -> tuple[str, str]:
     """Return group and resource as keys have them."""
     plural, _, group = name.partition(".")
     return stored_as(group, plural) or (group, plural)
+
+
+def stored_name(name: str) -> str:
+    """Return the name that a resource has in the policy and the markers."""
+    return named(*stored_resource(name))
 
 
 async def read_from(

@@ -177,10 +177,9 @@ async def _read(connection: ConnectionOptions, scope: Scope) -> GatewaysResult:
 
 def _compared(result: GatewaysResult) -> GatewaysResult:
     """Contradict the operator's report if the policy in etcd says something else, as after a restore."""
-    from etcdmaint.compression.resources import named
-    from etcdmaint.storage.gateway_keys import stored_resource
+    from etcdmaint.storage.gateway_keys import stored_name
 
-    reported = {named(*stored_resource(name)) for name in result.gateways.compressed}
+    reported = set(map(stored_name, result.gateways.compressed))
     if result.stored is None or reported == set(result.stored.compressing):
         return result
     message = (
@@ -246,7 +245,7 @@ async def _stored(
         dict(count.resources),
         max(count.growth, 0),
         compressing=keys.policy.compress,
-        stopped=sorted(keys.marked.intersection(count.resources).difference(keys.policy.compress)),
+        stopped=[name for name in keys.stopped if name in count.resources],
     )
     if usage != QuotaUsage():
         fits = usage.share(stored.growth) <= ROOM
