@@ -142,7 +142,23 @@ NAMES = {
     },
     "etcdmaint.handlers.compression": {
         "etcdmaint.handlers.compression.controller": "CompressionController CompressionIntervals",
-        "etcdmaint.handlers.compression.status": "ConfigurationState NOT_ASKED NOT_READ",
+        "etcdmaint.handlers.compression.earlier_names": "ConfigurationState",
+        "etcdmaint.rollout.observation": "NOT_ASKED NOT_READ",
+    },
+    "etcdmaint.handlers.compression.audit": {
+        "etcdmaint.rollout.report": "audited damaged reversible"
+    },
+    "etcdmaint.handlers.compression.migration": {
+        "etcdmaint.rollout.decision": "changed resumed",
+        "etcdmaint.rollout.report": "NEEDS_A_PERSON",
+    },
+    "etcdmaint.handlers.compression.rollout": {
+        "etcdmaint.handlers.compression.earlier_names": "Rollout dormant"
+    },
+    "etcdmaint.handlers.compression.status": {
+        "etcdmaint.handlers.compression.earlier_names": "ConfigurationState status_of",
+        "etcdmaint.rollout.observation": "NOT_ASKED NOT_READ",
+        "etcdmaint.rollout.report": "is_warning",
     },
 }
 """For a module that remains: the names that have left it, by their present module."""

@@ -28,6 +28,8 @@ from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.quantities import format_list
+from etcdmaint.rollout.decision import Turn, whose_turn
+from etcdmaint.rollout.observation import receipt_of
 from etcdmaint.rollout.plan import EVENTS, PendingValue, group_and_plural
 from etcdmaint.rollout.portions import migrate_in_portions
 from etcdmaint.rollout.rewrite import QuotaUsage
@@ -36,12 +38,6 @@ from etcdmaint.storage.value_sizes import ValueSizeSampler
 
 # A member counts what was written when it commits, every 0.1 s.
 _COMMIT_SECONDS: Final = 0.2
-_NEEDS_US: Final = (
-    MigrationPhase.BLOCKED,
-    MigrationPhase.COMPACTING,
-    MigrationPhase.COMPLETE,
-    MigrationPhase.FAILED,
-)
 
 
 def _explain(reason: str) -> str:
@@ -100,37 +96,43 @@ class Follower:
                 objects.tell(name)
 
     async def _follow_operator(self) -> MigrationStatus:
-        """Do what the operator cannot, until its migration has ended."""
-        handled: tuple[str, MigrationPhase | None] | None = None
+        """Take the turns that the operator leaves to a command, until its migration has ended."""
+        compacted_for: int | None = None
 
         def needs_us(now: MigrationStatus) -> bool:
-            return now.phase in _NEEDS_US and (now.receipt, now.phase) != handled
+            turn = self._whose_turn(now)
+            if turn is Turn.COMPACTOR:
+                return now.migrated_revision != compacted_for
+            return turn not in (Turn.WAIT, Turn.OPERATOR)
 
         while True:
             status = await self.wait(needs_us)
-            handled = status.receipt, status.phase
-            if status.has_ended:
-                if self.left.keys() >= set(status.incomplete):
+            match self._whose_turn(status):
+                case Turn.ENDED if self.left.keys() >= set(status.incomplete):
                     return status
-                # An earlier run has left these objects.
-                await self._tell_operator(status.retry_request)
-            elif status.phase is MigrationPhase.COMPACTING:
-                try:
-                    await compact_until_now(self.plane.connection, self.history)
-                except* PASSING:
-                    # The operator may have begun to defragment the member that was asked.
-                    handled = None
-                    await asyncio.sleep(1.0)
-            elif status.pending:
-                name = status.pending[0]
-                console.print_note(
-                    f"the operator cannot migrate {name} ({_explain(status.reason)})"
-                )
-                await self._migrate(name, status, status.revision)
-                is_whole = name not in self.left
-                await self._tell_operator(status.receipt if is_whole else status.incomplete_receipt)
-            else:
-                raise click.ClickException(status.message)
+                case Turn.ENDED:
+                    # An earlier run has left these objects.
+                    await self._tell_operator(status.retry_request)
+                case Turn.COMPACTOR:
+                    try:
+                        await compact_until_now(self.plane.connection, self.history)
+                        compacted_for = status.migrated_revision
+                    except* PASSING:
+                        # The operator may have begun to defragment the member that was asked.
+                        await asyncio.sleep(1.0)
+                case Turn.COMMAND:
+                    name = status.pending[0]
+                    console.print_note(
+                        f"the operator cannot migrate {name} ({_explain(status.reason)})"
+                    )
+                    await self._migrate(name, status, status.revision)
+                    receipt = status.incomplete_receipt if name in self.left else status.receipt
+                    await self._tell_operator(receipt)
+                case _:
+                    raise click.ClickException(status.message)
+
+    def _whose_turn(self, status: MigrationStatus) -> Turn:
+        return whose_turn(status, receipt_of(self._obj))
 
     async def _tell_operator(self, value: str) -> None:
         metadata = self._obj["metadata"]
@@ -144,10 +146,11 @@ class Follower:
         told = ""
         async for found in self.plane.objects.newest(COMPRESSIONS, self._obj):
             status = StorageCompressionStatus.of(found or {})
+            if found and generation_of(found) != generation_of(self._obj):
+                raise click.ClickException("another client has changed the policy: run this again")
+            self._obj = found or self._obj
             if found is None:
                 message = "the Kubernetes API does not answer"
-            elif generation_of(found) != generation_of(self._obj):
-                raise click.ClickException("another client has changed the policy: run this again")
             elif status.observed_generation != generation_of(found) or status.migration is None:
                 message = "waiting for the operator; if this lasts, check that its Pods are ready"
             elif status.migration.hash != self._policy.hash:
@@ -201,8 +204,7 @@ class _Writer:
         self._objects = objects
 
     async def usage(self) -> QuotaUsage:
-        # The operator waits while API servers differ, an etcd member is away, or the object is paused.
-        await self._follower.wait(lambda now: now.phase is not MigrationPhase.WAITING)
+        await self._follower.wait(lambda now: whose_turn(now, None) is not Turn.WAIT)
         await asyncio.sleep(_COMMIT_SECONDS)
         await self._etcd.scanner.wait_for_lock(ScanProgress())
         told = ""

@@ -8,7 +8,6 @@ alone, and only where there are many values. No key and no name of an object is 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection
 from datetime import datetime
 from typing import Final
 
@@ -17,19 +16,16 @@ from etcdmaint.api.compression import (
     EncryptionCount,
     FormCount,
     ResourceCount,
-    StorageCompressionSpec,
 )
-from etcdmaint.api.conditions import Condition
-from etcdmaint.api.fields import format_time
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
 from etcdmaint.compression.stored_value import Content
 from etcdmaint.defrag.lock import ClusterLockObserver
-from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
+from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.room import can_hold
-from etcdmaint.quantities import format_list
+from etcdmaint.moved import moved_names
 from etcdmaint.storage.groups import ValueCount
 from etcdmaint.storage.quota_usage import quota_usage
 from etcdmaint.storage.scan import Scanner, ScanProgress
@@ -43,7 +39,8 @@ ENOUGH_VALUES: Final = 100
 """Below so many, a sum of bytes says too much of a single value."""
 
 _LONGEST: Final = 253
-_MOST_NAMED: Final = 5
+
+__getattr__ = moved_names(__name__)
 
 
 def background_scanner(
@@ -162,73 +159,3 @@ def summarize(
 def _printable(text: str) -> str:
     """What was read from a key or a value, fit to be written."""
     return shown(text.encode("utf-8", "surrogateescape"))[:_LONGEST]
-
-
-def audited(
-    spec: StorageCompressionSpec | None,
-    audit: AuditStatus | None,
-    failure: EtcdmaintError | None,
-    unproven: str,
-) -> Condition:
-    """The condition Audited: whether what is stored was counted, and how far the count is exact.
-
-    `failure` is what keeps it from being counted, `unproven` why the etcd may be another API server's.
-    """
-    if spec is None or spec.cluster_ref is None:
-        return Condition(None, "NoClusterRef", "spec.clusterRef is left out: nothing is counted")
-    kept = ""
-    if audit is not None and audit.completed_at is not None:
-        kept = f"; the count of {format_time(audit.completed_at)} is kept"
-    if not spec.audit.interval:
-        return Condition(None, "AuditOff", f"spec.audit.interval is 0{kept}")
-    if failure is not None:
-        return Condition(False, failure.reason, f"{failure}{kept}")
-    if audit is None:
-        return Condition(None, "AuditPending", "nothing has been counted yet")
-    whose = f". Another API server may use this etcd: {unproven}" if unproven else ""
-    if audit.consistent:
-        message = f"{audit.values} values at revision {audit.last_revision}{whose}"
-        return Condition(True, "Consistent", message)
-    return Condition(
-        True,
-        "SeveralRevisions",
-        f"{audit.values} values, read at revisions {audit.first_revision} to {audit.last_revision}, since "
-        f"older ones were compacted away meanwhile: the counts are not exact{whose}",
-    )
-
-
-def reversible(audit: AuditStatus, framed: Collection[str] = ()) -> Condition:
-    """The condition Reversible: whether etcd has room to store everything as it was.
-
-    `framed` names the resources that API servers have compressed.
-    """
-    hidden = [
-        r.resource for r in audit.resources if r.resource in framed and "encrypted" in r.forms
-    ]
-    if audit.reversible and hidden:
-        message = f"{format_list(hidden)} are encrypted: their uncompressed size is not known"
-        return Condition(None, "SizeUnknown", message)
-    if audit.reversible:
-        return Condition(True, "Fits", "etcd has room to store everything uncompressed")
-    message = (
-        "etcd has no room to store everything uncompressed: raise "
-        "--quota-backend-bytes, or delete objects"
-    )
-    return Condition(False, "NoRoom", message)
-
-
-def damaged(audit: AuditStatus | None) -> Condition:
-    """The condition Damaged: how many values of which resource, without a key."""
-    if audit is None:
-        return Condition(None, "NotAudited", "nothing has been counted yet")
-    if not audit.damaged:
-        message = f"none of {audit.values} values is damaged; encrypted values were not decrypted"
-        return Condition(False, "NoneFound", message)
-    hurt = [f"{row.resource} {row.damaged}" for row in audit.resources if row.damaged]
-    more = f" and {len(hurt) - _MOST_NAMED} more" if len(hurt) > _MOST_NAMED else ""
-    return Condition(
-        True,
-        "DamagedValues",
-        f"{audit.damaged} of {audit.values} values cannot be read ({', '.join(hurt[:_MOST_NAMED])}{more}): "
-        "`etcdmaint storage scan` names their keys",
-    )

@@ -27,10 +27,13 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import prefix_end
-from etcdmaint.handlers.compression.audit import background_scanner, reversible
-from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
+from etcdmaint.handlers.compression.audit import background_scanner
+from etcdmaint.handlers.compression.controller import (
+    CompressionController,
+    CompressionIntervals,
+    TrackedConfiguration,
+)
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
-from etcdmaint.handlers.compression.status import ConfigurationState
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.room import can_hold
@@ -41,6 +44,7 @@ from etcdmaint.observability import metrics
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.fleet import read_fleet
 from etcdmaint.rollout.policy import can_compress, read_version
+from etcdmaint.rollout.report import reversible
 from etcdmaint.rollout.routes import RouteChecker
 from etcdmaint.storage.frame_count import FrameCount
 from etcdmaint.storage.gateway_keys import GatewayKeys, mark, read_keys, unmark
@@ -88,7 +92,7 @@ class FrameController(Controller[FrameState]):
         """All that a restart must know is in etcd."""
         return FrameState(ref, obj, used=any(_controls(each, ref) for each in self._configurations))
 
-    def _on_configuration(self, configuration: ConfigurationState, _: bool) -> None:
+    def _on_configuration(self, configuration: TrackedConfiguration, _: bool) -> None:
         for it in self:
             if not it.used and _controls(configuration, it.ref):
                 it.used = True
@@ -209,8 +213,9 @@ class FrameController(Controller[FrameState]):
         """Check the routes of the resources that no object reports on in its condition Converged."""
         names = set(keys.stopped)
         for each in self._configurations:
-            if each.cluster_id == cluster.cluster_id and each.converged and each.gateways:
-                names.difference_update(each.gateways.verified)
+            gateways = StorageCompressionStatus.of(each.obj).gateways
+            if each.etcd.cluster_id == cluster.cluster_id and gateways:
+                names.difference_update(gateways.verified)
         if not names:
             return {}
         if it.checker is None or it.checker.prefix != keys.prefix:
@@ -239,7 +244,7 @@ class FrameController(Controller[FrameState]):
                     metrics.GATEWAY_LAST_DAMAGE.show(at, *labels, record.name, resource)
 
 
-def _controls(configuration: ConfigurationState, connection: ObjectRef) -> bool:
+def _controls(configuration: TrackedConfiguration, connection: ObjectRef) -> bool:
     spec = part_of(configuration.obj, "spec")
     return (
         "gateway" in spec

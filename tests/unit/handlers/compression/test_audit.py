@@ -17,7 +17,8 @@ from etcdmaint.compression.frame import encode
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.handlers.compression.audit import audited, damaged, summarize
+from etcdmaint.handlers.compression.audit import summarize
+from etcdmaint.rollout.report import audited, damaged
 from etcdmaint.storage.scan import ScanProgress
 from etcdmaint.storage.storage_statistics import StorageStatistics
 from tests.unit.api.compression_cases import PODS, policy

@@ -7,8 +7,7 @@ import copy
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from datetime import datetime, timedelta
-from types import SimpleNamespace
-from typing import Any
+from typing import Any, Self
 
 import pytest
 
@@ -65,6 +64,21 @@ class Api(FakeApi):
         return self.version
 
 
+class Connection:
+    """Stands for a ClusterClient."""
+
+    def __init__(self, cluster_id: int) -> None:
+        self.cluster_id, self.closed = cluster_id, False
+
+    async def close(self, *_: object) -> None:
+        self.closed = True
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    __aexit__ = close
+
+
 class World:
     """A controller with everything around it: an API server, and etcds by the name of their object."""
 
@@ -75,6 +89,7 @@ class World:
         self.error: Exception | None = None
         self.unproven = ""
         self.silent: set[str] = set()
+        self.connections: list[Connection] = []
         self.begun: list[int] = []
         self.ended = 0
         self.outcome: asyncio.Future[AuditStatus] = asyncio.get_running_loop().create_future()
@@ -118,14 +133,11 @@ class World:
             raise self.error
         return Target(seeds=(Endpoint(ref.name, 2379),))
 
-    @asynccontextmanager
-    async def _connected(self, target: Target) -> AsyncIterator[Any]:
-        yield SimpleNamespace(cluster_id=self.ids[target.seeds[0].host])
-
     async def _dial(self, target: Target, **_: Any) -> Any:
         if target.seeds[0].host in self.silent:
             await asyncio.Event().wait()
-        return self._connected(target)
+        self.connections.append(Connection(self.ids[target.seeds[0].host]))
+        return self.connections[-1]
 
     async def _fleet(self, _: Any) -> Fleet:
         return Fleet((FleetServer("a:6443", self.api.version, LoadedPolicy()), *self.other_servers))

@@ -11,7 +11,7 @@ from etcdmaint.api.compression import COMPRESSIONS, GatewaysStatus, StorageCompr
 from etcdmaint.api.conditions import Condition
 from etcdmaint.handlers.compression import controller as compression
 from tests.unit.api.compression_cases import entry
-from tests.unit.handlers.compression.test_controller import World
+from tests.unit.handlers.compression.test_controller import V1_38, World
 
 CONFIGMAPS = entry(resources=["configmaps"])
 ETCD = {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
@@ -111,3 +111,12 @@ async def test_a_younger_object_for_the_same_etcd_takes_nothing_with_it(
     delete(world, "younger")
     await world.a_few_rounds()
     assert policies == {7: ("configmaps",)}
+
+
+async def test_a_reconcile_dials_once_for_the_proof_the_gateways_and_the_api_servers(
+    world: World,
+) -> None:
+    world.api.version = V1_38
+    world.connections.clear()
+    await world.until(lambda: world.said("Fits") == ("True", "Fits"))
+    assert [each.closed for each in world.connections] == [True]

@@ -1,0 +1,153 @@
+"""What one reconcile knows of a StorageCompressionConfiguration. `decision.decide` reads nothing else."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from typing import Any
+
+from etcdmaint.api.compression import (
+    ApiServerStatus,
+    AuditStatus,
+    GatewaysStatus,
+    MigrationStatus,
+    StorageCompressionSpec,
+    StorageCompressionStatus,
+)
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.metadata import is_paused
+from etcdmaint.api.names import MIGRATED_ANNOTATION
+from etcdmaint.defrag.record import RunState
+from etcdmaint.errors import EtcdmaintError
+from etcdmaint.health.room import QuotaUsage
+from etcdmaint.kube.client import Json
+from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.rollout.fleet import Fleet
+from etcdmaint.rollout.plan import ResourcePlan
+from etcdmaint.rollout.policy import PolicyFile
+from etcdmaint.target import Target
+
+NOT_ASKED = Condition(None, "Pending", "nothing has been checked yet")
+NOT_READ = PolicyFile(NOT_ASKED)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EtcdIdentity:
+    """The etcd that spec.clusterRef leads to.
+
+    `unproven` says why it may be another API server's. While a `fault` keeps it from being asked, `cluster_id`
+    and `unproven` are its last answers.
+    """
+
+    target: Target | None = None
+    cluster_id: int | None = None
+    unproven: str = ""
+    fault: EtcdmaintError | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Observation:
+    """The object, its etcd and its API servers. An action returns a copy with what it has found out."""
+
+    ref: ObjectRef
+    obj: Json
+    generation: int = 0
+    file: PolicyFile
+    now: datetime
+    stored: StorageCompressionStatus = field(default_factory=StorageCompressionStatus)
+    """The status that the reconcile began with."""
+    etcd: EtcdIdentity = field(default_factory=EtcdIdentity)
+    preceding: Mapping[ObjectRef, EtcdIdentity] = field(default_factory=dict)
+    """The objects that would win a conflict with this one, the strongest first."""
+    server: ApiServerStatus | Condition = NOT_ASKED
+    """The release of the API server in front of that etcd, or why it is not known."""
+    done: frozenset[str] = frozenset()
+    """The actions that this reconcile has carried out."""
+
+    config_map: Json | None = None
+    config_map_error: EtcdmaintError | None = None
+    correction: PolicyFile | None = None
+    """What has replaced a published file with which no API server starts."""
+
+    wrote_gateway_policy: bool = False
+    """Whether this process may have. The status can be behind."""
+    gateways: GatewaysStatus | None = None
+    gateways_converged: Condition | None = None
+
+    fleet: Fleet | None = None
+    """None unless the API servers can compress, or a migration is asked for."""
+    converged: Condition | None = None
+    survives_upgrade: Condition | None = None
+    fits: Condition | None = None
+    fits_expired: bool = False
+
+    may_create_migrations: bool = False
+    stuck_seconds: float = 900.0
+    migration_error: EtcdmaintError | None = None
+    confirmed: bool = False
+    """Whether the spec was still current, and loaded by all API servers, when they were asked again."""
+    revision: int = 0
+    """Of etcd: before the scan for `plan`, and otherwise after all that was read."""
+    plan: tuple[ResourcePlan, ...] = ()
+    served: frozenset[str] = frozenset()
+    """Those resources of the plan, or that next one, which the API server serves."""
+    migrations: Mapping[str, Json] | None = None
+    """All StorageVersionMigrations by name. None where the kind is not served."""
+    size: ResourcePlan | None = None
+    """Of the next resource, perhaps from an earlier reconcile. None after a scan: nothing is left to write."""
+    usage: QuotaUsage | None = None
+    risk: Condition | None = None
+    """Why a StorageVersionMigration could change objects of the next resource."""
+    written: tuple[int, int] = (0, 0)
+    """How many objects of the next resource are written again, and how many there are."""
+    compacted: bool = False
+    defrag: RunState | None = None
+
+    audit: AuditStatus | None = None
+    audit_failure: EtcdmaintError | None = None
+    may_audit: bool = False
+    """False while an audit runs, and for a while after one has failed."""
+
+    def after(self, action: str) -> Observation:
+        """Return a copy in which this action is done."""
+        return replace(self, done=self.done | {action})
+
+    @property
+    def spec(self) -> StorageCompressionSpec:
+        """For an action that is only chosen for a spec that could be read."""
+        assert self.file.spec is not None
+        return self.file.spec
+
+    @property
+    def target(self) -> Target:
+        """For an action that is only chosen while etcd answers."""
+        assert self.etcd.target is not None
+        return self.etcd.target
+
+    @property
+    def config_map_name(self) -> str:
+        """At most 253 characters: the CRD bounds the object's own name."""
+        return f"{self.ref.name}-storage-compression"
+
+
+def receipt_of(obj: Mapping[str, Any]) -> str | None:
+    """Return what the command line has last told the operator."""
+    return (obj["metadata"].get("annotations") or {}).get(MIGRATED_ANNOTATION)
+
+
+def pause_of(obj: Json, target: Target | None) -> str | None:
+    """Say who has paused the migration: the object or its cluster."""
+    if is_paused(obj["metadata"].get("annotations")):
+        return "the object has the annotation etcdmaint.io/paused"
+    return target.paused if target else None
+
+
+def child_name(obj: Json, status: MigrationStatus, resource: str = "") -> str:
+    """Name the StorageVersionMigration of a resource, or without one the EtcdDefrag.
+
+    The name follows from the status, so a process that was killed finds the object again.
+    """
+    unique = f"{obj['metadata']['uid']}/{status.revision}/{resource}"
+    return f"compression-{hashlib.sha256(unique.encode()).hexdigest()[:10]}"

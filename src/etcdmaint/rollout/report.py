@@ -1,0 +1,208 @@
+"""Turns what was observed and decided into the status of a StorageCompressionConfiguration."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+from typing import Final
+
+from etcdmaint.api.compression import (
+    OBJECTS_LEFT,
+    ApiServerStatus,
+    AuditStatus,
+    CompressionCondition,
+    MigrationPhase,
+    MigrationStatus,
+    StorageCompressionSpec,
+    StorageCompressionStatus,
+)
+from etcdmaint.api.conditions import Condition, ready
+from etcdmaint.api.fields import format_time
+from etcdmaint.errors import EtcdmaintError
+from etcdmaint.quantities import format_list
+from etcdmaint.rollout.fleet import BEHIND_GATEWAY, server_rows
+from etcdmaint.rollout.migrator_risks import MAY_LOSE_FIELDS, MUTATING_ADMISSION, OTHER_VERSION
+from etcdmaint.rollout.observation import Observation
+from etcdmaint.rollout.policy import SECRETS_SELECTED
+
+NEEDS_A_PERSON: Final = frozenset(
+    {
+        "NoRoom",
+        "SizeUnknown",
+        "NotAllowed",
+        "NotServed",
+        "ResourceNotServed",
+        "MigrationStuck",
+        "MigrationFailed",
+        "WebhookFailed",
+        "DefragFailed",
+        OBJECTS_LEFT,
+        OTHER_VERSION,
+        MAY_LOSE_FIELDS,
+        MUTATING_ADMISSION,
+    }
+)
+"""Reasons of a migration that are worth a warning."""
+
+_MOST_NAMED: Final = 5
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """A status without its conditions, those conditions, and the types of those that are worth an Event."""
+
+    status: StorageCompressionStatus
+    conditions: dict[CompressionCondition, Condition]
+    warnings: tuple[CompressionCondition, ...]
+
+
+def build_report(
+    seen: Observation,
+    server: ApiServerStatus | Condition,
+    published: Condition,
+    file_hash: str | None,
+    gateways: Condition | None,
+    converged: Condition | None,
+    migration: MigrationStatus | None,
+) -> Report:
+    """Build the status. `gateways` and `converged` are Converged of the gateways and of the API servers."""
+    file, etcd, fleet, audit = seen.file, seen.etcd, seen.fleet, seen.audit
+    has_etcd = file.spec is not None and file.spec.cluster_ref is not None
+    if not has_etcd or (audit and etcd.cluster_id not in (None, audit.cluster_id)):
+        audit = None
+    rollout = rollout_conditions(seen, converged, migration)
+    if gateways:
+        rollout.setdefault(CompressionCondition.CONVERGED, gateways)
+    # Gateways do not read the ConfigMap.
+    needed = (
+        rollout.get(CompressionCondition.CONVERGED),
+        None if gateways else published,
+        rollout.get(CompressionCondition.MIGRATED),
+    )
+    failure = etcd.fault or seen.audit_failure
+    conditions = {
+        CompressionCondition.READY: ready(file.valid, *filter(None, needed)),
+        CompressionCondition.VALID: file.valid,
+        CompressionCondition.PUBLISHED: published,
+        CompressionCondition.AUDITED: audited(file.spec, audit, failure, etcd.unproven),
+        CompressionCondition.DAMAGED: damaged(audit),
+        **rollout,
+    }
+    if audit is not None and audit.reversible is not None:
+        framed = fleet.framed if fleet else ()
+        conditions[CompressionCondition.REVERSIBLE] = reversible(audit, framed)
+    status = StorageCompressionStatus(
+        observed_generation=seen.generation,
+        cluster_id=etcd.cluster_id,
+        config_map=seen.config_map_name if file_hash else None,
+        hash=file_hash,
+        api_server=server if isinstance(server, ApiServerStatus) else None,
+        last_audit=audit,
+        gateways=seen.gateways,
+        api_servers=server_rows(fleet, file.policy) if fleet else None,
+        migration=migration,
+    )
+    # Ready repeats another condition.
+    silent = (CompressionCondition.READY, CompressionCondition.PUBLISHED if gateways else None)
+    warnings = (kind for kind, each in conditions.items() if is_warning(kind, each))
+    return Report(status, conditions, tuple(kind for kind in warnings if kind not in silent))
+
+
+def rollout_conditions(
+    seen: Observation, converged: Condition | None, migration: MigrationStatus | None
+) -> dict[CompressionCondition, Condition]:
+    """The conditions about API servers that compress. Gateways report Converged until those take over."""
+    spec, conditions = seen.file.spec, {}
+    if spec is None or converged is None:
+        return {}
+    taken_over = converged.status and seen.file.policy.compresses
+    if spec.gateway is None or taken_over or converged.reason == BEHIND_GATEWAY:
+        conditions[CompressionCondition.CONVERGED] = converged
+    complete = migration is not None and migration.phase is MigrationPhase.COMPLETE
+    if seen.fits and not complete:
+        conditions[CompressionCondition.FITS] = seen.fits
+    if migration and spec.migration.enabled:
+        migrated = Condition(complete, migration.reason, migration.message)
+        conditions[CompressionCondition.MIGRATED] = migrated
+    if seen.survives_upgrade:
+        conditions[CompressionCondition.SURVIVES_UPGRADE] = seen.survives_upgrade
+    return conditions
+
+
+def is_warning(kind: CompressionCondition, said: Condition) -> bool:
+    """Whether a condition is worth an Event."""
+    if kind is CompressionCondition.MIGRATED:
+        return said.reason in NEEDS_A_PERSON
+    if kind in (CompressionCondition.FITS, CompressionCondition.SURVIVES_UPGRADE):
+        return not said.status
+    return said.status is (kind is CompressionCondition.DAMAGED) or said.reason == SECRETS_SELECTED
+
+
+def audited(
+    spec: StorageCompressionSpec | None,
+    audit: AuditStatus | None,
+    failure: EtcdmaintError | None,
+    unproven: str,
+) -> Condition:
+    """The condition Audited: whether what is stored was counted, and how far the count is exact.
+
+    `failure` is what keeps it from being counted, `unproven` why the etcd may be another API server's.
+    """
+    if spec is None or spec.cluster_ref is None:
+        return Condition(None, "NoClusterRef", "spec.clusterRef is left out: nothing is counted")
+    kept = ""
+    if audit is not None and audit.completed_at is not None:
+        kept = f"; the count of {format_time(audit.completed_at)} is kept"
+    if not spec.audit.interval:
+        return Condition(None, "AuditOff", f"spec.audit.interval is 0{kept}")
+    if failure is not None:
+        return Condition(False, failure.reason, f"{failure}{kept}")
+    if audit is None:
+        return Condition(None, "AuditPending", "nothing has been counted yet")
+    whose = f". Another API server may use this etcd: {unproven}" if unproven else ""
+    if audit.consistent:
+        message = f"{audit.values} values at revision {audit.last_revision}{whose}"
+        return Condition(True, "Consistent", message)
+    return Condition(
+        True,
+        "SeveralRevisions",
+        f"{audit.values} values, read at revisions {audit.first_revision} to {audit.last_revision}, since "
+        f"older ones were compacted away meanwhile: the counts are not exact{whose}",
+    )
+
+
+def reversible(audit: AuditStatus, framed: Collection[str] = ()) -> Condition:
+    """The condition Reversible: whether etcd has room to store everything as it was.
+
+    `framed` names the resources that API servers have compressed.
+    """
+    hidden = [
+        r.resource for r in audit.resources if r.resource in framed and "encrypted" in r.forms
+    ]
+    if audit.reversible and hidden:
+        message = f"{format_list(hidden)} are encrypted: their uncompressed size is not known"
+        return Condition(None, "SizeUnknown", message)
+    if audit.reversible:
+        return Condition(True, "Fits", "etcd has room to store everything uncompressed")
+    message = (
+        "etcd has no room to store everything uncompressed: raise "
+        "--quota-backend-bytes, or delete objects"
+    )
+    return Condition(False, "NoRoom", message)
+
+
+def damaged(audit: AuditStatus | None) -> Condition:
+    """The condition Damaged: how many values of which resource, without a key."""
+    if audit is None:
+        return Condition(None, "NotAudited", "nothing has been counted yet")
+    if not audit.damaged:
+        message = f"none of {audit.values} values is damaged; encrypted values were not decrypted"
+        return Condition(False, "NoneFound", message)
+    hurt = [f"{row.resource} {row.damaged}" for row in audit.resources if row.damaged]
+    more = f" and {len(hurt) - _MOST_NAMED} more" if len(hurt) > _MOST_NAMED else ""
+    return Condition(
+        True,
+        "DamagedValues",
+        f"{audit.damaged} of {audit.values} values cannot be read ({', '.join(hurt[:_MOST_NAMED])}{more}): "
+        "`etcdmaint storage scan` names their keys",
+    )

@@ -1,0 +1,321 @@
+"""From `kubectl apply` to a smaller etcd, as tables: what is observed, and what is decided.
+
+The rows follow docs/concepts/storage-compression-configuration.md.
+"""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from etcdmaint.api.compression import (
+    COMPRESSIONS,
+    GatewaysStatus,
+    MigrationStatus,
+    StorageCompressionStatus,
+)
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.vocabulary import Phase
+from etcdmaint.defrag.record import RunState
+from etcdmaint.errors import MemberUnreachable
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.health.room import QuotaUsage
+from etcdmaint.kube.client import Forbidden
+from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.rollout.decision import Action, Turn, decide, whose_turn
+from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.rollout.observation import EtcdIdentity, Observation, child_name, receipt_of
+from etcdmaint.rollout.plan import ResourcePlan
+from etcdmaint.rollout.policy import config_map, read_policy, read_version
+from etcdmaint.target import Target
+from tests.unit.api.compression_cases import entry
+from tests.unit.handlers.compression.test_controller import V1_38
+from tests.unit.kube.fakes import EPOCH
+from tests.unit.rollout.test_policy import V1_37
+
+MIB = 1 << 20
+REF = ObjectRef(COMPRESSIONS, "kube-system", "kube-etcd", "uid")
+ETCD = EtcdIdentity(target=Target(seeds=(Endpoint("etcd", 2379),)), cluster_id=7)
+SPEC = entry(resources=["configmaps", "pods"]) | {
+    "clusterRef": {"kind": "EtcdConnection", "name": "kube-etcd"},
+    "migration": {"enabled": True},
+}
+
+
+def an_object(spec=SPEC, **annotations):
+    annotations = {f"etcdmaint.io/{key}": value for key, value in annotations.items()}
+    metadata = {"namespace": REF.namespace, "name": REF.name, "uid": REF.uid}
+    metadata["creationTimestamp"] = "2026-01-01T00:00:00Z"
+    kind = {"apiVersion": COMPRESSIONS.api_version, "kind": COMPRESSIONS.kind}
+    return kind | {"metadata": metadata | {"annotations": annotations}, "spec": spec}
+
+
+def with_spec(**changes):
+    obj = an_object(SPEC | changes)
+    return {"obj": obj, "file": read_policy(obj)}
+
+
+def fleet(*versions):
+    return Fleet(tuple(FleetServer("a", each, LoadedPolicy()) for each in versions))
+
+
+def done(*actions, **facts):
+    return {"done": frozenset(actions), **facts}
+
+
+FILE = read_policy(an_object())
+CONFIG_MAP = config_map("kube-etcd-storage-compression", REF, FILE, None)
+APPLIED = Observation(
+    ref=REF, obj=an_object(), file=FILE, now=EPOCH, etcd=ETCD, server=read_version(V1_38)
+)
+AWAY = MemberUnreachable("etcd is away")
+ETCD_AWAY = {
+    "etcd": EtcdIdentity(cluster_id=7, fault=AWAY),
+    "server": Condition(None, AWAY.reason, str(AWAY)),
+}
+FOREIGN = {
+    "etcd": replace(ETCD, unproven="another UID"),
+    "server": Condition(None, "NotThisCluster", "another UID"),
+}
+RIVAL = {"preceding": {replace(REF, name="older"): ETCD}}
+GATEWAYS = with_spec(gateway={"compress": ["pods"]}) | {"server": read_version(V1_37)}
+INVALID = with_spec(**entry(minSize=63))
+
+
+def outcome(facts, kind):
+    """The action, or else status and reason of a condition."""
+    decision = decide(replace(APPLIED, **facts))
+    if decision.action:
+        return decision.action
+    condition = decision.report.conditions.get(kind)
+    return condition and (condition.status, condition.reason)
+
+
+PUBLISHED = StorageCompressionStatus(hash=FILE.hash)
+# fmt: off
+FILE_ROWS = {
+    "a new object": ({}, Action.PUBLISH_FILE),
+    "the file is there": ({"config_map": CONFIG_MAP}, (True, "Published")),
+    "another client has changed it": ({"config_map": CONFIG_MAP | {"data": {}}}, Action.PUBLISH_FILE),
+    "the policy has errors": (INVALID, (False, "InvalidSpec")),
+    "the API server is too old": ({"server": read_version(V1_37)}, (False, "MinCompatibilityTooLow")),
+    "one of two is too old": ({"fleet": fleet(V1_38, V1_37), "migration_error": AWAY},
+                              (False, "MinCompatibilityTooLow")),
+    "no release has the field": (with_spec(stage="beta", **entry(rewrite="OnWrite")), (False, "FieldTooNew")),
+    "another object takes precedence": (RIVAL, (False, "Conflict")),
+    "the ConfigMap is another's": ({"config_map": {"metadata": {}}}, (False, "NameTaken")),
+    "it may not be written": ({"config_map_error": Forbidden("no")}, (False, "Forbidden")),
+    "the etcd is not proven to be ours": (FOREIGN, (None, "NotThisCluster")),
+    "etcd is away, and the file is new": (ETCD_AWAY, (None, "MemberUnreachable")),
+    "etcd is away, and the file was published": (ETCD_AWAY | {"stored": PUBLISHED}, Action.PUBLISH_FILE),
+    "refused, with a file from before": (RIVAL | {"config_map": CONFIG_MAP}, Action.CORRECT_FILE),
+}
+GATEWAY_ROWS = {
+    "asked for": (GATEWAYS, Action.WRITE_GATEWAY_POLICY),
+    "written": (
+        GATEWAYS | done(Action.WRITE_GATEWAY_POLICY, gateways_converged=Condition(False, "NoGateway", "")),
+                (False, "NoGateway")),
+    "another cluster's etcd": (GATEWAYS | FOREIGN, (None, "NotThisCluster")),
+    "another object takes precedence": (GATEWAYS | RIVAL, (None, "NotThisCluster")),
+    "the spec has become invalid": (INVALID | {"gateways": GatewaysStatus()}, (None, "InvalidSpec")),
+    "spec.gateway is gone": (
+        {"config_map": CONFIG_MAP, "gateways": GatewaysStatus()}, Action.REMOVE_GATEWAY_POLICY),
+    "and the status was never written": ({"config_map": CONFIG_MAP, "wrote_gateway_policy": True},
+                                         Action.REMOVE_GATEWAY_POLICY),
+    "never asked for": ({"config_map": CONFIG_MAP}, None),
+}
+# fmt: on
+
+
+@pytest.mark.parametrize(("facts", "expected"), FILE_ROWS.values(), ids=FILE_ROWS)
+def test_the_file_is_published_only_where_every_api_server_would_start_with_it(facts, expected):
+    """R116 to R119, R127."""
+    assert outcome(facts, "Published") == expected
+
+
+@pytest.mark.parametrize(("facts", "expected"), GATEWAY_ROWS.values(), ids=GATEWAY_ROWS)
+def test_gateways_get_a_policy_only_from_the_object_of_their_own_cluster(facts, expected):
+    """G17."""
+    assert outcome(facts, "Converged") == expected
+
+
+def at(phase, reason="", *, pending=("pods",), revision=10, **fields):
+    status = MigrationStatus(
+        hash=FILE.hash, phase=phase, reason=reason, revision=revision, pending=pending, **fields
+    )
+    return {"stored": StorageCompressionStatus(migration=status)}
+
+
+def pods(mebibytes, **fields):
+    row = ResourcePlan("pods", None, values=mebibytes, **fields)
+    for _ in range(mebibytes):
+        row.then.add(MIB)
+    return row
+
+
+def running(kind="Running", message=""):
+    conditions = [{"type": kind, "status": "True", "message": message}]
+    name = child_name(an_object(), MigrationStatus(revision=10), "pods")
+    return {"migrations": {name: {"status": {"conditions": conditions}}}}
+
+
+def silent_for(minutes):
+    since = EPOCH - timedelta(minutes=minutes)
+    return at("Migrating", written=3, written_at=since) | {"written": (3, 9)}
+
+
+def then(facts, *actions, **more):
+    """The observation after these actions have found `more`."""
+    return facts | more | {"done": facts["done"] | set(actions)}
+
+
+ROOM = QuotaUsage(10 * MIB, 100 * MIB, 90 * MIB)
+RISK = Condition(False, "MayLoseFields", "a field would be lost")
+NEW = done(
+    Action.DELETE_STALE_MIGRATIONS,
+    config_map=CONFIG_MAP,
+    fleet=fleet(V1_38),
+    converged=Condition(True, "Converged", ""),
+    may_create_migrations=True,
+)
+CONFIRMED = then(NEW, Action.CONFIRM, confirmed=True)
+PLANNED = NEW | at("Migrating")
+READ = then(PLANNED, Action.READ_PROGRESS, served={"pods"}, migrations={}, revision=20)
+SCANNED = then(READ, Action.SCAN_RESOURCE, size=pods(1))
+FITTING = SCANNED | {"usage": ROOM}
+HARMLESS = then(FITTING, Action.FIND_RISK)
+CLEARED = then(HARMLESS, Action.CONFIRM, confirmed=True)
+TOO_LARGE = READ | {"size": pods(95), "usage": ROOM}
+COUNTED = then(READ | running(), Action.COUNT_WRITTEN)
+STUCK = COUNTED | silent_for(16) | {"size": pods(1), "usage": ROOM}
+AT_WEBHOOK = STUCK | silent_for(2) | running(message='failed calling webhook "a"')
+REWRITTEN = READ | at("Migrating", pending=(), migrated=("pods",), migrated_revision=20)
+DEFRAGMENTED = REWRITTEN | {"defrag": RunState(phase=Phase.COMPLETE)}
+LEFT = NEW | at("Failed", "ObjectsLeft", pending=(), incomplete=("pods",))
+NOT_LOADED = {"converged": Condition(False, "NotLoaded", "")}
+
+# Each row ends in an action, or in a phase with its reason.
+# fmt: off
+MIGRATION_ROWS = {
+    "the API servers are checked first": (NEW | {"converged": None}, Action.CHECK_CONVERGED),
+    "they have not loaded the file": (NEW | NOT_LOADED, "Waiting NotLoaded"),
+    "one has gone back to another file": (CLEARED | NOT_LOADED, "Waiting NotLoaded"),
+    "a gateway in the way cannot be ruled out": (
+        PLANNED | {"converged": None, "migration_error": AWAY,
+                   "fleet": Fleet((FleetServer("a", V1_38, LoadedPolicy(FILE.hash)),))},
+        "Waiting MemberUnreachable"),
+    "etcd does not answer": (CLEARED | {"migration_error": AWAY}, "Waiting MemberUnreachable"),
+    "another object takes precedence": (then(CLEARED | RIVAL, Action.CORRECT_FILE), "Waiting Conflict"),
+    "the etcd is another cluster's": (then(CLEARED | FOREIGN, Action.CORRECT_FILE), "Waiting NotThisCluster"),
+    "it is paused": (CLEARED | {"obj": an_object(paused="true")}, "Waiting Paused"),
+    "another migration runs": (READ | {"migrations": {"other": {}}}, "Waiting OtherMigration"),
+    "stale ones go even while it waits": (NEW | NOT_LOADED | done(), Action.DELETE_STALE_MIGRATIONS),
+    "the room is told before the file is loaded": (
+        NEW | NOT_LOADED | {"fits_expired": True}, Action.CHECK_FITS),
+
+    "all have loaded it": (NEW, Action.CONFIRM),
+    "that no longer holds": (then(NEW, Action.CONFIRM), "Waiting Converged"),
+    "it still holds": (CONFIRMED, Action.PLAN),
+    "pods disagree": (then(CONFIRMED, Action.PLAN, plan=(pods(1),), served={"pods"}), "Migrating Planned"),
+    "frames that are not served": (
+        then(CONFIRMED, Action.PLAN, plan=(pods(1, may_grow=True),)), "Migrating Planned"),
+    "pods are next": (PLANNED, Action.READ_PROGRESS),
+    "their size is not known": (READ, Action.SCAN_RESOURCE),
+    "an earlier size is not trusted": (READ | {"size": pods(1), "usage": ROOM}, Action.SCAN_RESOURCE),
+    "none is left to write": (SCANNED | {"size": None}, "Migrating ResourceMigrated"),
+    "some are": (SCANNED, Action.MEASURE_ROOM),
+    "they fit": (FITTING, Action.FIND_RISK),
+    "no object would change": (HARMLESS, Action.CONFIRM),
+    "the policy has changed meanwhile": (then(HARMLESS, Action.CONFIRM), "Migrating "),
+    "it has not": (CLEARED, Action.START_MIGRATION),
+    "the migration is created": (then(CLEARED, Action.START_MIGRATION), "Migrating Running"),
+    "it runs": (READ | running(), Action.COUNT_WRITTEN),
+    "it has written nothing for 14 minutes": (COUNTED | silent_for(14), "Migrating Running"),
+    "for 16 minutes": (STUCK, "Migrating MigrationStuck"),
+    "and its room is gone": (STUCK | {"size": pods(95)}, Action.STOP_MIGRATION),
+    "it goes on": (STUCK | {"written": (4, 9)}, "Migrating Running"),
+    "it has succeeded": (READ | running("Succeeded"), "Migrating ResourceMigrated"),
+
+    "the chart names another object": (CLEARED | {"may_create_migrations": False}, "Blocked NotAllowed"),
+    "the kind is not served": (READ | {"migrations": None}, "Blocked NotServed"),
+    "all pods at once do not fit": (TOO_LARGE, "Blocked NoRoom"),
+    "encrypted ones may not": (TOO_LARGE | {"size": pods(95, unread=1)}, "Blocked SizeUnknown"),
+    "an object would change": (CLEARED | {"risk": RISK}, "Blocked MayLoseFields"),
+    "other resources go first": (READ | {"risk": RISK} | at("Migrating", pending=("pods", "configmaps")),
+                                 "Migrating Deferred"),
+    "the command has migrated them": (TOO_LARGE | {"obj": an_object(migrated="10/pods")},
+                                      "Migrating ResourceMigrated"),
+    "it has left some": (TOO_LARGE | {"obj": an_object(migrated="10/pods/incomplete")},
+                         "Migrating ResourceIncomplete"),
+    "its receipt is of an earlier plan": (TOO_LARGE | {"obj": an_object(migrated="9/pods")}, "Blocked NoRoom"),
+
+    "all resources are written": (REWRITTEN, Action.CHECK_COMPACTED),
+    "the old revisions are still there": (
+        then(REWRITTEN, Action.CHECK_COMPACTED), "Compacting WaitingForCompaction"),
+    "they are gone": (then(REWRITTEN, Action.CHECK_COMPACTED, compacted=True), Action.START_DEFRAG),
+    "the EtcdDefrag runs": (REWRITTEN | {"defrag": RunState(phase=Phase.RUNNING)},
+                            "Defragmenting Defragmenting"),
+
+    "etcd is smaller": (DEFRAGMENTED, "Complete Complete"),
+    "nothing disagreed": (then(CONFIRMED, Action.PLAN), "Complete Complete"),
+    "it stays complete while etcd is away": (
+        NEW | ETCD_AWAY | at("Complete", "Complete", pending=()) | done(Action.CORRECT_FILE),
+        "Complete Complete"),
+
+    "the migration has failed": (READ | running("Failed"), "Failed MigrationFailed"),
+    "a webhook has failed for a minute": (AT_WEBHOOK, "Failed WebhookFailed"),
+    "pods are no longer served": (SCANNED | {"served": set()}, "Failed ResourceNotServed"),
+    "the EtcdDefrag has failed": (REWRITTEN | {"defrag": RunState(phase=Phase.FAILED)}, "Failed DefragFailed"),
+    "objects were left": (DEFRAGMENTED | at("Defragmenting", pending=(), incomplete=("pods",)),
+                          "Failed ObjectsLeft"),
+    "it stays so": (LEFT, "Failed ObjectsLeft"),
+    "until the command asks again": (LEFT | {"obj": an_object(migrated="10//retry")}, "Migrating Restarted"),
+}
+# fmt: on
+TURNS = {
+    "Waiting": Turn.WAIT,
+    "Migrating": Turn.OPERATOR,
+    "Blocked": Turn.COMMAND,
+    "Compacting": Turn.COMPACTOR,
+    "Defragmenting": Turn.OPERATOR,
+    "Complete": Turn.ENDED,
+    "Failed": Turn.COMMAND,
+    "DefragFailed": Turn.ADMINISTRATOR,
+    "ObjectsLeft": Turn.ENDED,
+}
+
+
+@pytest.mark.parametrize(("facts", "expected"), MIGRATION_ROWS.values(), ids=MIGRATION_ROWS)
+def test_a_migration_goes_through_its_phases_and_a_command_knows_whose_turn_it_is(facts, expected):
+    seen = replace(APPLIED, **facts)
+    decision = decide(seen)
+    if isinstance(expected, Action):
+        assert decision.action is expected
+        return
+    status = decision.report.status.migration
+    assert (decision.action, f"{status.phase} {status.reason}") == (None, expected)
+    turn = TURNS.get(status.reason) or TURNS[status.phase]
+    assert whose_turn(status, receipt_of(seen.obj)) is turn
+    assert bool(decision.report.conditions["Ready"].status) <= (status.phase == "Complete")
+
+
+@pytest.mark.parametrize(
+    ("stored", "receipt", "turn"),
+    [
+        (at("Blocked"), "10/pods", Turn.OPERATOR),
+        (at("Failed"), "10/pods/incomplete", Turn.OPERATOR),
+        (at("Blocked"), "10/configmaps", Turn.COMMAND),
+        (LEFT, "10//retry", Turn.OPERATOR),
+        (LEFT, "9//retry", Turn.ENDED),
+    ],
+)
+def test_a_receipt_hands_the_turn_back_before_the_status_says_so(stored, receipt, turn):
+    assert whose_turn(stored["stored"].migration, receipt) is turn
+
+
+def test_without_a_migration_only_the_resources_that_may_have_frames_are_remembered():
+    facts = CLEARED | with_spec(migration={}) | at("Migrating", compressed=("pods",))
+    decision = decide(replace(APPLIED, **facts))
+    assert decision.action is None
+    assert decision.report.status.migration == MigrationStatus(compressed=("pods",))
+    assert "Migrated" not in decision.report.conditions
