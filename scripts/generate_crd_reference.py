@@ -78,7 +78,7 @@ def _kind(spec: dict[str, Any], version: dict[str, Any]) -> str:
         "",
         f"Columns of `kubectl get`: {', '.join(columns)}.",
     ]
-    for part in ("spec", "status"):
+    for part in (name for name in ("spec", "status") if name in properties):
         lines += ["", f"### {names['kind']}: {part}", "", properties[part]["description"], ""]
         lines += ["| Field | Type | Default | Meaning |", "|---|---|---|---|"]
         lines += [_row(*field) for field in _fields(properties[part])]

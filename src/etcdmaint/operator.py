@@ -32,6 +32,7 @@ from etcdmaint.handlers.clusters.cluster import ClusterController
 from etcdmaint.handlers.clusters.compaction import show_compactors
 from etcdmaint.handlers.clusters.connection import ConnectionController
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
+from etcdmaint.handlers.clusters.floods import ClusterFloods, ConnectionFloods
 from etcdmaint.handlers.clusters.protection import ClusterProtection, ConnectionProtection
 from etcdmaint.handlers.compression.controller import (
     CompressionController,
@@ -132,7 +133,10 @@ class _Term:
     """The controllers that need the Lease, for as long as this replica holds it."""
 
     def __init__(
-        self, deps: Dependencies, options: OperatorOptions, protection: ConnectionProtection
+        self,
+        deps: Dependencies,
+        options: OperatorOptions,
+        protections: tuple[ConnectionProtection, ClusterProtection],
     ) -> None:
         deps = replace(deps, queue=RunQueue(options.max_concurrent_runs))
         self.defrags = DefragController(deps)
@@ -141,7 +145,9 @@ class _Term:
         measured = (deps, self.compactors, policies, options.connection_intervals)
         connections, clusters = ConnectionController(*measured), ClusterController(*measured)
         policies.know_clusters(connections, clusters)
-        connections.protection, protection.on_condition = protection, connections.wake
+        floods = ConnectionFloods(deps, protections[0])
+        connections.protection = floods
+        protections[0].on_condition = floods.on_condition = connections.wake
         compression = CompressionController(
             deps,
             options.compression_intervals,
@@ -153,6 +159,8 @@ class _Term:
             policies,
             connections,
             clusters,
+            floods,
+            ClusterFloods(deps, protections[1]),
             compression,
             FrameController(deps, options.compression_intervals, compression),
         )
@@ -228,7 +236,7 @@ class Operator:
             ConnectionProtection(self._deps, options.connection_intervals),
             ClusterProtection(self._deps, options.connection_intervals),
         )
-        self._term = _Term(self._deps, options, self._protections[0])
+        self._term = _Term(self._deps, options, self._protections)
         metrics.StateCollector(self._show_state)
 
     def _controllers(self) -> tuple[Controller[Any], ...]:
@@ -311,7 +319,7 @@ class Operator:
                 await self._drain(holding)
         finally:
             await _cancel(*working, holding, stopping)
-            self._term = _Term(self._deps, self._options, self._protections[0])
+            self._term = _Term(self._deps, self._options, self._protections)
 
     def _start(self, name: str, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """A part of the operator, which never ends by itself: if it does, the process ends."""

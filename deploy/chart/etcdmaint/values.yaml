@@ -65,6 +65,16 @@ compression:
   # This object also wins over every other one for the same etcd.
   migrationObject: kube-system/kube-etcd
 
+brake:
+  # -- Install the CRD EtcdBrake and the admission policy that enforces it, for `etcdmaint brake`. Only one
+  # release in a cluster can do this. Turning it off lifts and deletes every brake.
+  enabled: false
+  # -- Resources whose floods the operator brakes by itself, such as events or reports.example.com. A legitimate
+  # rollout of one looks like a flood. Empty: the operator gets no right to set a brake.
+  resources: []
+  # -- How long an automatic brake lasts, from 1m to 24h. It is renewed while it is needed.
+  duration: 10m
+
 crds:
   # -- Keep the CRDs, and with them every object, when the release is uninstalled.
   keep: true
@@ -120,7 +130,7 @@ rbac:
   # -- The roles of the operator and of the connect Jobs. To render no role at all, also set
   # rbac.aggregateToDefaultRoles and uninstallHook.enabled to false.
   create: true
-  # -- Let Kubernetes' own roles view, edit and admin cover all four custom resources.
+  # -- Let Kubernetes' own roles view, edit and admin cover the custom resources, except EtcdBrake.
   aggregateToDefaultRoles: true
 
 service:

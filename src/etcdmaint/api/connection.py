@@ -25,7 +25,7 @@ from etcdmaint.api.fields import (
 )
 from etcdmaint.api.metadata import CustomResource, ResourceStatus
 from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
-from etcdmaint.api.protection import Incident, QuotaProtectionSpec
+from etcdmaint.api.protection import BrakeRecord, Incident, QuotaProtectionSpec
 from etcdmaint.api.schema import Spec, Status, readable
 from etcdmaint.api.vocabulary import Role
 
@@ -155,10 +155,12 @@ class EtcdConnectionStatus(ResourceStatus):
     forecast: ForecastStatus | None = None
     sizes: Annotated[tuple[SizeSample, ...], readable(SizeSample, "hour")] = ()
     incidents: Annotated[tuple[Incident, ...], readable(Incident, "type", "first_seen_at")] = ()
+    brakes: Annotated[tuple[BrakeRecord, ...], readable(BrakeRecord, "scope")] = ()
 
     def to_wire(self) -> dict[str, Any]:
-        """As the Kubernetes API has it; without the list of incidents while there are none."""
-        return {k: value for k, value in super().to_wire().items() if value or k != "incidents"}
+        """As the Kubernetes API has it; without the lists of incidents and brakes while they are empty."""
+        optional = ("incidents", "brakes")
+        return {k: value for k, value in super().to_wire().items() if value or k not in optional}
 
 
 class EtcdConnection(CustomResource):

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import asdict
 from enum import StrEnum
 from typing import Annotated, Final
 
 from pydantic import BeforeValidator
 
+from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.fields import Count, Time, Word, parse_history
 from etcdmaint.api.names import QUOTA_PROTECTION_ANNOTATION
 from etcdmaint.api.schema import Spec, Status, parse
@@ -80,3 +82,31 @@ class Incident(Status):
     action: str | None = None
     history_kept_seconds: Count | None = None
     cause: IncidentCause | None = None
+
+
+class BrakeState(StrEnum):
+    """What has become of an automatic brake."""
+
+    IN_FORCE = "InForce"
+    LIFTED = "Lifted"
+    WITHDRAWN = "Withdrawn"
+
+
+class BrakeRecord(Status):
+    """An automatic brake of the present incident."""
+
+    resource: str
+    namespace: str | None = None
+    user: str | None = None
+    manager: str | None = None
+    state: Word[BrakeState]
+
+    @classmethod
+    def of(cls, scope: BrakeScope, state: BrakeState) -> BrakeRecord:
+        """Return the record of a scope."""
+        return cls(state=state, **{name: value for name, value in asdict(scope).items() if value})
+
+    @property
+    def scope(self) -> BrakeScope:
+        """Which new objects the brake denies, or denied."""
+        return BrakeScope(self.resource, self.namespace or "", self.user or "", self.manager or "")

@@ -33,7 +33,15 @@ EXAMPLES: Final = {
         "Compact once": "--endpoints=10.0.0.11:2379",
         "Watch how other clients compact": "--profile=kubeadm --watch",
     },
-    "rescue": {"Show the plan, ask, and rescue this host's etcd": "--profile=kubeadm"},
+    "rescue": {
+        "Show the plan, ask, and rescue this host's etcd": "--profile=kubeadm",
+        "Also stop the flood that has filled it": "--profile=kubeadm --brake=jobs --brake-namespace=ci",
+    },
+    "brake": {
+        "Deny new Jobs in one namespace, for two hours": "jobs -n ci --for=2h",
+        "Deny one account's new Events": "events --user=system:serviceaccount:ci:runner",
+        "Lift every brake on Jobs": "jobs --lift",
+    },
     "protect": {
         "Compact early, but keep two minutes of history": "--endpoints=127.0.0.1:2379 --keep=2m"
     },

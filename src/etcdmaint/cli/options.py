@@ -99,6 +99,13 @@ def _object(text: str) -> ObjectName:
     return ObjectName(LABEL.read(namespace), NAME.read(name))
 
 
+def _brake_seconds(text: str) -> float:
+    seconds = parse_duration(text, "")
+    if not 5 <= seconds <= 30 * 24 * 3600:
+        raise InvalidInput("", "must be from 5s to 720h")
+    return seconds
+
+
 def _octets(text: str) -> bytes:
     return text.encode("utf-8", "surrogateescape")
 
@@ -113,6 +120,8 @@ DURATION = _above(parse_duration, "0s")
 """A Go duration such as 5s or 1h30m, in seconds, more than nothing."""
 WAIT = _above(parse_duration, "0s", zero=True)
 """The same, or nothing."""
+BRAKE_DURATION = Parsed("duration", _brake_seconds)
+"""How long a brake lasts."""
 SIZE = _above(parse_bytes, "0")
 """A Kubernetes quantity such as 200Mi, in bytes, more than nothing."""
 RATE = Parsed("size", lambda text: None if text == "0" else SIZE.read(text))

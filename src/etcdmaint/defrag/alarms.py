@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Collection, Mapping
+from fractions import Fraction
 
 from etcdmaint.api.vocabulary import LOCK_KEY, Severity
 from etcdmaint.defrag.members import member_sizes
@@ -31,11 +32,13 @@ def why_kept(
     *,
     quota_field: str = "quotaBackendBytes",
     full_size: int = 0,
+    share: Fraction = HEADROOM_LIMIT,
 ) -> str:
     """Why NOSPACE may not be disarmed, or ""; an unreadable voter counts as over its quota.
 
     `quota_field` is where a person states a quota that no member reports. Such a member must be at half
     of `full_size` or less: the size of the file that raised the alarm, which is about the quota.
+    Any other must be at this `share` of its quota or less.
     """
     if any(alarm.kind is AlarmKind.CORRUPT for alarm in {*alarms, *observation.alarms}):
         return "CORRUPT is armed too"
@@ -48,10 +51,10 @@ def why_kept(
         quota = quotas.get(member.id)
         if quota == UNKNOWN_QUOTA and 2 * status.db_size > full_size:
             return f"the quota of member {name} is not known: set {quota_field}"
-        if quota and status.db_size > (limit := int(quota * HEADROOM_LIMIT)):
+        if quota and status.db_size > (limit := int(quota * share)):
             over = format_size(status.db_size - limit)
             return (
-                f"member {name} has {format_size(status.db_size)}, {over} over {100 * HEADROOM_LIMIT} % "
+                f"member {name} has {format_size(status.db_size)}, {over} over {float(100 * share):g} % "
                 f"of its quota of {format_size(quota)}"
             )
     return ""
@@ -100,7 +103,8 @@ async def _settle(lock: RunLock) -> bool:
     before = {row.member_id: row.db_size_before or 0 for row in record.state.rows}
     full_size = min(before.get(member_id, 0) for member_id in armed)
     field = view.target.fields.quota
-    if kept := why_kept(alarms, seen, quotas, quota_field=field, full_size=full_size):
+    share = lock.deps.request.disarm_below
+    if kept := why_kept(alarms, seen, quotas, quota_field=field, full_size=full_size, share=share):
         record.note(f"NOSPACE stays armed: {kept}")
         return True
     await view.compare(seen)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection
 from dataclasses import dataclass, field
+from fractions import Fraction
 from typing import TYPE_CHECKING, Protocol
 
 # A run's own words, which its object has as well: handed on to whoever speaks of runs.
@@ -20,6 +21,7 @@ from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.etcd.types import DesiredMember as DesiredMember
 from etcdmaint.etcd.types import Member
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.target import Fields as Fields
 from etcdmaint.target import Target as Target
 
@@ -39,7 +41,7 @@ class RunRequest:
     `allow_unsafe_version` has releases, separated by commas. Without `defragment` the run only checks the
     cluster and disarms NOSPACE, which no defect of a release concerns. `urgent`: etcd is full and compacted,
     so a small copy needs only a small reserve on the disk. An `unattended` run leaves the last tickets
-    to a person.
+    to a person. NOSPACE is disarmed with files of at most `disarm_below` of their quota.
     """
 
     name: str
@@ -57,6 +59,7 @@ class RunRequest:
     defragment: bool = True
     urgent: bool = False
     unattended: bool = False
+    disarm_below: Fraction = HEADROOM_LIMIT
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

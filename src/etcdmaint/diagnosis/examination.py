@@ -12,6 +12,7 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis.brake import has_brake_policy
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.diagnosis.gateways import with_gateways
 from etcdmaint.diagnosis.overload import loads_behind
@@ -75,6 +76,11 @@ class Examination:
                 async with self._trying("What gateways have compressed", self.counting_seconds / 2):
                     prefix = self.keyspace.root.decode("utf-8", "replace")
                     facts = await with_gateways(facts, self.cluster.client(member_id), prefix)
+                async with self._trying("Whether brakes are installed", self.counting_seconds / 2):
+                    installed = await has_brake_policy(
+                        self.cluster.client(member_id), self.keyspace
+                    )
+                    facts = replace(facts, brake_policy=installed)
             facts = await self._written(facts, member_id)
         if compare_cache is not None and facts.kubernetes and facts.majority:
             self.survey = replace(self.survey, cache=await compare_cache())

@@ -159,6 +159,8 @@ class Facts:
     """What a file tells of its member; None for a running etcd."""
     loads: tuple[tuple[CheckName, str, Load], ...] = ()
     """A symptom, a member's name, and a load there that could cause it."""
+    brake_policy: bool | None = None
+    """Whether this etcd holds the admission policy for brakes; None where no brake could be set."""
 
     @property
     def voters(self) -> list[MemberReport]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from contextlib import suppress
+from contextlib import aclosing, suppress
 
 from etcdmaint.api.protection import IncidentCause
 from etcdmaint.clock import SystemClock
@@ -14,11 +14,9 @@ from etcdmaint.diagnosis.evidence import of_writes
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.storage.activity import Activity
-from etcdmaint.storage.scan import EVERYTHING
+from etcdmaint.storage.latest_changes import MOST_BYTES, MOST_REVISIONS, latest_changes
 
 _SECONDS = 2.0
-_MOST_BYTES = 8 << 20
-_FIRST_REVISIONS, _MOST_REVISIONS = 4, 1000
 _LEAST_SHARE = 0.001
 """Of the size in use. A whole history that has less explains nothing, as after another client's compaction."""
 _LONGEST_NAME = 253
@@ -32,16 +30,17 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
     found, enough = None, 0.0
     with suppress(EtcdmaintError, TimeoutError):
         async with asyncio.timeout(_SECONDS):
-            history, number = await read_history(member), _FIRST_REVISIONS
-            most = min(_MOST_REVISIONS, history.kept - 1)
-            if most < _MOST_REVISIONS:
-                enough = min(_MOST_BYTES / 8, _LEAST_SHARE * (await member.status()).db_size_in_use)
-            # etcd loads at once all that a watch begins with, so the watches grow step by step.
-            while most > 0:
-                found = await _read(member, prefix, history.revision, min(number, most))
-                if number >= most or 5 * _bytes(found) > _MOST_BYTES:
-                    break
-                number *= 4
+            history = await read_history(member)
+            if history.kept <= MOST_REVISIONS:
+                enough = min(MOST_BYTES / 8, _LEAST_SHARE * (await member.status()).db_size_in_use)
+            async with aclosing(
+                latest_changes(member, history.revision, history.kept - 1)
+            ) as windows:
+                async for changes in windows:
+                    found = Activity(
+                        SystemClock(), Keyspace(prefix.encode()), lambda _group, _resource: None
+                    )
+                    found.add(entry for entry in changes if entry.version)
     if found is None or _bytes(found) <= enough:
         return None
     first = of_writes(found, bytes_of_all=0)[0]
@@ -61,18 +60,6 @@ def _without_names(writer: str, found: Activity) -> str:
     for name in sorted((each for each in names if each and each in writer), key=len, reverse=True):
         writer = re.sub(rf"(?<![a-z0-9]){re.escape(name)}(?![a-z0-9])", "*", writer)
     return writer
-
-
-async def _read(member: MemberClient, prefix: str, head: int, number: int) -> Activity:
-    found = Activity(SystemClock(), Keyspace(prefix.encode()), lambda _group, _resource: None)
-    async with member.watch(
-        *EVERYTHING, start_revision=head - number + 1, fragment=True
-    ) as batches:
-        async for batch in batches:
-            found.add(event.kv for event in batch.events if event.kv.version)
-            if _bytes(found) >= _MOST_BYTES or any(e.kv.mod_revision >= head for e in batch.events):
-                break
-    return found
 
 
 def _bytes(found: Activity) -> float:

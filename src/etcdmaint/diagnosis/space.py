@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterator
 
 from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.diagnosis.brake import brake_in_rescue, brake_now
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State, Step
 from etcdmaint.diagnosis.fragmentation import (
     blocking,
@@ -115,7 +116,9 @@ def full(facts: Facts) -> Iterator[Finding]:
         return
     cause, evidence, steps = _explain(facts, member, parts)
     if armed:
-        steps += _rescue(facts)
+        steps += _rescue(
+            facts, facts.largest[0] if facts.largest and _is_live_too_large(facts, member) else None
+        )
     else:
         steps += _reclaim(facts, member, parts)
     if 4 * parts[OLD] > (member.db_size or 0) or (soon and facts.never_compacted):
@@ -157,7 +160,8 @@ def _explain(
             [
                 _stop(facts.growing, armed=False)
                 if facts.full_in < HISTORY_SECONDS
-                else _IS_IT_A_BURST
+                else _IS_IT_A_BURST,
+                *(brake_now(facts, facts.growing[0]) if facts.full_in < HISTORY_SECONDS else ()),
             ],
         )
     evidence = {LIVE: facts.largest, OLD: facts.rewritten}.get(most, ())
@@ -173,6 +177,8 @@ def _explain(
             "counts its pages as in use until it writes again."
         )
     steps = [_stop(evidence, armed=armed)] if evidence else []
+    if most == LIVE and evidence and not armed:
+        steps += brake_now(facts, evidence[0])
     if most in _ADVICE:
         steps.append(Step(_ADVICE[most]))
     if facts.estimated and 10 * (live.most - live.least) > live.likely:
@@ -193,7 +199,12 @@ def _explain(
     return cause, evidence, steps
 
 
-def _rescue(facts: Facts) -> Iterator[Step]:
+def _is_live_too_large(facts: Facts, member: MemberReport) -> bool:
+    """Whether a writer that goes on would fill etcd again soon after a rescue."""
+    return 0 < NEARLY_FULL * _quota(member) < _live_range(facts, member).likely
+
+
+def _rescue(facts: Facts, flood: Evidence | None) -> Iterator[Step]:
     """The command that disarms NOSPACE, and what its flags accept."""
     flags = facts.accept_down
     if flags:
@@ -203,6 +214,7 @@ def _rescue(facts: Facts) -> Iterator[Step]:
     yield from unsafe_warning(facts)
     again = "Make etcd accept writes again. Only old revisions are lost:"
     yield Step(again, facts.command("rescue", *flags, *unsafe_flags(facts)))
+    yield from brake_in_rescue(facts, flood, *flags, *unsafe_flags(facts)) if flood else ()
 
 
 def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Iterator[Step]:

@@ -218,13 +218,25 @@ async def identity_leases(api: KubeApi) -> list[Json]:
 async def api_server_addresses(api: KubeApi) -> list[str]:
     """Where the API servers listen, as the Service `kubernetes` knows them."""
     labels = "kubernetes.io/service-name=kubernetes"
-    found = []
-    for each in await api.list(_ENDPOINT_SLICES, _NAMESPACE, labels=labels):
-        for endpoint in each.get("endpoints") or ():
-            # API servers write it, with their one port. The last one that stops leaves it without any.
-            port = each["ports"][0]["port"]
-            found += [Endpoint(address, port).target for address in endpoint["addresses"]]
-    return found
+    slices = await api.list(_ENDPOINT_SLICES, _NAMESPACE, labels=labels)
+    return [address for each in slices for address in _addresses_in(each)]
+
+
+async def published_addresses(api: KubeApi) -> list[str]:
+    """The same, with only the right to get the one EndpointSlice that kube-apiserver writes."""
+    try:
+        return _addresses_in(await api.get(_ENDPOINT_SLICES, _NAMESPACE, "kubernetes"))
+    except NotFound:
+        return []
+
+
+def _addresses_in(endpoint_slice: Json) -> list[str]:
+    # API servers write it, with their one port. The last one that stops leaves it without any.
+    return [
+        Endpoint(address, endpoint_slice["ports"][0]["port"]).target
+        for endpoint in endpoint_slice.get("endpoints") or ()
+        for address in endpoint["addresses"]
+    ]
 
 
 async def served_resource(api: KubeApi, group: str, plural: str) -> Resource | None:

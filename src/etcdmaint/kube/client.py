@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 from collections.abc import AsyncIterator, Callable, Mapping
 from datetime import UTC, datetime, timedelta
 from email.utils import parsedate_to_datetime
@@ -162,6 +163,7 @@ class KubeApi:
         *,
         timeout: float | None = None,
         strict: bool = False,
+        dry_run: bool = False,
     ) -> Json:
         """A new object; Conflict when there is one of that name.
 
@@ -170,6 +172,8 @@ class KubeApi:
         path = resource.path(namespace) + f"?fieldManager={FIELD_MANAGER}"
         if strict:
             path += "&fieldValidation=Strict"
+        if dry_run:
+            path += "&dryRun=All"
         return await self._request("create", resource.plural, path, body, timeout=timeout)
 
     async def replace(
@@ -312,7 +316,8 @@ class KubeApi:
                 data = await response.read()
         except (aiohttp.ClientError, TimeoutError, OSError, InvalidInput) as error:
             status, self.reachable = None, False
-            kind = str(error) or type(error).__name__
+            # aiohttp puts the repr of its TLS context into the text.
+            kind = re.sub(r" ssl:\S*(?: object at \w+>)?", "", str(error)) or type(error).__name__
             raise Unavailable(f"the Kubernetes API did not answer: {kind}") from error
         finally:
             self._observe(verb, resource, status, self._clock.monotonic() - started)

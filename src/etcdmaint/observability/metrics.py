@@ -339,7 +339,7 @@ COMPACTION_INVALID_INTERVAL = StateGauge(
 PROTECTION_READY = StateGauge(
     "etcdmaint_quota_protection_ready",
     "Whether this process can protect the etcd cluster behind this object: 1 or 0, with the reason of the "
-    "condition Protected.",
+    "condition Protected. Floods and brakes have metrics of their own.",
     [*_CLUSTER, "reason"],
 )
 PROTECTION_LAST_ACTION = StateGauge(
@@ -347,6 +347,17 @@ PROTECTION_LAST_ACTION = StateGauge(
     "When this process last compacted that cluster early (EarlyCompaction) or rescued it (NoSpace), as "
     "Unix time.",
     [*_CLUSTER, "type"],
+)
+FLOOD_FULL = StateGauge(
+    "etcdmaint_flood_full_timestamp_seconds",
+    "When a flood of new objects takes live data to the quota, as Unix time. Absent without a flood. The "
+    "resource is empty for keys that are not Kubernetes objects, and the other two where they are not known.",
+    [*_CLUSTER, "resource", "object_namespace", "writer"],
+)
+BRAKE_END = StateGauge(
+    "etcdmaint_brake_end_timestamp_seconds",
+    "When an EtcdBrake ends, as Unix time. A person's brake shows only if it was seen during a flood.",
+    [*_CLUSTER, "resource", "object_namespace", "user", "manager", "automatic"],
 )
 
 # --- what is stored: nothing by resource, and no ratio, which would tell of the content -----------

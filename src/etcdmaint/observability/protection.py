@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+
 from etcdmaint.api.conditions import Condition
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, format_id
 from etcdmaint.observability import metrics
+from etcdmaint.protection.flood import Flood
 from etcdmaint.protection.protector import Protector
 from etcdmaint.protection.sampler import Sampler
 
@@ -15,6 +18,14 @@ def show_protection(protector: Protector, condition: Condition, *labels: str) ->
     metrics.PROTECTION_READY.show(condition.status is not False, *labels, condition.reason)
     for kind, moment in protector.acted_at.items():
         metrics.PROTECTION_LAST_ACTION.show(moment, *labels, kind)
+
+
+def show_flood(flood: Flood | None, now: datetime, *labels: str) -> None:
+    """Show a flood, if there is one. Another application's keys stay out of the labels."""
+    if flood is not None:
+        source = flood.source
+        cause = source.resource if source.is_object else "", source.namespace, source.writer
+        metrics.FLOOD_FULL.show(now.timestamp() + flood.seconds_left, *labels, *cause)
 
 
 def show_sizes(sampler: Sampler, cluster: ClusterClient | None, *labels: str) -> None:

@@ -31,7 +31,9 @@ from etcdmaint.errors import (
     RPCTimeout,
 )
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.protection.incidents import RESCUED
+from etcdmaint.protection.late_brake import LateBrake
 from etcdmaint.protection.live_data import LiveData, too_large
 from etcdmaint.protection.obstacles import LiveSize
 from etcdmaint.protection.rescue import Rescue, Rescued
@@ -151,10 +153,12 @@ class Healer:
         member: MemberClient,
         sizes: MemberSizes,
         find_obstacle: Callable[[LiveSize], Awaitable[Condition | None]] | None = None,
+        brake: LateBrake | None = None,
     ) -> Condition | None:
         """Under NOSPACE: rescue if that may help now, and say how it ended. None while it waits.
 
         `find_obstacle` is asked before any history is dropped, and is given a way to measure the live data.
+        The rescue ends with the `brake`, if there is one.
         """
         self._saw_outage = True
         self._supply_at, deps = -math.inf, self._deps
@@ -167,7 +171,8 @@ class Healer:
         if other or holder:
             self.say(f"waiting: the cluster is held by {holder}")
             return None
-        if size := await self._live.too_large(member, sizes, tickets):
+        share = brake.limit if brake else HEADROOM_LIMIT
+        if size := await self._live.too_large(member, sizes, tickets, share):
             obstacle = too_large(size, sizes.quota or 0, leases=self._live.leases)
             return replace(obstacle, message=f"Not rescued: {obstacle.message}.")
         if deps.clock.monotonic() < self._retry_at:
@@ -178,9 +183,9 @@ class Healer:
             if blocked := await find_obstacle(lambda: self._live.measure(member)):
                 self._retry_at = deps.clock.monotonic() + _OBSTACLE_INTERVAL
                 return blocked
-        return await self._rescue()
+        return await self._rescue(brake)
 
-    async def _rescue(self) -> Condition | None:
+    async def _rescue(self, brake: LateBrake | None) -> Condition | None:
         deps, taken = self._deps, self._tickets.taken
         rescue = Rescue(
             replace(deps, request=replace(deps.request, uid=str(uuid.uuid4()))),
@@ -188,6 +193,7 @@ class Healer:
             reporter=self,
             connect=self._connect,
             tickets=self._tickets,
+            brake=brake,
         )
         self._live.defragmented = False
         try:
@@ -230,4 +236,4 @@ def _done(rescued: Rescued) -> str:
     if members := sum(run.state.defragmented for run in rescued.sweeps):
         reclaimed = format_size(sum(run.state.reclaimed_bytes for run in rescued.sweeps))
         steps.append(f"defragmented {members} member{'s' * (members > 1)} ({reclaimed} reclaimed)")
-    return f"{RESCUED}: {', '.join([*steps, 'disarmed NOSPACE'])}."
+    return f"{RESCUED}: {', '.join([*steps, 'disarmed NOSPACE'])}. {rescued.braked}".rstrip()

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import math
 from contextlib import aclosing
+from fractions import Fraction
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.clock import Clock
@@ -62,12 +63,18 @@ class LiveData:
         self._packed = self._revision = 0
         self._rest_until = -math.inf
 
-    async def too_large(self, member: MemberClient, sizes: MemberSizes, tickets: Tickets) -> int:
-        """Return the size that a rescue would leave if it is known to be too large, else 0.
+    async def too_large(
+        self,
+        member: MemberClient,
+        sizes: MemberSizes,
+        tickets: Tickets,
+        share: Fraction = HEADROOM_LIMIT,
+    ) -> int:
+        """Return the size that a rescue would leave if it is known to exceed a share of the quota, else 0.
 
         Raises EtcdError.
         """
-        limit = HEADROOM_LIMIT * (sizes.quota or math.inf)
+        limit = share * (sizes.quota or math.inf)
         if sizes.db_size <= limit:
             return 0
         if tickets != self._tickets:

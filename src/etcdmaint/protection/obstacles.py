@@ -10,6 +10,7 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
+from fractions import Fraction
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag.members import RESTARTS_LIMIT, desired_member
@@ -94,18 +95,20 @@ class Obstacles:
         target: Target,
         *live: LiveSize,
         again: bool = False,
+        share: Fraction = HEADROOM_LIMIT,
     ) -> Condition | None:
         """Under NOSPACE: return why a rescue cannot heal the cluster, or None.
 
         `live` tell the size of the live data, each better than the one before and at a higher cost.
         `again`: this outage follows closely on another, so its writer is still at work.
+        `share`: how much of the quota the live data may take.
         """
         sizes, members = self._sampler.sizes, self._sampler.observation.members
         full = [each for each in members if each.id in sizes and _is_full(sizes[each.id])]
         if not full:
             return None  # the alarm only has to be disarmed
         obstacle = self._of_cluster(target, full) or await self._of_sizes(
-            cluster, member, target, full, live
+            cluster, member, target, full, live, share
         )
         if again and not obstacle and target.volume_size:
             obstacle = self._of_next_fill(full, target.volume_size, await live[0]())
@@ -158,6 +161,7 @@ class Obstacles:
         target: Target,
         members: Sequence[Member],
         live: Sequence[LiveSize],
+        share: Fraction = HEADROOM_LIMIT,
     ) -> Condition | None:
         """Return an obstacle that remains after a compaction.
 
@@ -167,7 +171,9 @@ class Obstacles:
         await self._read_limits(cluster, member, target, members)
 
         def first_obstacle(size: float) -> Condition | None:
-            return next(filter(None, (self._of_member(target, m, size) for m in members)), None)
+            return next(
+                filter(None, (self._of_member(target, m, size, share) for m in members)), None
+            )
 
         obstacle = first_obstacle(math.inf)
         for measure in live:
@@ -176,12 +182,14 @@ class Obstacles:
         self._blocked = obstacle is not None
         return obstacle
 
-    def _of_member(self, target: Target, member: Member, live: float) -> Condition | None:
+    def _of_member(
+        self, target: Target, member: Member, live: float, share: Fraction
+    ) -> Condition | None:
         now, limits = self._sampler.sizes[member.id], self._limits[member.id]
         quota, in_use = now.quota or 0, int(min(now.db_size_in_use, live))
         # A promise needs more certainty than an attempt.
         doubt = _UNCERTAINTY if self._sampler.alarms else 1.0
-        if quota and in_use > doubt * HEADROOM_LIMIT * quota:
+        if quota and in_use > doubt * share * quota:
             return too_large(in_use, quota, sampled=not self._sampler.alarms)
         status = self._sampler.observation.status(member.id)
         if target.volume_size and status is not None:

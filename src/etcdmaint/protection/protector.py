@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import math
 import uuid
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import partial
@@ -17,10 +17,11 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import Incident, IncidentCause, IncidentType
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import Clock
+from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.cluster_view import Connect
 from etcdmaint.defrag.lock import process_holder
 from etcdmaint.defrag.record import RunState
-from etcdmaint.defrag.rule import UNKNOWN_QUOTA, Rule
+from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule
 from etcdmaint.defrag.run import Environment, EventRecorder, RunDependencies, RunRequest, Timing
 from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.errors import (
@@ -32,12 +33,13 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, Member, MemberStatus
-from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.protection.dialler import RescueDialler
 from etcdmaint.protection.growth import Retention
 from etcdmaint.protection.healer import Healer
 from etcdmaint.protection.incidents import RESCUED, SERIES_GAP, describe, news_in, with_incident
-from etcdmaint.protection.obstacles import Obstacles
+from etcdmaint.protection.late_brake import LateBrake
+from etcdmaint.protection.obstacles import LiveSize, Obstacles
 from etcdmaint.protection.prevention import Prevention
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.target import Target
@@ -53,6 +55,10 @@ _COMPACTED = "Compacted history ahead of the regular compaction."
 
 FindCause = Callable[[MemberClient, str], Awaitable[IncidentCause | None]]
 """Names who wrote most of late, given the storage prefix. Returns within two seconds, and never raises."""
+FindBrake = Callable[
+    [ClusterClient, Keyspace, Mapping[int, MemberSizes], LiveSize], Awaitable[LateBrake | None]
+]
+"""Under NOSPACE: returns the brake with which a rescue is to end, if one is allowed. It never raises."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,7 +124,11 @@ class Protector:
     """
 
     def __init__(
-        self, deps: RunDependencies, find_cause: FindCause, connect: Connect = ClusterClient.connect
+        self,
+        deps: RunDependencies,
+        find_cause: FindCause,
+        connect: Connect = ClusterClient.connect,
+        find_brake: FindBrake | None = None,
     ) -> None:
         self.sampler = Sampler(deps.clock)
         self.condition = Condition(None, "Starting", "The cluster has not been sampled yet.")
@@ -128,6 +138,8 @@ class Protector:
         self._recorder = deps.recorder
         self._timeout = deps.timing.rpc_timeout
         self._find_cause = find_cause
+        self._find_brake = find_brake
+        self._brake: LateBrake | None = None
         self._dialler = RescueDialler(connect)
         self._deps = replace(deps, environment=_BelievedEnvironment(deps.environment, self.sampler))
         self._healer = Healer(self._deps, self._dialler.connect)
@@ -143,6 +155,11 @@ class Protector:
     def urgent(self) -> bool:
         """Whether the quota is so near that slow work between two steps has to wait."""
         return self._prevention.urgent
+
+    @property
+    def pause(self) -> float:
+        """The seconds in which the sizes may change by enough to look at them again."""
+        return self._prevention.growth.pause(IDLE_PAUSE)
 
     async def step(self, cluster: ClusterClient, target: Target, allowed: Protection) -> float:
         """Take one step, and return the seconds until the next. What fails shows in `condition`."""
@@ -209,7 +226,7 @@ class Protector:
         if self._full_since:
             return _ALERT_PAUSE
         # The alarm may have come while a compaction was waited for.
-        return _SHORTEST_PAUSE if self._is_full else self._prevention.growth.pause(IDLE_PAUSE)
+        return _SHORTEST_PAUSE if self._is_full else self.pause
 
     @property
     def _is_full(self) -> bool:
@@ -307,6 +324,7 @@ class Protector:
             cause = await self._find_cause(member, target.kubernetes_prefix)
             self._note(kind, self._full_since, cause=cause)
             self._recorder.event(Severity.WARNING, kind, describe(self.incidents[-1]))
+            self._brake = await self._offered_brake(cluster, target) if allowed.rescue else None
         self._note(kind, self._full_since)
         outcome: Condition | None = Condition(False, "RescueOff", "Not rescued: the rescue is off.")
         if allowed.rescue:
@@ -318,10 +336,19 @@ class Protector:
                 self._full_since - each.last_seen_at for each in self.incidents if each.type is kind
             )
             again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in earlier)
+            brake = self._brake
             find_obstacle = partial(
-                self._obstacles.now, cluster, member, target, estimate, again=again
+                self._obstacles.now,
+                cluster,
+                member,
+                target,
+                estimate,
+                again=again and not brake,
+                share=brake.limit if brake else HEADROOM_LIMIT,
             )
-            outcome = await self._healer.heal(member, self.sampler.sizes[member_id], find_obstacle)
+            outcome = await self._healer.heal(
+                member, self.sampler.sizes[member_id], find_obstacle, brake
+            )
         if outcome is None:
             return _ALERT_PAUSE
         self.condition = outcome
@@ -331,6 +358,14 @@ class Protector:
         # The tickets are refilled at once: the writer may fill etcd again within seconds.
         self.acted_at[kind], self._full_since = self._now(), None
         return 0.0
+
+    async def _offered_brake(self, cluster: ClusterClient, target: Target) -> LateBrake | None:
+        """Ask once in an outage, before the rescue drops the revisions that show its cause."""
+        if self._find_brake is None:
+            return None
+        live = partial(self._prevention.contents.live_bytes_since, cluster, target, self._full_at)
+        keyspace = Keyspace(target.kubernetes_prefix.encode())
+        return await self._find_brake(cluster, keyspace, self.sampler.sizes, live)
 
     def _note(
         self,

@@ -42,10 +42,13 @@ from etcdmaint.health.consistency import MembersDiffer, require_same_data
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.health.room import disk_need, wal_of_history
 from etcdmaint.health.versions import parse_version, refused_releases
+from etcdmaint.protection.late_brake import LateBrake
 from etcdmaint.quantities import format_duration
 
 # A file with a smaller share of free pages is not worth a defragmentation.
 _FREE_SHARE = Fraction(1, 10)
+# More than the moves of a few rescues add to the history.
+_REVISIONS_OF_TICKETS = 50
 
 
 class HistoryCompactor(Protocol):
@@ -107,6 +110,8 @@ class Rescued:
     sweeps: tuple[RunResult, ...] = ()
     compacted: int = 0
     unsafe_versions: tuple[str, ...] = ()
+    braked: str = ""
+    """What became of the brake, if one was to be set."""
 
     @property
     def disarmed(self) -> bool:
@@ -129,6 +134,9 @@ class Rescue:
     """The first sweep takes a ticket, which is held until the rescue ends."""
     warns: bool = False
     """Whether `look` takes another dry run, for the warnings that a person needs before the question."""
+    brake: LateBrake | None = None
+    """It is set as soon as NOSPACE is disarmed, which then needs less room."""
+    _braked: str = field(default="", init=False)
     _sweeps: list[RunResult] = field(default_factory=list, init=False)
     _compacted: int = field(default=0, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
@@ -216,14 +224,23 @@ class Rescue:
             if await self._plan_without_compaction(connection):
                 await self._sweep("defragmenting the members that have enough free space")
             else:
-                await self._sweep("checking whether NOSPACE can be disarmed now", defragment=False)
+                share = (
+                    HEADROOM_LIMIT if await self._has_history(connection) else self._fullest_share
+                )
+                told = "checking whether NOSPACE can be disarmed now"
+                await self._sweep(told, defragment=False, disarm_below=share)
         if await self._armed(connection) and await self._drop_history(connection, keep):
             if self._unsafe:
                 defects = "; ".join(self._unsafe.values())
                 told = f"history is compacted, but no member is defragmented: {defects}"
                 raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, told)
             told = "defragmenting every member, to give back what history used"
-            await self._sweep(told, rule=self._rule_after_compaction(), urgent=True)
+            await self._sweep(
+                told,
+                rule=self._rule_after_compaction(),
+                urgent=True,
+                disarm_below=self._fullest_share,
+            )
         if still := await self._armed(connection):
             if self._sweeps and only_skipped(last := self._sweeps[-1].state):
                 return self._ended(Ending.FAILED, last.reason, last.message)
@@ -242,6 +259,19 @@ class Rescue:
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", again)
         healed = "NOSPACE is disarmed, etcd takes writes again"
         return self._ended(Ending.DONE, "Complete", healed)
+
+    @property
+    def _fullest_share(self) -> Fraction:
+        """The share of its quota with which a member may be left, once nothing can make it smaller."""
+        return self.brake.limit if self.brake else HEADROOM_LIMIT
+
+    async def _has_history(self, connection: ClusterConnection) -> bool:
+        """Whether a compaction could still make room. Without a brake, that decides nothing."""
+        if self.brake is None:
+            return True
+        client = connection.client()
+        head = (await client.range(b"\0", timeout=self.deps.timing.rpc_timeout)).header.revision
+        return head - await self.history.compacted(client) > _REVISIONS_OF_TICKETS
 
     async def _plan_without_compaction(
         self, connection: ClusterConnection
@@ -340,6 +370,9 @@ class Rescue:
         uid = f"{self.deps.request.uid}-{number}"
         result = await self._run(break_lock=break_lock, uid=uid, **changes)
         self._sweeps.append(result)
+        if self.brake and not self._braked and DISARMED in result.state.alarm_notes:
+            self._braked = await self.brake.set()
+            self.reporter.say(self._braked)
         if result.ending not in (Ending.DONE, Ending.ALARM_LEFT) and not only_skipped(result.state):
             state = result.state
             raise RunOver(result.ending, state.reason, state.message or result.ending.value)
@@ -373,7 +406,13 @@ class Rescue:
 
     def _ended(self, ending: Ending, reason: str, message: str) -> Rescued:
         return Rescued(
-            ending, reason, message, tuple(self._sweeps), self._compacted, tuple(self._unsafe)
+            ending,
+            reason,
+            message,
+            tuple(self._sweeps),
+            self._compacted,
+            tuple(self._unsafe),
+            self._braked,
         )
 
 

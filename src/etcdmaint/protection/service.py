@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 from functools import partial
 
 from etcdmaint.api.conditions import Condition
+from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
 from etcdmaint.compaction.compactor import Compactors, Participant
+from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.cluster_view import ClusterConnection, Connect
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.protection.flood_watch import FloodWatch
 from etcdmaint.protection.protector import FindCause, Protection, Protector
 
 # Seconds.
@@ -37,6 +41,7 @@ class ProtectionService:
         connect: Connect = ClusterClient.connect,
     ) -> None:
         self.protector = Protector(deps, find_cause, connect)
+        self.watch = FloodWatch(deps.clock)
         self._deps = deps
         self._allowed = allowed
         self._compactors = compactors
@@ -54,9 +59,25 @@ class ProtectionService:
         """Take step after step. A rescue that is asked to stop ends after its member."""
         async with self._connection, asyncio.TaskGroup() as group:
             compacting = group.create_task(self._compactors.run())
+            watching = group.create_task(self._watch_for_floods())
             while not self._deps.stop.is_set():
                 await wait_for_event(self._deps.clock, await self._step(), self._deps.stop)
             compacting.cancel()
+            watching.cancel()
+
+    async def _watch_for_floods(self) -> None:
+        while True:
+            await self._deps.clock.sleep(min(self.watch.pause, self.protector.pause))
+            was_flooded = self.watch.flood is not None
+            # The protector's own steps report an etcd that does not answer.
+            with contextlib.suppress(EtcdmaintError, TimeoutError):
+                if cluster := self.cluster:
+                    prefix = (await self._deps.environment.look()).kubernetes_prefix
+                    await self.watch.step(
+                        cluster, Keyspace(prefix.encode()), self.protector.sampler.sizes
+                    )
+            if (flooded := self.watch.condition) and not was_flooded:
+                self._deps.recorder.event(Severity.WARNING, flooded.reason, flooded.message)
 
     async def _step(self) -> float:
         now = self._deps.clock.monotonic()

@@ -103,7 +103,7 @@ def test_no_rule_is_on_what_may_be_a_number_or_text_in_a_list(crd: str) -> None:
     assert costly == []
 
 
-@pytest.mark.parametrize("crd", CRDS)
+@pytest.mark.parametrize("crd", [crd for crd in CRDS if "status" in schema(crd)["properties"]])
 def test_lists_in_a_status_are_keyed(crd: str) -> None:
     lists = {
         path: node.get("x-kubernetes-list-map-keys")
@@ -113,7 +113,7 @@ def test_lists_in_a_status_are_keyed(crd: str) -> None:
     of_kind: dict[str, dict[str, list[str] | None]] = {
         DEFRAG: {"members": ["name"]},
         POLICY: {"active": None, "members": ["memberID"]},
-        CONNECTION: {"members": ["memberID"], "sizes": None, "incidents": None},
+        CONNECTION: {"members": ["memberID"], "sizes": None, "incidents": None, "brakes": None},
         # Written whole: keys in managedFields would take more room than the rows themselves.
         COMPRESSION: {
             "apiServers": None,

@@ -114,6 +114,16 @@ TABLE: dict[str, dict[str, tuple[str, ...]]] = {
         "--drain": NO_WAIT,
         "--etcd-address-map": NO_FILE,
     },
+    "brake": {
+        "--kubeconfig": NO_FILE,
+        "--context": ("",),
+        "--namespace": NO_NAMESPACE,
+        "--user": ("",),
+        "--manager": ("",),
+        "--for": (*NO_DURATION, "1s", "721h"),
+        "--reason": ("", "two\nlines", "\x1b[31m", "a" * 257),
+        "--output": NO_CHOICE,
+    },
     "finalizers": {
         "--namespace": NO_NAMESPACE,
         "--kubeconfig": NO_FILE,

@@ -4,9 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from etcdmaint.api.brake import INSTALL_POLICY
 from etcdmaint.storage.footprint import ByteRange
 
-from .test_conclusions import EVENTS, FULL, MIB, commands, diagnosed, member
+from .test_conclusions import EVENTS, FLAGS, FULL, MIB, commands, diagnosed, member
 
 FILLED = member(size=100, in_use=100, quota=100)
 
@@ -47,3 +48,31 @@ def test_leases_take_no_bytes_from_history_and_a_rescue_may_pack_them(old, lease
     assert diagnosis.space.get("old revisions", 0) == old * MIB
     assert sum(diagnosis.space.values()) == FILLED.db_size
     assert "will not suffice" not in diagnosis.findings[0].cause
+
+
+REPORTS = replace(EVENTS, resource="reports.example.com", writer="trivy")
+BRAKE = "etcdmaint brake reports.example.com --namespace=default --manager=trivy"
+RESCUE = (
+    "etcdmaint rescue --brake=reports.example.com --brake-namespace=default --brake-manager=trivy"
+)
+
+
+@pytest.mark.parametrize(
+    ("cause", "facts", "advised"),
+    [
+        (REPORTS, {}, [BRAKE]),
+        (REPORTS, {"brake_policy": False}, [INSTALL_POLICY, BRAKE]),
+        (REPORTS, {"brake_policy": None}, []),
+        (REPORTS, {"rewriting": True, "growing": (REPORTS,)}, []),
+        (REPORTS, {"alarms": FULL}, [RESCUE]),
+        (REPORTS, {"alarms": FULL, "brake_policy": False}, []),
+        (EVENTS, {}, ["etcdmaint brake events --namespace=default"]),
+        (replace(REPORTS, resource="pods"), {}, []),
+        (replace(REPORTS, namespace="kube-system"), {}, []),
+    ],
+)  # fmt: skip
+def test_a_brake_is_advised_only_where_it_would_deny_the_cause(cause, facts, advised):
+    diagnosis = diagnosed(FILLED, live=93 * MIB, largest=(cause,), **{"brake_policy": True} | facts)
+    assert [
+        each.removesuffix(f" {FLAGS}") for each in commands(diagnosis) if "brake" in each
+    ] == advised

@@ -533,6 +533,44 @@ tests:
         description: A client writes more than regular compaction removes. The last incidents name it.
         runbook: docs/runbooks/QuotaProtection.md
 
+- name: Reports flood one etcd until they are braked, and other keys flood another
+  interval: 1m
+  input_series:
+  - series: etcdmaint_flood_full_timestamp_seconds{namespace="a", kind="EtcdConnection", name="own", resource="reports.example.com", object_namespace="scanner", writer="trivy"}
+    values: 4200x14 stale
+  - series: etcdmaint_flood_full_timestamp_seconds{namespace="a", kind="EtcdConnection", name="patroni"}
+    values: 900x14 stale
+  - series: etcdmaint_brake_end_timestamp_seconds{namespace="a", kind="EtcdConnection", name="own", resource="reports.example.com", object_namespace="scanner", automatic="true"}
+    values: _x15 1500x30
+  - series: etcdmaint_brake_end_timestamp_seconds{namespace="a", kind="EtcdConnection", name="own", resource="events", automatic="false"}
+    values: 9000x45
+  alert_rule_test:
+  - alertname: EtcdLiveDataGrows
+    eval_time: 10m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: own, kind: EtcdConnection, resource: reports.example.com, object_namespace: scanner, writer: trivy}
+      exp_annotations:
+        summary: New reports.example.com in namespace scanner, written by trivy, fill etcd a/own within 1h 0m 0s.
+        description: >-
+          Compaction does not help. Stop the writer, or run `etcdmaint brake reports.example.com --namespace=scanner`.
+        runbook: docs/runbooks/Flood.md
+    - exp_labels: {severity: warning, namespace: a, name: patroni, kind: EtcdConnection}
+      exp_annotations:
+        summary: New keys fill etcd a/patroni within 5m 0s.
+        description: Compaction does not help. Stop the writer.
+        runbook: docs/runbooks/Flood.md
+  - {alertname: EtcdLiveDataGrows, eval_time: 20m}
+  - {alertname: EtcdBrakeInForce, eval_time: 10m}
+  - alertname: EtcdBrakeInForce
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: a, name: own, kind: EtcdConnection, resource: reports.example.com, object_namespace: scanner}
+      exp_annotations:
+        summary: etcdmaint denies new reports.example.com in namespace scanner, because they were filling etcd.
+        description: Stop the writer, delete its objects, and lift the brake. `etcdmaint brake` lists the brakes.
+        runbook: docs/runbooks/Flood.md
+  - {alertname: EtcdBrakeInForce, eval_time: 30m}
+
 - name: Live data fills one etcd, and another is paused
   interval: 30s
   input_series:

@@ -1,6 +1,7 @@
 # Every switch that is off by default.
 replicaCount: 3
 features: {etcdClusters: true, storageCompression: true}
+brake: {enabled: true, resources: [events, jobs.batch]}
 controlPlaneNamespaces: [etcd-ops]
 image:
   registry: registry.example:5000

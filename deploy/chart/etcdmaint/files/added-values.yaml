@@ -8,6 +8,10 @@ secretNamespaces: [kube-system]
 controlPlaneNamespaces: []
 compression:
   migrationObject: kube-system/kube-etcd
+brake:
+  enabled: false
+  resources: []
+  duration: 10m
 crds:
   etcdDefragPolicy:
     install: true

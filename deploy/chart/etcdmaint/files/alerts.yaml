@@ -36,6 +36,33 @@ groups:
       summary: etcd {{ $labels.namespace }}/{{ $labels.name }} reaches its quota within minutes at this pace.
       description: Run `etcdmaint diagnose` to see who writes.
       runbook: docs/runbooks/QuotaProtection.md
+  - alert: EtcdLiveDataGrows
+    expr: |-
+      clamp_min(min by (cluster, namespace, name, kind, resource, object_namespace, writer) (
+        etcdmaint_flood_full_timestamp_seconds) - time(), 0)
+    labels:
+      severity: warning
+    annotations:
+      summary: >-
+        New {{ or $labels.resource "keys" }}{{ with $labels.object_namespace }} in namespace {{ . }}{{ end }}
+        {{- with $labels.writer }}, written by {{ . }},{{ end }} fill etcd {{ $labels.namespace }}/{{ $labels.name }}
+        within {{ $value | humanizeDuration }}.
+      description: >-
+        Compaction does not help. Stop the writer{{ with $labels.resource }}, or run `etcdmaint brake {{ . }}
+        {{ with $labels.object_namespace }}--namespace={{ . }}{{ else }}--user=USER{{ end }}`{{ end }}.
+      runbook: docs/runbooks/Flood.md
+  - alert: EtcdBrakeInForce
+    expr: |-
+      max by (cluster, namespace, name, kind, resource, object_namespace, user, manager) (
+        etcdmaint_brake_end_timestamp_seconds{automatic="true"}) > time()
+    labels:
+      severity: critical
+    annotations:
+      summary: >-
+        etcdmaint denies new {{ $labels.resource }}{{ with $labels.object_namespace }} in namespace {{ . }}{{ end }},
+        because they were filling etcd.
+      description: Stop the writer, delete its objects, and lift the brake. `etcdmaint brake` lists the brakes.
+      runbook: docs/runbooks/Flood.md
   - alert: EtcdProtectionKeepsActing
     # Each action counts for five minutes.
     expr: |-

@@ -19,16 +19,19 @@ from etcdmaint.cli.console import (
     show,
 )
 from etcdmaint.cli.exits import ExitCode
-from etcdmaint.cli.options import KEYSPACE, WAIT, output_option
+from etcdmaint.cli.options import BRAKE_DURATION, KEYSPACE, LABEL, TEXT, WAIT, Parsed, output_option
 from etcdmaint.cli.reports.rescue_report import RescueResult, refused, result_of, show_plan
 from etcdmaint.cli.runs.run_options import ALLOW_UNSAFE_VERSION, RunOptions, with_run_options
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.errors import EtcdmaintError, InvalidInput
+from etcdmaint.health.quota import HEADROOM_LIMIT
 
 if TYPE_CHECKING:
     from etcdmaint.cli.reports.scan_report import ScannedResource
     from etcdmaint.compression.resources import Keyspace
+    from etcdmaint.protection.late_brake import LateBrake
     from etcdmaint.protection.rescue import Findings, Rescue, Rescued
 
 PATIENCE = 60.0
@@ -40,13 +43,28 @@ COUNTING_LIMIT = 300.0
 
 
 @click.command("rescue")
-@partial(with_connection, changes=True)
+@partial(with_connection, changes=True, kubernetes=True)
 @with_run_options(quota_usage_above="80%")
 @click.option(
     "--keep",
     type=WAIT,
     default="0s",
     help="How long to wait before history is dropped, for clients that still read it.",
+)
+@click.option(
+    "--brake",
+    type=Parsed("resource", resource_named),
+    help="Deny new objects of this resource as soon as etcd takes writes. NOSPACE is then also disarmed above "
+    "90 % of the quota, if the other clients have room. See `etcdmaint brake`.",
+)
+@click.option("--brake-namespace", type=LABEL, help="With --brake: deny only in this namespace.")
+@click.option("--brake-user", type=TEXT, help="With --brake: deny only this user.")
+@click.option("--brake-manager", type=TEXT, help="With --brake: deny only this field manager.")
+@click.option(
+    "--brake-for",
+    type=BRAKE_DURATION,
+    default="1h",
+    help="With --brake: when the brake ends by itself.",
 )
 @ALLOW_UNSAFE_VERSION
 @output_option()
@@ -56,6 +74,12 @@ def rescue(
     keep: float,
     style: str,
     allow_unsafe_version: tuple[str, ...] = (),
+    *,
+    brake: tuple[str, str] | None = None,
+    brake_namespace: str | None = None,
+    brake_user: str | None = None,
+    brake_manager: str | None = None,
+    brake_for: float = 3600.0,
 ) -> int:
     """Make an etcd whose NOSPACE alarm is armed accept writes again.
 
@@ -76,6 +100,17 @@ def rescue(
         "rescue", patience=PATIENCE, allow_unsafe_version=",".join(allow_unsafe_version)
     )
 
+    narrowing = brake_namespace, brake_user, brake_manager
+    if any(narrowing) and not brake:
+        raise InvalidInput(
+            "--brake", "is needed with --brake-namespace, --brake-user and --brake-manager"
+        )
+    late: LateBrake | None = None
+    brake_step = ""
+
+    def keyspace() -> Keyspace:
+        return detected(KEYSPACE.read(connection.target.kubernetes_prefix), None, connection.open)
+
     def rescue_by(terminal: TerminalRun) -> Rescue:
         return Rescue(
             terminal.dependencies(request),
@@ -84,6 +119,7 @@ def rescue(
             break_lock=options.break_lock,
             connect=connection.connect,
             warns=style not in (JSON, YAML),
+            brake=late,
         )
 
     async def look() -> tuple[str, Findings]:
@@ -102,11 +138,19 @@ def rescue(
             return _finish(refused(refusal), style)
         if not (findings.full or findings.untold):
             healthy = "NOSPACE is not armed: this etcd takes writes, there is nothing to rescue"
+            if brake:
+                print_note("no brake was set: `etcdmaint brake` does that while etcd takes writes")
             return _finish(RescueResult(ExitCode.DONE, "Healthy", healthy), style)
+        if brake and findings.full:
+            from etcdmaint.cli.runs.braking import BrakeRequest, prepare_late_brake
+
+            wanted = BrakeRequest.of(brake, narrowing, brake_for, "--brake-")
+            preparing = prepare_late_brake(wanted, connection, keyspace())
+            late, brake_step = run(preparing, runner, doing="checking the brake")
         if style not in (JSON, YAML):
             # A disk without room for a log needs the rescue all the same.
             with contextlib.suppress(OSError) if options.yes else contextlib.nullcontext():
-                show_plan(findings, keep)
+                show_plan(findings, keep, late.limit if late else HEADROOM_LIMIT, brake_step)
                 if risk:
                     print_line()
                     print_line(risk)
@@ -120,11 +164,9 @@ def rescue(
         if rescued.ending in (Ending.DONE, Ending.ALARM_LEFT):
             # The rescue has ended: a Ctrl-C only ends the counting.
             with contextlib.suppress(KeyboardInterrupt):
-                expected = KEYSPACE.read(connection.target.kubernetes_prefix)
-                keyspace = detected(expected, None, connection.open)
-                largest = run(largest_resources(connection, keyspace), runner)
+                largest = run(largest_resources(connection, keyspace()), runner)
                 leases = run(_many_leases(connection), runner)
-    result = replace(result_of(rescued, largest), known=findings.warnings)
+    result = replace(result_of(rescued, largest, with_brake=bool(brake)), known=findings.warnings)
     if leases and result.advice.startswith("live data fills"):
         return _finish(replace(result, advice=f"{leases} Then run this again"), style)
     code = _finish(result, style)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 import sys
 from dataclasses import dataclass
+from fractions import Fraction
 from typing import TYPE_CHECKING, Any
 
 from etcdmaint.cli.console import (
@@ -31,7 +32,7 @@ _NOT_DUE = ("NotSelected", "BelowThreshold", "Learner")
 class RescueResult(CommandResult):
     """How a rescue ended; `compacted_revision` 0 where no history was dropped.
 
-    `known`: the warnings that the plan has shown.
+    `known`: the warnings that the plan has shown. `brake`: what became of the one that was asked for.
     """
 
     exit_code: ExitCode
@@ -42,11 +43,14 @@ class RescueResult(CommandResult):
     runs: tuple[DefragResult, ...] = ()
     largest_resources: tuple[ScannedResource, ...] = ()
     known: tuple[str, ...] = ()
+    brake: str = ""
 
     def document(self) -> dict[str, Any]:
         """Programs get no plan, and find the warnings in the notes of each run."""
         fields = CommandResult.document(self)
         del fields["known"]
+        if not self.brake:
+            del fields["brake"]
         return fields
 
     def tell(self, *, wide: bool) -> None:
@@ -57,6 +61,8 @@ class RescueResult(CommandResult):
             print_line()
         if self.exit_code == ExitCode.DONE:
             print_line(f"{self.message}.")
+        if self.brake:
+            print_line(self.brake)
         if self.compacted_revision:
             print_line(f"History was dropped up to revision {self.compacted_revision}.")
         for number, each in enumerate(self.runs, start=1):
@@ -69,7 +75,13 @@ class RescueResult(CommandResult):
             print_line()
             print_line("What fills etcd now, and how often it was written:")
             print_rows(told_apart(self.largest_resources), "resource", "values", "bytes", "writes")
-            if self.exit_code == ExitCode.DONE:
+            if self.exit_code == ExitCode.DONE and self.brake:
+                print_line()
+                print_line(
+                    "Next: stop the writer, and delete what it has created before the brake ends."
+                )
+                print_line("`etcdmaint diagnose` prints the command.")
+            elif self.exit_code == ExitCode.DONE:
                 print_line()
                 print_line("Next: find the client that writes the most, with `etcdmaint top`.")
                 print_line("If history filled etcd, check compaction with `etcdmaint status`.")
@@ -88,27 +100,38 @@ def refused(refusal: RunOver) -> RescueResult:
     return RescueResult(CODES[refusal.ending], refusal.reason, f"not now: {why}", advice)
 
 
-def result_of(rescued: Rescued, largest: tuple[ScannedResource, ...] = ()) -> RescueResult:
+def result_of(
+    rescued: Rescued, largest: tuple[ScannedResource, ...] = (), *, with_brake: bool = False
+) -> RescueResult:
     """Say how the rescue ended, and what to do next."""
     from etcdmaint.cli.reports.outcome import CODES, REASONS, DefragResult
     from etcdmaint.defrag.record import Ending
+    from etcdmaint.protection.late_brake import NOT_BRAKED
 
     step = _next_step(rescued.ending, rescued.reason) or "run this again to go on"
     advice = f"what was done stands; {step}"
     if rescued.ending is Ending.DONE:
         advice = ""
     elif rescued.ending is Ending.ALARM_LEFT:
-        advice = _alarm_advice(rescued)
+        advice = _alarm_advice(rescued, with_brake=with_brake)
     elif rescued.ending is Ending.UNSAFE:
         advice = _unsafe_advice(rescued.unsafe_versions)
+    code, reason = CODES[rescued.ending], REASONS.get(rescued.ending, rescued.reason)
+    if rescued.ending is Ending.DONE and rescued.braked.startswith(NOT_BRAKED):
+        code, reason, advice = (
+            ExitCode.FAILED,
+            "NotBraked",
+            "stop the writer now, or etcd fills again",
+        )
     return RescueResult(
-        CODES[rescued.ending],
-        REASONS.get(rescued.ending, rescued.reason),
+        code,
+        reason,
         rescued.message.replace("; nothing was touched", ""),
         advice,
         rescued.compacted,
         tuple(map(DefragResult, rescued.sweeps)),
         largest,
+        brake=rescued.braked,
     )
 
 
@@ -127,7 +150,7 @@ def _unsafe_advice(versions: tuple[str, ...]) -> str:
     return f"upgrade etcd, or save a snapshot and run this again with {flags}"
 
 
-def _alarm_advice(rescued: Rescued) -> str:
+def _alarm_advice(rescued: Rescued, *, with_brake: bool) -> str:
     """Blame live data only if the members' sizes do not point to something else."""
     rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
     sizes = [(r.db_size_after, r.quota_bytes) for r in rows if r.db_size_after and r.quota_bytes]
@@ -146,11 +169,15 @@ def _alarm_advice(rescued: Rescued) -> str:
     )
     if (left := min((quota - size for size, quota in full), default=0)) > 0:
         advice += f". `etcdctl alarm disarm` lets etcd use the last {format_size(left)} meanwhile"
+        if not with_brake:
+            advice += ". If one writer floods etcd, --brake keeps that room for the others"
     return advice
 
 
-def show_plan(findings: Findings, keep: float) -> None:
-    """Show what was seen and what would be done; `keep` in seconds."""
+def show_plan(
+    findings: Findings, keep: float, share: Fraction = HEADROOM_LIMIT, brake_step: str = ""
+) -> None:
+    """Show what was seen and what would be done; `keep` in seconds. Members may keep a `share` of the quota."""
     if not findings.full:
         print_line("NOSPACE is not armed: this etcd takes writes.")
         print_line(
@@ -195,7 +222,7 @@ def show_plan(findings: Findings, keep: float) -> None:
         else "drop no history, there is none"
     )
     print_line("What will be done, one member at a time, each step only if still needed:")
-    percent = 100 * HEADROOM_LIMIT
+    percent = f"{float(100 * share):g}"
     steps = [
         *(["defragment the members marked above, whose copies fit their volumes"] if first else []),
         history,
@@ -206,6 +233,8 @@ def show_plan(findings: Findings, keep: float) -> None:
         steps[-2:] = [
             f"stop, because defragmenting etcd {', '.join(unsafe)} can lose data: {_unsafe_advice(unsafe)}"
         ]
+    elif brake_step:
+        steps.insert(-1, brake_step)
     for number, step in enumerate(steps, start=1):
         print_line(f"{number}. {step}")
     warnings = list(findings.warnings)

@@ -8,6 +8,7 @@ from typing import Any
 from etcdmaint.cli import signals
 from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactors, Count
 from etcdmaint.diagnosis.latest_writer import latest_writer
 from etcdmaint.protection.progress import LoggedProgress, log
@@ -67,10 +68,11 @@ async def _serve_metrics(
     # Only /metrics needs aiohttp and the Prometheus client, which take long to load.
     from etcdmaint.observability.http import application, serving
     from etcdmaint.observability.metrics import StateCollector
-    from etcdmaint.observability.protection import show_protection, show_sizes
+    from etcdmaint.observability.protection import show_flood, show_protection, show_sizes
 
     def show() -> None:
         show_protection(service.protector, service.protector.condition, "", name, KIND)
+        show_flood(service.watch.flood, SystemClock().now(), "", name, KIND)
         show_sizes(service.protector.sampler, service.cluster, "", name, KIND)
 
     StateCollector(show)

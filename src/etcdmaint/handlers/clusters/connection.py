@@ -26,6 +26,7 @@ from etcdmaint.errors import EtcdError, InvalidInput
 from etcdmaint.etcd.access import Tls
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObjectController
 from etcdmaint.handlers.clusters.compaction import TOO_SHORT
+from etcdmaint.handlers.clusters.floods import FloodController
 from etcdmaint.handlers.clusters.protection import ProtectionController
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
@@ -40,7 +41,7 @@ class ConnectionController(ClusterObjectController):
     """Knows all EtcdConnections and what was measured of each."""
 
     resource = ETCD_CONNECTIONS
-    protection: ProtectionController | None = None
+    protection: ProtectionController | FloodController | None = None
 
     async def reconcile(self, it: ClusterObject) -> float:
         """One measurement, the part in the compaction and, where it is worth one, one write."""
@@ -144,6 +145,7 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         conditions=tuple(set_conditions(kept, conditions, generation_of(obj), now)),
         forecast=old.forecast,
         incidents=old.incidents,
+        brakes=old.brakes,
     )
     if not _worth_writing(old, new, now):
         return None

@@ -22,6 +22,7 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.latest_writer import latest_writer
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.clusters.incidents import IncidentWriter
 from etcdmaint.handlers.clusters.rescue_environment import RescueEnvironment
@@ -76,6 +77,7 @@ class ProtectionController(Controller[ProtectedCluster]):
             rescue_dependencies(environment, progress, deps.clock, stop, deps.timing),
             latest_writer,
             partial(ClusterClient.connect, observer=deps.observer),
+            lambda *full: AutomaticBrakes(deps, ref).offer_late(*full),
         )
         incidents = IncidentWriter(deps, ref)
         return ProtectedCluster(
@@ -115,6 +117,11 @@ class ProtectionController(Controller[ProtectedCluster]):
         """The condition Protected; None for an object that asks for no protection."""
         it = self._tracked.get(uid)
         return it.condition if it else None
+
+    def protected(self, uid: str) -> ProtectedCluster | None:
+        """Return the state of an object that asks for protection, unless it is paused."""
+        it = self._tracked.get(uid)
+        return it if it and it.condition and it.condition.reason != "Paused" else None
 
     async def reconcile(self, it: ProtectedCluster) -> float | None:
         """Take one step of the protection, and record its incidents."""

@@ -510,12 +510,38 @@ spec:
                             description: This cause's share of the bytes in the revisions that were read.
                             type: integer
                             format: int64
+                brakes:
+                  description: The automatic brakes of the present incident.
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  items:
+                    type: object
+                    required: [resource, state]
+                    properties:
+                      resource:
+                        description: The resource of the EtcdBrake.
+                        type: string
+                      namespace:
+                        description: The namespace to which it is limited.
+                        type: string
+                      user:
+                        description: The user to whom it is limited.
+                        type: string
+                      manager:
+                        description: The field manager to which it is limited.
+                        type: string
+                      state:
+                        description: >-
+                          Lifted means that a person has deleted it, and Withdrawn that it did not slow the flood.
+                          After either, the operator does not brake this resource again in this incident.
+                        type: string
+                        enum: [InForce, Lifted, Withdrawn]
                 conditions:
                   description: >-
                     Ready (Reachable and Healthy, and the compaction interval is accepted), ChecksPassed (no
                     check of data, space, disks, raft or configuration failed), Reachable (every member
-                    answers), Healthy (a run could start now), Compacting, Protected (quota protection can act),
-                    and ClientCertificateExpiring (True from 30 days before expiry; its message says how to
+                    answers), Healthy (a run could start now), Compacting, Protected (quota protection can act,
+                    and no flood of objects fills etcd), and ClientCertificateExpiring (True from 30 days before expiry; its message says how to
                     renew the certificate).
                   type: array
                   x-kubernetes-list-type: map

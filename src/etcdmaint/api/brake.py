@@ -1,0 +1,155 @@
+"""EtcdBrake: denies new objects of one resource for a while.
+
+An admission policy of the chart does the denying, and a brake is its parameter. No models are imported, so
+that `diagnose` can advise a brake without loading them.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import shlex
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from datetime import UTC, datetime
+from typing import Any, Final
+
+from etcdmaint.api.names import ETCDMAINT_GROUP, ETCDMAINT_VERSION, Resource
+from etcdmaint.api.objects import part_of
+
+ETCD_BRAKES: Final = Resource(
+    ETCDMAINT_GROUP, ETCDMAINT_VERSION, "etcdbrakes", "EtcdBrake", namespaced=False
+)
+BRAKE_POLICY: Final = "etcdmaint-brake"
+"""The name of the ValidatingAdmissionPolicy, and of its binding."""
+INSTALL_POLICY: Final = (
+    "helm upgrade etcdmaint CHART -n etcdmaint --reuse-values --set brake.enabled=true"
+)
+
+WRITTEN_BY_EVERYONE: Final = frozenset({"configmaps", "events", "secrets"})
+"""A namespace or a field manager does not tell the writers of these resources apart."""
+NEVER_BRAKED: Final = {
+    "": ("bindings", "endpoints", "namespaces", "nodes", "pods", "serviceaccounts"),
+    "etcdmaint.io": ("etcdconnections", "storagecompressionconfigurations"),
+    "networking.k8s.io": ("ipaddresses", "servicecidrs"),
+    **dict.fromkeys(
+        (
+            "admissionregistration.k8s.io",
+            "apiextensions.k8s.io",
+            "apiregistration.k8s.io",
+            "authentication.k8s.io",
+            "authorization.k8s.io",
+            "certificates.k8s.io",
+            "coordination.k8s.io",
+            "discovery.k8s.io",
+            "etcd-operator.cozystack.io",
+            "flowcontrol.apiserver.k8s.io",
+            "internal.apiserver.k8s.io",
+            "rbac.authorization.k8s.io",
+            "resource.k8s.io",
+            "storage.k8s.io",
+        ),
+        ("*",),
+    ),
+}
+"""What the policy excludes, by API group. This copy only keeps advice and commands from promising too much."""
+
+_AUTOMATIC_LABEL: Final = "etcdmaint.io/automatic"
+_AFTER_RESCUE_ANNOTATION: Final = "etcdmaint.io/after-rescue"
+
+
+@dataclass(frozen=True, slots=True)
+class BrakeScope:
+    """Which new objects a brake denies. `resource` is `jobs.batch`; an empty field matches everything."""
+
+    resource: str
+    namespace: str = ""
+    user: str = ""
+    manager: str = ""
+
+    def __str__(self) -> str:
+        parts = [
+            self.resource,
+            self.namespace and f"in namespace {self.namespace}",
+            self.user and f"by user {self.user}",
+            self.manager and f"with field manager {self.manager}",
+        ]
+        return " ".join(filter(None, parts))
+
+    @property
+    def stored_as(self) -> tuple[str, str]:
+        """The API group and the plural."""
+        plural, _, group = self.resource.partition(".")
+        return group, plural
+
+    @property
+    def is_exempt(self) -> bool:
+        """Whether the policy never applies here."""
+        group, plural = self.stored_as
+        excluded = {plural, "*"} & set(NEVER_BRAKED.get(group, ()))
+        own = (group, plural) == (ETCD_BRAKES.group, ETCD_BRAKES.plural)
+        return bool(excluded) or own or self.namespace == "kube-system"
+
+    @property
+    def name(self) -> str:
+        """An object name that differs for each scope."""
+        digest = hashlib.sha256(repr(tuple(asdict(self).values())).encode()).hexdigest()
+        return f"{self.stored_as[1][:40].rstrip('-')}-{digest[:6]}"
+
+    def flags(self, prefix: str = "--") -> list[str]:
+        """Return the flags of a command that select this scope, without the resource."""
+        fields = (item for item in asdict(self).items() if item[0] != "resource")
+        return [f"{prefix}{name}={value}" for name, value in fields if value]
+
+    @property
+    def command(self) -> str:
+        """The command that sets such a brake. Where nothing narrows it, a person has to name the user."""
+        return shlex.join(["etcdmaint", "brake", self.resource, *(self.flags() or ["--user=USER"])])
+
+
+@dataclass(frozen=True, slots=True)
+class Brake:
+    """One EtcdBrake. The operator has set an `automatic` one; a rescue has set one that is `after_rescue`."""
+
+    name: str
+    scope: BrakeScope
+    until: datetime
+    reason: str = ""
+    automatic: bool = False
+    after_rescue: bool = False
+
+    @classmethod
+    def of(cls, obj: Mapping[str, Any]) -> Brake:
+        """Read an object that the CRD has admitted."""
+        spec, metadata = obj["spec"], obj["metadata"]
+        fields = (spec.get(name, "") for name in ("resource", "namespace", "user", "manager"))
+        try:
+            until = datetime.fromisoformat(spec["until"]).astimezone(UTC)
+        except (ValueError, OverflowError):
+            until = datetime.fromtimestamp(0, UTC)  # before the year 1: it has no effect
+        return cls(
+            metadata["name"],
+            BrakeScope(*fields),
+            until,
+            spec.get("reason", ""),
+            automatic=_AUTOMATIC_LABEL in part_of(metadata, "labels"),
+            after_rescue=_AFTER_RESCUE_ANNOTATION in part_of(metadata, "annotations"),
+        )
+
+    @property
+    def ends(self) -> str:
+        """`until`, as Kubernetes writes times."""
+        return self.until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+    def to_wire(self) -> dict[str, Any]:
+        """Return the object as the Kubernetes API takes it."""
+        spec = {**asdict(self.scope), "until": self.ends, "reason": self.reason}
+        return {
+            "apiVersion": ETCD_BRAKES.api_version,
+            "kind": ETCD_BRAKES.kind,
+            "metadata": {
+                "name": self.name,
+                "labels": {_AUTOMATIC_LABEL: "true"} if self.automatic else {},
+                "annotations": {_AFTER_RESCUE_ANNOTATION: "true"} if self.after_rescue else {},
+            },
+            "spec": {name: value for name, value in spec.items() if value},
+        }

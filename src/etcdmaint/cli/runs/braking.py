@@ -1,0 +1,133 @@
+"""Sets a brake for a person: at once, or as the last step of a rescue."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from etcdmaint.api.brake import INSTALL_POLICY, Brake, BrakeScope
+from etcdmaint.clock import SystemClock
+from etcdmaint.compression.resources import named
+from etcdmaint.errors import InvalidInput
+from etcdmaint.kube.api_servers import served_resource
+from etcdmaint.kube.brakes import is_in_force, list_brakes, read_policy, set_after_rescue, set_brake
+from etcdmaint.kube.client import KubeApi, KubeError
+
+if TYPE_CHECKING:
+    from etcdmaint.cli.source.connection import ConnectionOptions
+    from etcdmaint.compression.resources import Keyspace
+    from etcdmaint.protection.late_brake import LateBrake
+
+# An API server notices a new policy or CRD within half a minute.
+CONFIRM_SECONDS: Final = 40.0
+
+
+@dataclass(frozen=True, slots=True)
+class BrakeRequest:
+    """A brake as flags ask for it. `prefix` is how those flags begin."""
+
+    scope: BrakeScope
+    seconds: float
+    reason: str = ""
+    prefix: str = "--"
+
+    @classmethod
+    def of(
+        cls,
+        resource: tuple[str, str],
+        narrowing: tuple[str | None, ...],
+        seconds: float,
+        prefix: str,
+    ) -> BrakeRequest:
+        """Build a request from a resource, and its namespace, user and field manager."""
+        return cls(
+            BrakeScope(named(*resource), *(each or "" for each in narrowing)),
+            seconds,
+            prefix=prefix,
+        )
+
+    def brake(self, api: KubeApi) -> Brake:
+        """Return the brake, beginning now by the API server's clock."""
+        until = api.server_now().replace(microsecond=0) + timedelta(seconds=round(self.seconds))
+        return Brake(self.scope.name, self.scope, until, self.reason)
+
+    async def check(self, api: KubeApi) -> None:
+        """Raise unless such a brake would deny something. Raises KubeError too."""
+        scope = self.scope
+        if replace(scope, namespace="").is_exempt:
+            raise InvalidInput(
+                "RESOURCE",
+                f"{scope.resource} cannot be braked, because a cluster needs them to run",
+            )
+        served = await served_resource(api, *scope.stored_as)
+        if served is None:
+            raise InvalidInput("RESOURCE", f"{scope.resource} is not served by the API server")
+        if scope.namespace and not served.namespaced:
+            raise InvalidInput(
+                f"{self.prefix}namespace", f"cannot be used: {scope.resource} are in no namespace"
+            )
+        policy = await read_policy(api)
+        if policy is None:
+            raise click.ClickException(
+                "the admission policy for brakes is not installed. While etcd takes writes, run "
+                f"`{INSTALL_POLICY}`"
+            )
+        if policy.exempts(scope):
+            raise InvalidInput(f"{self.prefix}namespace", f"no brake applies in {scope.namespace}")
+
+
+async def prepare_late_brake(
+    request: BrakeRequest, connection: ConnectionOptions, keyspace: Keyspace
+) -> tuple[LateBrake, str]:
+    """Check all that a rescue needs in order to end with this brake. Return it, and a step for the plan."""
+    from etcdmaint.cli.source.apiserver import check_etcd
+    from etcdmaint.etcd.cluster import ask_any
+    from etcdmaint.health.quota import HEADROOM_LIMIT
+    from etcdmaint.protection.late_brake import NOT_BRAKED, LateBrake, disarm_limit, read_flood_size
+
+    timeout = connection.command_timeout
+    async with connection.kubernetes.api() as api, await connection.open() as cluster:
+        await request.check(api)
+        await check_etcd(connection, cluster, api, keyspace)
+        await set_brake(api, request.brake(api), dry_run=True)
+        earlier = [
+            each
+            for each in await list_brakes(api)
+            if each.after_rescue and api.server_now() < each.until
+        ]
+        _, status = await ask_any(cluster, lambda voter: voter.status(timeout=timeout))
+        member_id = status.header.member_id
+        size = await read_flood_size(cluster, member_id, keyspace, request.scope.stored_as)
+        metrics = await cluster.metrics(member_id, timeout=timeout)
+    quota = (
+        status.db_size_quota or (metrics and metrics.quota) or connection.target.quota_bytes or 0
+    )
+    step = f"deny new {request.scope} at once"
+    limit = HEADROOM_LIMIT
+    if earlier:
+        step += (
+            f". etcd has filled up under the brake {earlier[0].name}, so it needs the usual room"
+        )
+    elif 10 * size.bytes < status.db_size_in_use:
+        step += ". They are less than a tenth of what is in use, so etcd needs the usual room"
+    elif quota > 0:
+        limit = disarm_limit(size, metrics, quota, SystemClock().now().timestamp())
+        if limit == HEADROOM_LIMIT:
+            step += ". The other clients write so much that etcd needs the usual room"
+
+    async def set_late() -> str:
+        async with connection.kubernetes.api() as api:
+            brake = replace(request.brake(api), after_rescue=True)
+            try:
+                await set_after_rescue(api, brake, SystemClock())
+                confirmed = await is_in_force(api, brake, SystemClock(), CONFIRM_SECONDS)
+            except KubeError as error:
+                return f"{NOT_BRAKED}: {error}. Run `{request.scope.command}` now."
+        if not confirmed:
+            return f"{NOT_BRAKED}: the API server does not enforce EtcdBrake {brake.name}."
+        return f"EtcdBrake {brake.name} denies new {brake.scope} until {brake.ends}."
+
+    return LateBrake(limit, set_late), step

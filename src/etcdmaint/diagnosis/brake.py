@@ -1,0 +1,65 @@
+"""Advises a brake where new objects of one resource fill etcd."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from etcdmaint.api.brake import BRAKE_POLICY, INSTALL_POLICY, WRITTEN_BY_EVERYONE, BrakeScope
+from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.diagnosis.findings import Evidence, Facts, Step
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.client import MemberClient
+
+
+async def has_brake_policy(member: MemberClient, keyspace: Keyspace) -> bool:
+    """Whether the cluster of this etcd has the admission policy for brakes. Raises EtcdError."""
+    binding = Location(
+        "admissionregistration.k8s.io", "validatingadmissionpolicybindings", "", BRAKE_POLICY
+    )
+    return bool(
+        (await member.range(keyspace.key(binding), count_only=True, serializable=True)).count
+    )
+
+
+def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
+    """Advise a brake on the cause while etcd takes writes, or say why none would help."""
+    if (scope := _scope_of(facts, cause)) is None:
+        return
+    if facts.rewriting and any(each.resource == cause.resource for each in facts.growing[:1]):
+        yield Step(
+            f"A brake does not help: {cause.resource} are updated, and it denies only new objects."
+        )
+        return
+    if not facts.brake_policy:
+        yield Step(
+            "If you cannot stop the writer, install the admission policy for brakes:",
+            INSTALL_POLICY,
+        )
+    lead = "If you cannot stop the writer, deny" if facts.brake_policy else "Then deny"
+    yield Step(f"{lead} its new objects for an hour. Nothing is deleted:", scope.command)
+
+
+def brake_in_rescue(facts: Facts, cause: Evidence, *flags: str) -> Iterator[Step]:
+    """Advise a rescue with a brake. The policy cannot be installed under NOSPACE."""
+    if facts.brake_policy and (scope := _scope_of(facts, cause)):
+        narrowing = scope.flags("--brake-") or ["--brake-user=USER"]
+        yield Step(
+            "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects:",
+            facts.command("rescue", f"--brake={scope.resource}", *narrowing, *flags),
+        )
+
+
+def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
+    is_object = not (
+        cause.resource in facts.subtrees
+        or "/" in cause.resource
+        or cause.resource.startswith(("(", "-"))
+    )
+    if facts.brake_policy is None or not is_object or cause.percent <= 50:
+        return None
+    # A writer with a slash is an owner, and that of an Event is its source.
+    has_manager = cause.resource not in WRITTEN_BY_EVERYONE and "/" not in cause.writer
+    scope = BrakeScope(cause.resource, cause.namespace, manager=cause.writer if has_manager else "")
+    return None if scope.is_exempt else scope

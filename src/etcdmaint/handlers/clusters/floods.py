@@ -1,0 +1,246 @@
+"""Tells of a flood of live objects in a protected etcd, and has it braked where that is allowed.
+
+It runs beside quota protection, whose connection and samples it uses: a brake must not wait for a compaction.
+Only the leader does this, because counting objects stalls etcd.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.objects import part_of
+from etcdmaint.api.protection import BrakeState
+from etcdmaint.api.vocabulary import Severity
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.errors import EtcdError, RPCTimeout
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
+from etcdmaint.handlers.clusters.protection import ProtectedCluster, ProtectionController
+from etcdmaint.handlers.runtime.controller import Controller, Tracked
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.kube.client import Json, KubeError
+from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
+from etcdmaint.observability import metrics
+from etcdmaint.observability.protection import show_flood
+from etcdmaint.protection import braking
+from etcdmaint.protection.flood import Flood
+from etcdmaint.protection.flood_watch import FLOODED, FloodWatch, fullest
+
+_READ_BRAKES_SECONDS: Final = 10.0
+_RETELL_SECONDS: Final = 1800.0
+# An incident ends when its resource has not flooded for this long.
+_CALM_SECONDS: Final = 3600.0
+# The age of a sample of live data that may renew a brake.
+_RECENT_SECONDS: Final = 300.0
+# Finding a user takes time, so it begins at this share of the quota, and takes these seconds of a step.
+_FIND_USER_FROM, _FIND_USER_SECONDS = 0.65, 2.0
+# A brake can lapse for half a minute. After longer, a flood with this share of its rate was not slowed.
+_LAPSE_SECONDS, _NOT_SLOWED = 60.0, 0.7
+
+
+@dataclass(slots=True, eq=False, kw_only=True)
+class WatchedStore(Tracked):
+    """An object with quota protection. `note` says what the operator does about its flood."""
+
+    watch: FloodWatch
+    brakes: AutomaticBrakes
+    began_at: float
+    note: str = ""
+    reason: str = ""
+    read_at: float = -math.inf
+    flooded_at: dict[str, float] = field(default_factory=dict)
+    """When each resource was last seen flooding, or braked."""
+    told_at: dict[str, float] = field(default_factory=dict)
+    braked: dict[BrakeScope, tuple[float, float]] = field(default_factory=dict)
+    """When each brake of this leader was set, and the rate of its flood."""
+
+
+class FloodController(Controller[WatchedStore]):
+    """Watches the protected clusters of all objects of one kind."""
+
+    polls = True
+
+    def __init__(self, deps: Dependencies, protection: ProtectionController) -> None:
+        super().__init__(deps)
+        self._protection = protection
+        self._installed = False  # another controller logs a kind that is missing
+        self.on_condition: Callable[[str], None] = lambda uid: None
+
+    def track(self, ref: ObjectRef, obj: Json) -> WatchedStore:
+        """Nothing is read yet."""
+        deps = self._deps
+        watch, brakes = FloodWatch(deps.clock), AutomaticBrakes(deps, ref)
+        return WatchedStore(ref, obj, watch=watch, brakes=brakes, began_at=deps.clock.monotonic())
+
+    def condition_of(self, uid: str) -> Condition | None:
+        """Return the condition Protected: that of quota protection, with what is known of a flood."""
+        protected, it = self._protection.condition_of(uid), self._tracked.get(uid)
+        if protected is None or it is None:
+            return protected
+        if flooded := it.watch.condition:
+            return replace(flooded, message=f"{flooded.message} {it.note}".rstrip())
+        if protected.status and (brakes := it.brakes.in_force):
+            denied = " ".join(f"An EtcdBrake denies new {brake.scope}." for brake in brakes[:5])
+            return Condition(True, "Braked", f"{denied} {protected.message}")
+        return protected
+
+    async def reconcile(self, it: WatchedStore) -> float | None:
+        """Look for a flood, tell of it, and look after the brakes."""
+        protected = self._protection.protected(it.ref.uid)
+        if protected is None or protected.etcd.client is None or protected.etcd.target is None:
+            it.watch.forget()
+            self._note_reason(it)
+            return _READ_BRAKES_SECONDS
+        keyspace = Keyspace(protected.etcd.target.kubernetes_prefix.encode())
+        try:
+            await self._step(it, protected, protected.etcd.client, keyspace)
+        except TimeoutError:
+            raise RPCTimeout("etcd took too long to show what fills it") from None
+        finally:
+            self._tell(it)
+        pause = min(it.watch.pause, protected.protector.pause)
+        return min(pause, _READ_BRAKES_SECONDS) if it.brakes.records else pause
+
+    async def _step(
+        self,
+        it: WatchedStore,
+        protected: ProtectedCluster,
+        cluster: ClusterClient,
+        keyspace: Keyspace,
+    ) -> None:
+        sampler = protected.protector.sampler
+        member_id, in_use, quota = fullest(sampler.sizes)
+        await it.watch.step(cluster, keyspace, sampler.sizes)
+        flood, now = it.watch.flood, self._deps.clock.monotonic()
+        held = [each.resource for each in it.brakes.records if each.state is BrakeState.IN_FORCE]
+        it.flooded_at |= dict.fromkeys([*held, flood.source.resource] if flood else held, now)
+        if sampler.alarms or not quota:
+            return
+        has_brakes = (
+            it.brakes.brakes or it.brakes.records or part_of(it.obj, "status").get("brakes")
+        )
+        if (flood or has_brakes) and now - it.read_at >= _READ_BRAKES_SECONDS:
+            await it.brakes.read(cluster.client(member_id), keyspace)
+            it.read_at = now
+            needed = in_use >= braking.RENEW_FROM * quota
+            if needed and it.brakes.records:
+                needed = await self._is_needed(it, cluster, keyspace, quota)
+            await it.brakes.maintain(needed=needed, calm=self._calm_resources(it))
+        if flood is not None:
+            await self._consider_brake(it, flood, cluster, keyspace, member_id)
+
+    async def _is_needed(
+        self, it: WatchedStore, cluster: ClusterClient, keyspace: Keyspace, quota: int
+    ) -> bool:
+        try:
+            live = await it.watch.measure(cluster, keyspace, within=_RECENT_SECONDS)
+        except (EtcdError, TimeoutError):
+            return True  # an etcd that is too busy to be sampled is no reason to let the flood in
+        return live >= braking.RENEW_FROM * quota
+
+    def _calm_resources(self, it: WatchedStore) -> list[str]:
+        since = self._deps.clock.monotonic() - _CALM_SECONDS
+        resources = (record.resource for record in it.brakes.records)
+        return [each for each in resources if it.flooded_at.get(each, it.began_at) < since]
+
+    async def _consider_brake(
+        self,
+        it: WatchedStore,
+        flood: Flood,
+        cluster: ClusterClient,
+        keyspace: Keyspace,
+        member_id: int,
+    ) -> None:
+        brakes, source = it.brakes, flood.source
+        if not (brakes.is_own_etcd and source.is_object) or source.scope.is_exempt:
+            it.note = ""
+            return
+        it.note = brakes.obstacle(source)
+        if it.note:
+            return
+        it.note = f"The operator sets a brake itself from {round(100 * braking.BRAKE_FROM)} % on."
+        if flood.live < _FIND_USER_FROM * flood.quota or not it.watch.is_growing:
+            return
+        try:
+            scope = await brakes.find_scope(source, _FIND_USER_SECONDS)
+        except KubeError as error:
+            it.note = f"The operator sets no brake, because it cannot find the user: {error}."
+            return
+        if scope is None:
+            it.note = "The operator sets no brake, because no single user is seen creating them."
+        elif any(brake.scope == scope for brake in brakes.in_force):
+            it.note = f"The brake on {scope} does not stop them."
+            await self._withdraw_if_useless(it, scope, flood)
+        elif braking.is_due(flood):
+            await it.watch.confirm(cluster, keyspace, member_id)
+            # A person may have lifted a brake since the last reading.
+            await brakes.read(cluster.client(member_id), keyspace)
+            await brakes.maintain(needed=True, calm=[])
+            confirmed = it.watch.flood
+            if (
+                confirmed
+                and confirmed.source == source
+                and braking.is_due(confirmed)
+                and not brakes.obstacle(source)
+            ):
+                self._deps.leadership.assert_held()
+                self._tell(it)
+                await brakes.set(scope)
+                it.braked[scope] = self._deps.clock.monotonic(), flood.rate
+                it.watch.forget()
+
+    async def _withdraw_if_useless(self, it: WatchedStore, scope: BrakeScope, flood: Flood) -> None:
+        """Only a user is a guess. A namespace and a field manager are read from the stored objects."""
+        set_at, rate = it.braked.get(scope, (math.inf, 0.0))
+        lasted = self._deps.clock.monotonic() - set_at > _LAPSE_SECONDS
+        if scope.user and lasted and flood.rate > _NOT_SLOWED * rate:
+            await it.brakes.withdraw(scope)
+            it.read_at = -math.inf
+
+    def _tell(self, it: WatchedStore) -> None:
+        flood, now = it.watch.flood, self._deps.clock.monotonic()
+        if flood and now - it.told_at.get(flood.source.resource, -math.inf) >= _RETELL_SECONDS:
+            it.told_at[flood.source.resource] = now
+            message = f"{flood.describe()} {it.note}".rstrip()
+            self._deps.events.post(it.ref, Severity.WARNING, FLOODED, message)
+        self._note_reason(it)
+
+    def _note_reason(self, it: WatchedStore) -> None:
+        """Have the status written at once if more than the figures have changed."""
+        condition = self.condition_of(it.ref.uid)
+        reason = f"{condition.reason} {it.note}" if it.watch.flood and condition else ""
+        reason += "".join(sorted(str(brake.scope) for brake in it.brakes.in_force))
+        if reason != it.reason:
+            it.reason = reason
+            self.on_condition(it.ref.uid)
+
+    def show_metrics(self) -> None:
+        """Each flood, and each brake that is in force."""
+        for it in self:
+            show_flood(it.watch.flood, self._deps.clock.now(), *it.ref.key)
+            by_end = sorted(it.brakes.in_force, key=lambda brake: brake.until)
+            for (scope, _), brake in {
+                (each.scope, each.automatic): each for each in by_end
+            }.items():
+                labels = scope.resource, scope.namespace, scope.user, scope.manager
+                metrics.BRAKE_END.show(
+                    brake.until, *it.ref.key, *labels, str(brake.automatic).lower()
+                )
+
+
+class ConnectionFloods(FloodController):
+    """For EtcdConnections."""
+
+    resource = ETCD_CONNECTIONS
+
+
+class ClusterFloods(FloodController):
+    """For EtcdClusters, which are told of and never braked."""
+
+    resource = ETCD_CLUSTERS

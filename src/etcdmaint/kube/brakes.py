@@ -1,0 +1,137 @@
+"""Reads the brake policy, and sets, confirms and lifts EtcdBrakes. All of it raises KubeError."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from etcdmaint.api.brake import BRAKE_POLICY, ETCD_BRAKES, Brake, BrakeScope
+from etcdmaint.api.names import Resource
+from etcdmaint.api.objects import part_of
+from etcdmaint.clock import Clock
+from etcdmaint.kube.client import Conflict, Forbidden, KubeApi, KubeError, NotFound, Unavailable
+from etcdmaint.kube.resources import ObjectRef
+
+_POLICIES, _BINDINGS = (
+    Resource("admissionregistration.k8s.io", "v1", plural, kind, namespaced=False)
+    for plural, kind in (
+        ("validatingadmissionpolicies", "ValidatingAdmissionPolicy"),
+        ("validatingadmissionpolicybindings", "ValidatingAdmissionPolicyBinding"),
+    )
+)
+_RESOURCES_ANNOTATION: Final = "etcdmaint.io/automatic-resources"
+_SECONDS_ANNOTATION: Final = "etcdmaint.io/automatic-seconds"
+_POLL_SECONDS: Final = 0.1
+# When NOSPACE goes, all clients retry at once, and the API server may turn a request away.
+_AFTER_RESCUE_SECONDS: Final = 15.0
+
+
+@dataclass(frozen=True, slots=True)
+class BrakePolicy:
+    """What the installed policy says. The operator may brake the `automatic` resources, for `seconds`."""
+
+    exempt_namespaces: frozenset[str] = frozenset()
+    automatic: frozenset[str] = frozenset()
+    seconds: int = 0
+
+    def exempts(self, scope: BrakeScope) -> bool:
+        """Whether a brake of this scope would deny nothing."""
+        return scope.is_exempt or scope.namespace in self.exempt_namespaces
+
+
+async def read_policy(api: KubeApi) -> BrakePolicy | None:
+    """Read the admission policy. None if it is missing, or has no binding that denies."""
+    try:
+        policy = await api.get(_POLICIES, "", BRAKE_POLICY)
+        binding = await api.get(_BINDINGS, "", BRAKE_POLICY)
+    except NotFound:
+        return None
+    if "Deny" not in part_of(binding, "spec").get("validationActions", ()):
+        return None
+    selector = part_of(policy, "spec", "matchConstraints", "namespaceSelector")
+    exclusions = (
+        each for each in selector.get("matchExpressions", ()) if each["operator"] == "NotIn"
+    )
+    annotations = part_of(policy, "metadata", "annotations")
+    seconds = annotations.get(_SECONDS_ANNOTATION, "")
+    listed = annotations.get(_RESOURCES_ANNOTATION, "") if seconds.isdecimal() else ""
+    return BrakePolicy(
+        frozenset(name for each in exclusions for name in each["values"]),
+        frozenset(filter(None, listed.split(","))),
+        int(seconds) if listed else 0,
+    )
+
+
+async def list_brakes(api: KubeApi) -> list[Brake]:
+    """Return all brakes, also those that have ended."""
+    try:
+        return [Brake.of(obj) for obj in await api.list(ETCD_BRAKES)]
+    except NotFound:
+        return []
+
+
+async def set_brake(api: KubeApi, brake: Brake, *, dry_run: bool = False) -> None:
+    """Create a brake. One that a person has set with the same scope is replaced."""
+    if brake.automatic:
+        await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=dry_run)
+        return
+    try:
+        await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=dry_run)
+    except KubeError as error:
+        if not (isinstance(error, Conflict) or _is_denial_by(brake, error)):
+            raise
+        if not dry_run:
+            stored = await api.get(ETCD_BRAKES, "", brake.name)
+            body = brake.to_wire()
+            for part in ("labels", "annotations"):
+                body["metadata"][part] |= part_of(stored, "metadata", part)
+            body["metadata"]["resourceVersion"] = stored["metadata"]["resourceVersion"]
+            await api.replace(ETCD_BRAKES, "", body)
+
+
+async def set_after_rescue(api: KubeApi, brake: Brake, clock: Clock) -> None:
+    """Set a brake while the API server is recovering, and ask again for some seconds if it does not answer."""
+    deadline = clock.monotonic() + _AFTER_RESCUE_SECONDS
+    while True:
+        try:
+            return await set_brake(api, brake)
+        except Conflict:
+            return None  # the answer to an earlier attempt was lost
+        except Unavailable:
+            if clock.monotonic() > deadline:
+                raise
+        await clock.sleep(_POLL_SECONDS)
+
+
+async def is_in_force(api: KubeApi, brake: Brake, clock: Clock, seconds: float) -> bool:
+    """Whether the API server enforces a brake within so many seconds.
+
+    The policy denies a dry run that creates the brake once more. That needs no right to the braked resource.
+    """
+    deadline = clock.monotonic() + seconds
+    while True:
+        try:
+            await api.create(ETCD_BRAKES, "", brake.to_wire(), dry_run=True)
+        except (Conflict, Forbidden, Unavailable) as error:
+            if _is_denial_by(brake, error):
+                return True
+        if clock.monotonic() >= deadline:
+            return False
+        await clock.sleep(_POLL_SECONDS)
+
+
+def _is_denial_by(brake: Brake, error: KubeError) -> bool:
+    return (
+        isinstance(error, Forbidden)
+        and f"Policy '{BRAKE_POLICY}'" in str(error)
+        and brake.name in str(error)
+    )
+
+
+async def lift_brake(api: KubeApi, name: str) -> bool:
+    """Delete a brake, which also works under NOSPACE. False if it was gone already."""
+    try:
+        await api.delete(ObjectRef(ETCD_BRAKES, "", name))
+    except NotFound:
+        return False
+    return True

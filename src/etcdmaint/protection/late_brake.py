@@ -1,0 +1,94 @@
+"""Lets a rescue end although live data leaves the file above 90 % of the quota.
+
+No brake can be created under NOSPACE. So the alarm is disarmed with less room than usual, and the flood is
+braked at once. The room has to hold ten minutes of all other writes, and a compaction.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from fractions import Fraction
+from statistics import fmean
+from typing import Final
+
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.types import prefix_end
+from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.room import ValueSizes, copied_by_compaction
+from etcdmaint.storage.usage import file_bytes
+
+NOT_BRAKED: Final = "The flood is not braked"
+"""How `LateBrake.set` begins its answer if it has failed."""
+
+_OTHER_WRITES_SECONDS: Final = 600
+# Shares of the quota for those writes: the least, and what is assumed where they are not known.
+_LEAST_ROOM, _ASSUMED_ROOM = 0.01, 0.05
+# The bytes of another write are a small difference of large numbers, so they are kept within these.
+_SMALLEST_WRITE, _LARGEST_WRITE = 300, 10_000
+_SAMPLED_VALUES: Final = 12
+_TIMEOUT_SECONDS: Final = 30.0
+
+
+@dataclass(frozen=True, slots=True)
+class LateBrake:
+    """NOSPACE may be disarmed with files of up to `limit` of the quota. `set` is awaited right after that.
+
+    It returns sentences that say what became of the brake, and raises nothing.
+    """
+
+    limit: Fraction
+    set: Callable[[], Awaitable[str]]
+
+
+@dataclass(frozen=True, slots=True)
+class FloodSize:
+    """How many `objects` a resource has, their mean `size` as stored, and the number of Leases beside it."""
+
+    objects: int
+    size: float
+    leases: int
+
+    @property
+    def bytes(self) -> int:
+        """What the objects take in the file."""
+        return self.objects * file_bytes(round(self.size))
+
+
+async def read_flood_size(
+    cluster: ClusterClient, member_id: int, keyspace: Keyspace, resource: tuple[str, str]
+) -> FloodSize:
+    """Count a resource, and the Leases. Raises EtcdError, and InvalidInput for an unknown resource."""
+    member = cluster.client(member_id)
+    prefix, leases = keyspace.prefix(*resource), keyspace.prefix("coordination.k8s.io", "leases")
+    first = await member.range(
+        prefix, prefix_end(prefix), limit=_SAMPLED_VALUES, timeout=_TIMEOUT_SECONDS
+    )
+    renewed = await member.range(
+        leases, prefix_end(leases), count_only=True, timeout=_TIMEOUT_SECONDS
+    )
+    size = fmean([len(entry.key) + len(entry.value) for entry in first.kvs] or [0])
+    return FloodSize(first.count, size, renewed.count)
+
+
+def disarm_limit(
+    flood: FloodSize, metrics: MemberMetrics | None, quota: int, now: float
+) -> Fraction:
+    """Return the share of the quota up to which NOSPACE may be disarmed, if the flood is braked at once.
+
+    The other writes are the member's average since it started, without the flood's. `now` is Unix time.
+    """
+    others = _ASSUMED_ROOM * quota
+    if metrics and metrics.process_start and (puts := (metrics.puts or 0) - flood.objects) > 0:
+        size = ((metrics.put_bytes or 0) - flood.objects * flood.size) / puts
+        each = file_bytes(round(min(max(size, _SMALLEST_WRITE), _LARGEST_WRITE)))
+        uptime = max(now - metrics.process_start, 1.0)
+        average = puts * each * _OTHER_WRITES_SECONDS / uptime
+        # The average of a young member is mostly the burst with which its clients start.
+        others = max(_LEAST_ROOM * quota, min(average, max(others, puts * each)))
+    # Each Lease, and about as many other objects, have their last revision between the flood's values.
+    beside = ValueSizes.of([(file_bytes(round(flood.size)), flood.objects)])
+    need = round(others) + copied_by_compaction(beside, 2 * flood.leases)
+    return max(HEADROOM_LIMIT, Fraction(1000 * (quota - need) // quota, 1000))

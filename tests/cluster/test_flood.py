@@ -1,0 +1,121 @@
+"""The operator tells of a flood in its own cluster's etcd, and brakes it where the chart allows that."""
+
+import base64
+import os
+
+import pytest
+
+from tests.cluster.flooding import BRAKES, PATHS, REPORTS, Scene, body_of, repeating
+from tests.cluster.operators import until
+from tests.etcd.protecting import is_full
+
+pytestmark = pytest.mark.cluster
+
+QUOTA = 32 << 20
+
+
+def scope_of(brake):
+    return {name: value for name, value in brake["spec"].items() if name not in ("until", "reason")}
+
+
+def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_once_lifted(tmp_path):
+    values = f"--set=brake.resources={{{REPORTS}}}", "--set=brake.duration=1m"
+    with Scene(tmp_path, QUOTA, *values) as scene:
+        scene.protect()
+        scanner, shop = scene.scanner, scene.shop
+        with scene.operator() as operator:
+            scene.wait_protected()
+            # A rollout to half of the quota, beside history that takes it above the threshold.
+            scene.fill(0.45)
+            churn = PATHS["configmaps"].format("shop")
+            shop.send("POST", churn, body_of("configmaps", "shop", 10, name="churn"))
+            while scene.in_use() < 0.70:
+                shop.send(
+                    "PUT", f"{churn}/churn", body_of("configmaps", "shop", 200_000, name="churn")
+                )
+            with repeating(lambda: scanner.create(REPORTS, size=16_000), 12):
+                told = scene.wait_protected("LiveDataGrows")
+                until(
+                    lambda: scene.in_use() > 0.78 or scanner.answers[201] > 1000, "history counts"
+                )
+            assert scene.brakes() == []
+            assert f"`etcdmaint brake {REPORTS} --namespace=scanner --manager=scanner`" in told
+            assert "Compaction does not help" in scene.events("LiveDataGrows")[0]
+            assert (
+                f'object_namespace="scanner",resource="{REPORTS}",writer="scanner"'
+                in operator.metrics()
+            )
+
+            scene.etcd.etcdctl(
+                "compact", "--physical", str(scene.etcd.members[0].status().revision)
+            )
+            scene.etcd.etcdctl("defrag")
+            with (
+                repeating(lambda: scanner.create(REPORTS, size=16_000), 25),
+                repeating(lambda: shop.create(REPORTS, "shop"), 2),
+            ):
+                scene.wait_protected("Braked")
+                until(lambda: scanner.answers[403], "the flood is denied")
+            (first,) = scene.brakes()
+            assert scope_of(first) == {
+                "resource": REPORTS,
+                "namespace": "scanner",
+                "manager": "scanner",
+            }
+            assert 0.7 < scene.in_use() < 0.88
+            assert set(shop.answers) == {200, 201}
+            assert 'etcdmaint_brake_end_timestamp_seconds{automatic="true"' in operator.metrics()
+
+            def renewed():
+                return [
+                    each["spec"]["until"] > first["spec"]["until"] for each in scene.brakes()
+                ] == [True]
+
+            until(renewed, "the brake is renewed")
+            assert operator.complaints() == []
+        scene.plane.api.request("DELETE", BRAKES)
+        with scene.operator(), repeating(lambda: scanner.create(REPORTS, size=16_000), 8):
+            until(
+                lambda: "A person has lifted" in scene.protected()["message"],
+                "the flood is told of",
+            )
+            assert scene.brakes() == []
+            assert [each["state"] for each in scene.connection()["status"]["brakes"]] == ["Lifted"]
+
+
+def test_a_full_etcd_is_rescued_with_a_brake_on_the_one_user_who_floods_encrypted_secrets(tmp_path):
+    key = {"name": "a", "secret": base64.b64encode(os.urandom(32)).decode()}
+    keys = tmp_path / "keys.yaml"
+    keys.write_text(
+        "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"
+        f"resources: [{{resources: [secrets], providers: [{{aescbc: {{keys: [{key}]}}}}]}}]\n"
+    )
+    with Scene(tmp_path, QUOTA, "--set=brake.resources={secrets}", encryption_config=keys) as scene:
+        scene.protect()
+        with scene.operator():
+            scene.wait_protected()
+        scene.fill(0.75, "secrets")
+        scene.etcd.etcdctl("defrag")
+        churn = PATHS["configmaps"].format("shop")
+        scene.shop.send("POST", churn, body_of("configmaps", "shop", 10, name="churn"))
+        for _ in range(15):
+            scene.shop.send(
+                "PUT", f"{churn}/churn", body_of("configmaps", "shop", 100_000, name="churn")
+            )
+        scene.fill(1.0, "secrets")
+        assert is_full(scene.etcd)
+        # As people do. The member no longer knows that burst of history as its usual writes.
+        scene.etcd.members[0].kill()
+        scene.etcd.members[0].start()
+
+        with scene.operator(), repeating(lambda: scene.scanner.create("secrets", size=16_000), 40):
+            until(lambda: scene.scanner.answers[403], "the flood is denied")
+            assert scene.shop.create("secrets") == 201
+            (incident,) = until(
+                lambda: [each for each in scene.events("NoSpace") if "Rescued" in each], "told"
+            )
+        assert [scope_of(each) for each in scene.brakes()] == [
+            {"resource": "secrets", "namespace": "scanner", "user": "scanner"}
+        ]
+        assert "denies new secrets in namespace scanner by user scanner" in incident
+        assert scene.etcd.members[0].status().db_size > 0.9 * QUOTA
