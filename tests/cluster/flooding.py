@@ -206,6 +206,12 @@ class Scene(contextlib.ExitStack):
         """The share of the quota that is in use."""
         return self.etcd.members[0].status().db_size_in_use / self.quota
 
+    def fill_quickly(self, share):
+        """Take up room with another client's large objects, and leave no free pages."""
+        for _ in range(round((share - self.in_use()) * self.quota / 205_000)):
+            assert self.shop.create("configmaps", "shop", 200_000) == 201
+        self.etcd.etcdctl("defrag")
+
     def fill(self, share, resource=REPORTS, size=16_000):
         """Create objects until so much is in use, or one is refused."""
         while self.in_use() < share:

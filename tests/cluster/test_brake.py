@@ -197,8 +197,7 @@ def test_a_rescue_with_a_brake_ends_above_90_percent_but_only_once(cluster, comm
             body = body_of("configmaps", "shop", 100_000, name="churn")
             scene.shop.send("PUT", PATHS["configmaps"].format("shop") + "/churn", body)
 
-    scene.fill(0.75)
-    etcd.etcdctl("defrag")
+    scene.fill_quickly(0.78)
     scene.fill(0.915)
     fill_with_history()
     assert (

@@ -25,8 +25,8 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
         scanner, shop = scene.scanner, scene.shop
         with scene.operator() as operator:
             scene.wait_protected()
-            # A rollout to half of the quota, beside history that takes it above the threshold.
-            scene.fill(0.45)
+            # A rollout to three fifths of the quota, beside history that takes it above the threshold.
+            scene.fill_quickly(0.48)
             churn = PATHS["configmaps"].format("shop")
             shop.send("POST", churn, body_of("configmaps", "shop", 10, name="churn"))
             while scene.in_use() < 0.70:
@@ -35,9 +35,8 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
                 )
             with repeating(lambda: scanner.create(REPORTS, size=16_000), 12):
                 told = scene.wait_protected("LiveDataGrows")
-                until(
-                    lambda: scene.in_use() > 0.78 or scanner.answers[201] > 1000, "history counts"
-                )
+                until(lambda: scanner.answers[201] > 180, "history counts")
+            assert scene.in_use() > 0.75
             assert scene.brakes() == []
             assert f"`etcdmaint brake {REPORTS} --namespace=scanner --manager=scanner`" in told
             assert "Compaction does not help" in scene.events("LiveDataGrows")[0]
@@ -76,7 +75,7 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
         scene.plane.api.request("DELETE", BRAKES)
         with scene.operator(), repeating(lambda: scanner.create(REPORTS, size=16_000), 8):
             until(
-                lambda: "A person has lifted" in scene.protected()["message"],
+                lambda: "A person has lifted" in scene.protected().get("message", ""),
                 "the flood is told of",
             )
             assert scene.brakes() == []
@@ -94,7 +93,8 @@ def test_a_full_etcd_is_rescued_with_a_brake_on_the_one_user_who_floods_encrypte
         scene.protect()
         with scene.operator():
             scene.wait_protected()
-        scene.fill(0.75, "secrets")
+        scene.fill_quickly(0.7)
+        scene.fill(0.82, "secrets")
         scene.etcd.etcdctl("defrag")
         churn = PATHS["configmaps"].format("shop")
         scene.shop.send("POST", churn, body_of("configmaps", "shop", 10, name="churn"))

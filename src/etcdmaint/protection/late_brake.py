@@ -12,6 +12,7 @@ from fractions import Fraction
 from statistics import fmean
 from typing import Final
 
+from etcdmaint.api.brake import BrakeScope
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -58,11 +59,14 @@ class FloodSize:
 
 
 async def read_flood_size(
-    cluster: ClusterClient, member_id: int, keyspace: Keyspace, resource: tuple[str, str]
+    cluster: ClusterClient, member_id: int, keyspace: Keyspace, scope: BrakeScope
 ) -> FloodSize:
-    """Count a resource, and the Leases. Raises EtcdError, and InvalidInput for an unknown resource."""
+    """Count the objects of a scope's resource and namespace, and the Leases. Raises EtcdmaintError."""
     member = cluster.client(member_id)
-    prefix, leases = keyspace.prefix(*resource), keyspace.prefix("coordination.k8s.io", "leases")
+    prefix = keyspace.prefix(*scope.stored_as) + (
+        f"{scope.namespace}/".encode() if scope.namespace else b""
+    )
+    leases = keyspace.prefix("coordination.k8s.io", "leases")
     first = await member.range(
         prefix, prefix_end(prefix), limit=_SAMPLED_VALUES, timeout=_TIMEOUT_SECONDS
     )

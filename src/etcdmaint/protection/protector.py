@@ -39,7 +39,7 @@ from etcdmaint.protection.growth import Retention
 from etcdmaint.protection.healer import Healer
 from etcdmaint.protection.incidents import RESCUED, SERIES_GAP, describe, news_in, with_incident
 from etcdmaint.protection.late_brake import LateBrake
-from etcdmaint.protection.obstacles import LiveSize, Obstacles
+from etcdmaint.protection.obstacles import Obstacles
 from etcdmaint.protection.prevention import Prevention
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.target import Target
@@ -56,7 +56,7 @@ _COMPACTED = "Compacted history ahead of the regular compaction."
 FindCause = Callable[[MemberClient, str], Awaitable[IncidentCause | None]]
 """Names who wrote most of late, given the storage prefix. Returns within two seconds, and never raises."""
 FindBrake = Callable[
-    [ClusterClient, Keyspace, Mapping[int, MemberSizes], LiveSize], Awaitable[LateBrake | None]
+    [ClusterClient, Keyspace, Mapping[int, MemberSizes]], Awaitable[LateBrake | None]
 ]
 """Under NOSPACE: returns the brake with which a rescue is to end, if one is allowed. It never raises."""
 
@@ -363,9 +363,8 @@ class Protector:
         """Ask once in an outage, before the rescue drops the revisions that show its cause."""
         if self._find_brake is None:
             return None
-        live = partial(self._prevention.contents.live_bytes_since, cluster, target, self._full_at)
         keyspace = Keyspace(target.kubernetes_prefix.encode())
-        return await self._find_brake(cluster, keyspace, self.sampler.sizes, live)
+        return await self._find_brake(cluster, keyspace, self.sampler.sizes)
 
     def _note(
         self,

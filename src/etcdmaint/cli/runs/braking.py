@@ -100,7 +100,7 @@ async def prepare_late_brake(
         ]
         _, status = await ask_any(cluster, lambda voter: voter.status(timeout=timeout))
         member_id = status.header.member_id
-        size = await read_flood_size(cluster, member_id, keyspace, request.scope.stored_as)
+        size = await read_flood_size(cluster, member_id, keyspace, request.scope)
         metrics = await cluster.metrics(member_id, timeout=timeout)
     quota = (
         status.db_size_quota or (metrics and metrics.quota) or connection.target.quota_bytes or 0

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -40,6 +40,7 @@ from etcdmaint.protection import braking
 from etcdmaint.protection.flood import Source, source_of
 from etcdmaint.protection.flood_watch import changes_by_prefix, fullest, read_changes
 from etcdmaint.protection.late_brake import NOT_BRAKED, LateBrake, disarm_limit, read_flood_size
+from etcdmaint.storage.value_sizes import ValueSizeSampler
 
 log = logging.getLogger(__name__)
 
@@ -225,7 +226,6 @@ class AutomaticBrakes:
         cluster: ClusterClient,
         keyspace: Keyspace,
         sizes: Mapping[int, MemberSizes],
-        live: Callable[[], Awaitable[int]],
     ) -> LateBrake | None:
         """Under NOSPACE: return the brake that a rescue is to set, if a listed resource is the cause."""
         member_id, _, quota = fullest(sizes)
@@ -236,7 +236,7 @@ class AutomaticBrakes:
             if not (quota and self.policy and self.policy.automatic):
                 return None
             async with asyncio.timeout(_SEARCH_SECONDS):
-                return await self._find_late(cluster, member_id, keyspace, quota, live)
+                return await self._find_late(cluster, member_id, keyspace, quota)
         except (EtcdmaintError, TimeoutError) as error:
             log.warning(
                 "the rescue sets no brake", extra={"error": str(error) or "no answer in time"}
@@ -249,7 +249,6 @@ class AutomaticBrakes:
         member_id: int,
         keyspace: Keyspace,
         quota: int,
-        live: Callable[[], Awaitable[int]],
     ) -> LateBrake | None:
         assert self.policy is not None
         api = self._deps.api
@@ -264,8 +263,11 @@ class AutomaticBrakes:
             raise _NoLateBrake(why)
         if any(each.after_rescue for each in self.in_force):
             raise _NoLateBrake("etcd has filled up under the brake of an earlier rescue")
-        size = await read_flood_size(cluster, member_id, keyspace, source.scope.stored_as)
-        if size.bytes < _OF_QUOTA * quota or await live() < braking.BRAKE_FROM * quota:
+        size = await read_flood_size(cluster, member_id, keyspace, source.scope)
+        if size.bytes < _OF_QUOTA * quota:
+            return None
+        live = await ValueSizeSampler(self._deps.clock).read(cluster, keyspace)
+        if live.bytes < braking.BRAKE_FROM * quota:
             return None
         if (scope := await self.find_scope(source, _FIND_USER_SECONDS)) is None:
             raise _NoLateBrake(f"no single user is seen creating {source.resource}")
