@@ -75,19 +75,19 @@ def serves_nothing(error: EtcdError, *, leaderless: bool = False) -> Finding | N
         return None
     missing = [each for each in faults if each not in hanging]
     verb = "accepts connections and serves" if len(hanging) == 1 else "accept connections and serve"
-    summary = (
-        f"{_addresses(hanging)} {verb} nothing, as a member does that starts without a majority."
-    )
+    lost = leaderless or 2 * len(_with(faults, Unreachable.REFUSED)) >= len(faults)
+    sign = ", as a member does that starts without a majority" if lost else ""
+    summary = f"{_addresses(hanging)} {verb} nothing{sign}."
     if leaderless:
         summary += " Its metrics say that it has no leader."
     if missing:
         summary = f"{_addresses(missing)} cannot be reached from here. {summary}"
-    lost = leaderless or 2 * len(_with(faults, Unreachable.REFUSED)) >= len(faults)
     if not leaderless:
         summary += (
             " If these are all the members, etcd has no majority."
             if lost
-            else " A member that hangs, or is still starting, looks the same."
+            else " The cause is not known. A member does that if it is at its limit of open files, hangs, is "
+            "still starting, or has started without a majority."
         )
     steps = (
         Step(

@@ -295,5 +295,8 @@ def test_members_that_advertise_the_address_of_another() -> None:
 @pytest.mark.parametrize("leaderless", [False, True])
 def test_a_member_that_serves_nothing_may_have_no_file_left(leaderless: bool) -> None:
     hanging = RPCTimeout("no answer", endpoint="http://a:2379")
-    first = not_connected(hanging, leaderless=leaderless).steps[0]
+    finding = not_connected(hanging, leaderless=leaderless)
+    assert ("majority" in finding.summary.split(". ")[0]) is leaderless
+    assert ("limit of open files" in finding.summary) is not leaderless
+    first = finding.steps[0]
     assert ("limit of open files" in first.text) is not leaderless
