@@ -110,7 +110,7 @@ def leader(survey: Survey) -> Check:
     if any(seen.voices()):
         for _, why in leadership_objections(seen):
             return CheckName.LEADER.failed(why)
-    return CheckName.LEADER.unless_missing(survey.silent, f"{seen.name(seen.leader)} leads")
+    return CheckName.LEADER.unless_missing(survey.unmeasured, f"{seen.name(seen.leader)} leads")
 
 
 def raft_lag(survey: Survey) -> Check:
@@ -124,7 +124,7 @@ def raft_lag(survey: Survey) -> Check:
     if behind := behind or list(_stuck(survey)):
         return CheckName.RAFT_LAG.failed("; ".join(behind))
     fine = f"no member is more than {START_LAG} raft entries behind"
-    return CheckName.RAFT_LAG.unless_missing(survey.silent, fine)
+    return CheckName.RAFT_LAG.unless_missing(survey.unmeasured, fine)
 
 
 def _stuck(survey: Survey) -> Iterator[str]:
@@ -151,5 +151,5 @@ def space(survey: Survey) -> Check:
     if unknown:
         return check.not_checked(f"the quota of {', '.join(unknown)} is not known")
     return check.unless_missing(
-        survey.silent, f"no file is above {NEARLY_FULL * 100}% of its quota"
+        survey.unmeasured, f"no file is above {NEARLY_FULL * 100}% of its quota"
     )

@@ -20,7 +20,7 @@ _STALLED_SECONDS = 4000.0
 def same_quota(survey: Survey) -> Check:
     """All members have the same quota: the smallest one stops the writes of all."""
     check = CheckName.SAME_QUOTA
-    if len(survey.observation.members) > 1:
+    if len(survey.measurable) > 1:
         # One quota that the user gave for all does not show that they are the same.
         survey = replace(survey, quota_bytes=None)
     quotas = {name: survey.quota(member_id) for member_id, name, _ in survey.answers()}
@@ -32,7 +32,7 @@ def same_quota(survey: Survey) -> Check:
         return check.failed(f"the quotas differ: {told}")
     if unknown := [name for name in quotas if name not in known]:
         return check.not_checked(f"the quota of {', '.join(unknown)} is not known")
-    return check.unless_missing(survey.silent, told)
+    return check.unless_missing(survey.unmeasured, told)
 
 
 def same_release(survey: Survey) -> Check:
@@ -45,7 +45,7 @@ def same_release(survey: Survey) -> Check:
         return check.failed(f"the releases differ: {told}", urgent=len(lines) > 1)
     if any(status.downgrade_enabled for _, _, status in survey.answers()):
         return check.failed(f"a downgrade was enabled and has not ended: {told}", urgent=False)
-    return check.unless_missing(survey.silent, told)
+    return check.unless_missing(survey.unmeasured, told)
 
 
 def known_defects(survey: Survey) -> Check:
@@ -60,7 +60,7 @@ def known_defects(survey: Survey) -> Check:
         return check.failed(". ".join(losses + [text for _, text in found]), urgent=urgent)
     if not all(map(parse_version, releases)):
         return check.not_checked("a member's release has no version number")
-    return check.unless_missing(survey.silent, f"none is listed for {', '.join(releases)}")
+    return check.unless_missing(survey.unmeasured, f"none is listed for {', '.join(releases)}")
 
 
 def compaction(survey: Survey) -> Check:

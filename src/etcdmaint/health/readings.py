@@ -34,8 +34,8 @@ class Readings:
 
 
 def readings(survey: Survey) -> Iterator[Readings]:
-    """Yield those of every member, by name."""
-    for member in sorted(survey.observation.members, key=str):
+    """Yield those of every measurable member, by name."""
+    for member in sorted(survey.measurable, key=str):
         now = survey.latest.members.get(member.id) or MemberMetrics()
         before, seconds = (
             survey.earlier.members.get(member.id),

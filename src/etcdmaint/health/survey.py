@@ -62,6 +62,16 @@ class Survey:
         seen = self.observation
         return [member for member in seen.members if seen.status(member.id) is None]
 
+    @property
+    def measurable(self) -> list[Member]:
+        """All members but learners that have never started. Those have no data, no vote and no process."""
+        return [each for each in self.observation.members if each.started or not each.is_learner]
+
+    @property
+    def unmeasured(self) -> list[Member]:
+        """The measurable members that gave no status."""
+        return [each for each in self.measurable if self.observation.status(each.id) is None]
+
     def answers(self) -> Iterator[tuple[int, str, MemberStatus]]:
         """Yield the ID, the name and the status of each member that gave one, by name."""
         seen = self.observation

@@ -278,3 +278,22 @@ def test_members_that_differ_are_not_healthy():
 )
 def test_releases_that_lose_data_are_those_that_etcd_announced(release, voters, issues):
     assert re.findall(r"#(\d+)", " ".join(find_data_defects(release, voters=voters))) == issues
+
+
+@pytest.mark.parametrize(
+    ("added", "hides_checks"),
+    [
+        (member(4, name="", client_urls=(), is_learner=True), False),
+        (member(4, is_learner=True), True),
+        (member(4, name="", client_urls=()), True),
+    ],
+)
+def test_only_a_learner_that_never_started_has_nothing_to_measure(added, hides_checks):
+    def unchecked(surveyed):
+        return {each.name for each in run_checks(surveyed) if each.result == "not checked"}
+
+    healthy = loaded()
+    seen = replace(healthy.observation, members=(*healthy.observation.members, added))
+    with_added = replace(healthy, observation=seen)
+    assert bool(unchecked(with_added) - unchecked(healthy)) is hides_checks
+    assert CheckName.MEMBERS in {each.name for each in run_checks(with_added) if each.has_failed}
