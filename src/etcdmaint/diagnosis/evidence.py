@@ -36,11 +36,17 @@ def of_summary(report: ClusterSummary) -> Facts:
 
 
 def with_live(
-    facts: Facts, live: Usage, samples: Sequence[ResourceSample], size: ByteRange | None = None
+    facts: Facts,
+    live: Usage,
+    samples: Sequence[ResourceSample],
+    size: ByteRange | None = None,
+    *,
+    by_namespace: bool = True,
 ) -> Facts:
     """Add what the keys hold. Where `live` comes from `samples`, those have the exact numbers of objects.
 
     `size` is what all of them take of the file. Values share pages, so each group gets its share of that.
+    Without `by_namespace`, `stored` stays empty: it can have thousands of rows, which only a treemap shows.
     """
     total = size.likely if size else live.bytes
 
@@ -65,7 +71,7 @@ def with_live(
     subtrees = frozenset(each.resource for each in largest) - resources
     stored = tuple(
         Evidence(group.resource, group.namespace, objects=count.values, bytes=scaled(count.bytes))
-        for group, count in live.by_namespace().items()
+        for group, count in (live.by_namespace().items() if by_namespace else ())
     )
     return replace(
         facts,

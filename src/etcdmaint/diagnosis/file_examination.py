@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, named
 from etcdmaint.diagnosis import evidence
-from etcdmaint.diagnosis.examination import DecryptFor
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles, read_member_files
@@ -19,21 +19,29 @@ from etcdmaint.storage.activity import Activity
 from etcdmaint.storage.footprint import Footprint
 from etcdmaint.storage.usage import Usage, size_of
 
+if TYPE_CHECKING:
+    from etcdmaint.diagnosis.examination import DecryptFor
+
 # With the magic, so that a value that damage has zeroed does not count.
 _FRAME = b"\x00k8s"
 
 
 def facts_of_file(
-    file: DatabaseFile, keyspace: Keyspace, decrypt_for: DecryptFor, quota: int | None
+    file: DatabaseFile,
+    keyspace: Keyspace,
+    decrypt_for: DecryptFor,
+    quota: int | None,
+    *,
+    by_namespace: bool = True,
 ) -> Facts:
-    """Read a file whole, with every bucket. Raises InvalidInput."""
+    """Read a file whole, with every bucket. `by_namespace` fills `Facts.stored`. Raises InvalidInput."""
     live, footprint = Usage(keyspace, decrypt_for), Footprint()
     rewritten = Activity(SystemClock(), keyspace, decrypt_for)
     old_bytes, frames = 0, Counter[str]()
     for found in file.revisions():
+        live.add_all(found.current)
         for entry in found.current:
-            live.add(entry)
-            if entry.value[:4] == _FRAME and (resource := keyspace.resource(entry.key)):
+            if entry[1][:4] == _FRAME and (resource := keyspace.resource(entry.key)):
                 frames[named(*resource)] += 1
         footprint.add_in_order(found.current)
         rewritten.add(found.old)
@@ -73,7 +81,7 @@ def facts_of_file(
         if keyspace.root == Keyspace().root
         else keyspace.root.decode("utf-8", "surrogateescape"),
     )
-    return evidence.with_live(facts, live, (), live_size)
+    return evidence.with_live(facts, live, (), live_size, by_namespace=by_namespace)
 
 
 def _not_checked(file: DatabaseFile, files: MemberFiles, quota: int | None) -> Iterator[str]:

@@ -8,12 +8,14 @@ from dataclasses import replace
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.quantities import format_list
-from etcdmaint.storage.frame_count import has_frames
-from etcdmaint.storage.gateway_keys import read_from
 
 
 async def with_gateways(facts: Facts, member: MemberClient, prefix: str) -> Facts:
     """Add which of the marked resources hold compressed values. Needs no quorum. Raises EtcdError."""
+    # The diagnosis of a file needs no policy and no YAML, which are slow to import.
+    from etcdmaint.storage.frame_count import has_frames
+    from etcdmaint.storage.gateway_keys import read_from
+
     keys = await read_from(member, prefix, serializable=True)
     compressed = {
         name: name in keys.policy.compress

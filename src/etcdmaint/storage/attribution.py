@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import Any, Final
 
@@ -32,7 +32,11 @@ _BEFORE_METADATA: Final = re.compile(
     rb'\{(?:"(?:apiVersion|kind)":"[\w./-]*",){2}"metadata":(?=\{)'
 )
 # A message keeps the memory of all that it has parsed.
-_MOST_MERGED: Final = 1 << 16
+_MOST_MERGED: Final = 1 << 18
+# Merged before a value: empty names in place of the last object's, and then the tag of an unknown field of
+# four bytes, which skips the value's magic.
+_BEFORE_EVENT: Final = b"\x12\x06\x2a\x02\x0a\x00\x72\x00\x7d"
+_BEFORE_LEASE: Final = b"\x12\x04\x12\x02\x0a\x00\x7d"
 _name = lru_cache(maxsize=32)(shown)
 _json_at = json.JSONDecoder().raw_decode
 _object, _event, _lease = (
@@ -97,26 +101,48 @@ class AttributionReader:
         """Return who is behind an object, or "" if it does not tell."""
         if plaintext[:4] != PROTOBUF_MAGIC:
             return self._of_document(plaintext)
+        return self.protobuf_reader(resource)(plaintext)
+
+    def protobuf_reader(self, resource: str) -> Callable[[bytes], str]:
+        """Return what `read`s the objects of a resource that begin with the magic of protobuf."""
+        if resource == "events":
+            return self._of_event
+        return self._of_lease if resource == "leases" else self._of_object
+
+    def _of_event(self, plaintext: bytes) -> str:
         if self._merged > _MOST_MERGED:
             self._renew()
-        self._merged += len(plaintext)
         try:
-            if resource == "events":
-                self._source.component = self._event.reporting_component = b""
-                self._merge_event(plaintext[4:])
-                return _name(self._source.component or self._event.reporting_component)
-            if resource == "leases":
-                self._lease.holder_identity = b""
-                self._merge_lease(plaintext[4:])
-                return _holder(self._lease.holder_identity)
-            managers, owners = self._managers, self._owners
-            first_manager, first_owner = len(managers), len(owners)
-            self._merge_object(plaintext[4:])
+            self._merged += self._merge_event(_BEFORE_EVENT + plaintext)
+        except DecodeError:
+            self._renew()
+            return ""
+        return _name(self._source.component or self._event.reporting_component)
+
+    def _of_lease(self, plaintext: bytes) -> str:
+        if self._merged > _MOST_MERGED:
+            self._renew()
+        try:
+            self._merged += self._merge_lease(_BEFORE_LEASE + plaintext)
+        except DecodeError:
+            self._renew()
+            return ""
+        return _holder(self._lease.holder_identity)
+
+    def _of_object(self, plaintext: bytes) -> str:
+        if self._merged > _MOST_MERGED:
+            self._renew()
+        managers, owners = self._managers, self._owners
+        first_manager, first_owner = len(managers), len(owners)
+        try:
+            self._merged += self._merge_object(plaintext[4:])
         except DecodeError:
             self._renew()
             return ""
         if self._owner_first:
             return _controller(owners[first_owner:]) or _latest(managers[first_manager:])
+        if len(managers) == first_manager + 1:
+            return _name(managers[first_manager].manager) or _controller(owners[first_owner:])
         return _latest(managers[first_manager:]) or _controller(owners[first_owner:])
 
     def _of_document(self, plaintext: bytes) -> str:

@@ -70,6 +70,19 @@ class Packer:
             self._size += item
             self._items += 1
 
+    def add_all(self, sizes: Iterable[int]) -> None:
+        """Do what `add` does for each size, in half the time."""
+        filled, items = self._size, self._items
+        for size in sizes:
+            item = size + _ITEM
+            if filled + item > _FILLED and items >= _LEAST_ITEMS:
+                self._pages += -(-filled // PAGE)
+                filled, items = _PAGE_HEADER + item, 1
+            else:
+                filled += item
+                items += 1
+        self._size, self._items = filled, items
+
     @staticmethod
     def bytes_of(size: int, count: int) -> int:
         """Return the `bytes` of so many revisions of one size, without adding each."""

@@ -77,9 +77,7 @@ class Footprint:
 
     def add_in_order(self, entries: Iterable[KeyValue]) -> None:
         """Count values that come in the order of their revisions, forwards or backwards."""
-        add = self._in_order.add
-        for size in packed_sizes(entries):
-            add(size)
+        self._in_order.add_all(packed_sizes(entries))
 
     def add_sample(self, weighted: Sequence[tuple[KeyValue, int]]) -> None:
         """Count the sample of one resource: each value with the number of values that it stands for."""

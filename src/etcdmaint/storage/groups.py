@@ -26,9 +26,11 @@ from etcdmaint.storage.attribution import (
 K = TypeVar("K")
 
 _HELM: Final = "sh.helm.release.v1."
-_HELM_KEY: Final = _HELM.encode()
+HELM_KEY: Final = _HELM.encode()
+"""How the name of a Secret begins in which Helm keeps a release."""
 _SECRETS: Final = ("", "secrets")
-_PLAIN: Final = (PROTOBUF_MAGIC, b'{"')
+# Without keys, there is nothing to unpack in values that begin so.
+_NOT_WRAPPED: Final = (b'{"', ENCRYPTED_MAGIC)
 # Enough for every namespace and controller that anybody looks at.
 _MOST: Final = 20_000
 _new_tuple: Final = tuple.__new__
@@ -88,7 +90,7 @@ class Heaviest(Generic[K]):
         if count is None:
             if len(self.counts) >= self.most:
                 self._drop_half()
-            count = self.counts[name] = ValueCount()
+            count = self.counts.setdefault(name, ValueCount())
         count.values += values
         count.bytes += size
 
@@ -102,15 +104,23 @@ class Heaviest(Generic[K]):
         return _ranked(self.counts.items())
 
     def _drop_half(self) -> None:
-        counts, kept = self.counts, len(self.counts) // 2
-        # To rank by name takes long, so those that are too light to be kept are left out first.
-        sizes = sorted([count.bytes for count in counts.values()])
-        least = sizes[-kept]
-        self.counts = dict(
-            _ranked(each for each in counts.items() if each[1].bytes >= least)[:kept]
-        )
-        before, after = total_of(counts.values()), total_of(self.counts.values())
-        self.others += ValueCount(before.values - after.values, before.bytes - after.bytes)
+        counts, room = self.counts, len(self.counts) // 2
+        least = sorted([count.bytes for count in counts.values()])[-room]
+        kept, lighter = {}, []
+        for each in counts.items():
+            if each[1].bytes > least:
+                kept[each[0]] = each[1]
+            else:
+                lighter.append(each)
+        # To rank by name takes long, so it only decides among those at the limit.
+        tied = _ranked([each for each in lighter if each[1].bytes == least])
+        room -= len(kept)
+        kept.update(tied[:room])
+        self.counts = kept
+        self._absorb([each for each in lighter if each[1].bytes < least] + tied[room:])
+
+    def _absorb(self, dropped: list[tuple[K, ValueCount]]) -> None:
+        self.others += total_of([count for _, count in dropped])
 
 
 def _ranked(counts: Iterable[tuple[K, ValueCount]]) -> list[tuple[K, ValueCount]]:
@@ -123,11 +133,14 @@ def total_of(counts: Collection[ValueCount]) -> ValueCount:
     return ValueCount(sum([each.values for each in counts]), sum([each.bytes for each in counts]))
 
 
-class _Resource(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class _Resource:
     """What the objects of one resource have in common."""
 
     name: str
     plural: str
+    read_protobuf: Callable[[bytes], str] | None
+    """None where names are not read, or not straight from the stored value."""
     decrypt: Decrypt | None
     secrets: bool
 
@@ -153,7 +166,7 @@ class Grouper:
         self._namespaces: dict[bytes, str] = {}
         self._attribution = None
         if by in (By.OWNER, By.WRITER):
-            self._attribution = AttributionReader(owner_first=by is By.OWNER).read
+            self._attribution = AttributionReader(owner_first=by is By.OWNER)
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these. Raises KmsUnavailable."""
@@ -162,10 +175,16 @@ class Grouper:
 
     def group(self, entry: KeyValue) -> Group:
         """The group of an entry. Raises KmsUnavailable."""
-        return self.of_object(entry.key, entry.value) or Group(self._resources.row(entry.key))
+        names = self.names_of(entry[0], entry[1])
+        return _new_tuple(Group, names) if names else Group(self._resources.row(entry.key))
 
     def of_object(self, key: bytes, value: bytes) -> Group | None:
         """The group of a Kubernetes object; None for any other key. Raises KmsUnavailable."""
+        names = self.names_of(key, value)
+        return names and _new_tuple(Group, names)
+
+    def names_of(self, key: bytes, value: bytes) -> tuple[str, str, str] | None:
+        """Return `of_object` as a plain tuple, which is equal to it and quicker to make."""
         parts = key.rsplit(b"/", 2)
         name = parts[-1]
         if (resource := self._by_prefix.get(parts[0])) and name and parts[1]:
@@ -177,20 +196,20 @@ class Grouper:
             resource, namespace = located
         else:
             return None
-        shown_as, plural, decrypt, secrets = resource
-        if (read := self._attribution) is None:
-            by = ""
-        elif secrets and name.startswith(_HELM_KEY):
+        if resource.secrets and name.startswith(HELM_KEY) and self._attribution:
             helm = _helm_release(name.decode("utf-8", "surrogateescape"))
-            by = helm.owner if self._by is By.OWNER else helm.writer
-        elif not decrypt and value.startswith(_PLAIN):
-            by = read(value, plural)
-        elif not decrypt and value.startswith(ENCRYPTED_MAGIC):
-            by = ""
-        else:
-            plaintext = examine(value, key, decrypt)[1]
-            by = read(plaintext, plural) if plaintext else ""
-        return _new_tuple(Group, (shown_as, namespace, by))
+            return resource.name, namespace, helm.owner if self._by is By.OWNER else helm.writer
+        if (read := resource.read_protobuf) and value[:4] == PROTOBUF_MAGIC:
+            return resource.name, namespace, read(value)
+        if self._attribution is None:
+            return resource.name, namespace, ""
+        plaintext: bytes | None = value
+        if resource.decrypt or not value.startswith(_NOT_WRAPPED):
+            plaintext = examine(value, key, resource.decrypt)[1]
+        elif value.startswith(ENCRYPTED_MAGIC):
+            plaintext = None
+        by = self._attribution.read(plaintext, resource.plural) if plaintext else ""
+        return resource.name, namespace, by
 
     def _namespace(self, folder: bytes) -> str:
         if len(self._namespaces) >= _MOST:
@@ -204,9 +223,10 @@ class Grouper:
         if (at := keyspace.locate(key)) is None:
             return None
         kind = at.group, at.resource
-        resource = _Resource(
-            self._resources.row(key), at.resource, self._decrypt_for(*kind), kind == _SECRETS
-        )
+        decrypt, read = self._decrypt_for(*kind), None
+        if self._attribution and not decrypt:
+            read = self._attribution.protobuf_reader(at.resource)
+        resource = _Resource(self._resources.row(key), at.resource, read, decrypt, kind == _SECRETS)
         # Below ranges/, the last part of a key names its resource.
         if key.startswith(prefix := keyspace.prefix(*kind)):
             if len(self._by_prefix) >= _MOST:

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 
 from etcdmaint.compression.resources import OTHERS, Keyspace, folders, shown, stem
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.estimate import Packer
-from etcdmaint.storage.groups import By, Group, Grouper, Heaviest, ValueCount, total_of
+from etcdmaint.storage.groups import HELM_KEY, By, Group, Grouper, Heaviest, ValueCount, total_of
 from etcdmaint.storage.value_faults import LARGE, FaultGroup, FaultyValues, ValueFaults
 
 _DEEPEST = 6
+# So many light groups must share a writer or a namespace for its name to be kept.
+_LEAST_JOINED = 8
 # How kube-apiserver ends protobuf and JSON.
 _WHOLE_ENDS = (b'\x1a\x00"\x00', b"}\n")
+_new_tuple = tuple.__new__
 Path = tuple[bytes, ...]
 
 
@@ -31,14 +34,38 @@ def size_of(entry: KeyValue) -> int:
     return file_bytes(len(entry.key) + len(entry.value))
 
 
+class _WideningCounts(Heaviest[Group]):
+    """Joins light groups instead of dropping them, so that each resource keeps its total.
+
+    The joined group has OTHERS for its namespace, for its writer, or for both.
+    """
+
+    __slots__ = ()
+
+    def _absorb(self, dropped: list[tuple[Group, ValueCount]]) -> None:
+        for by_writer, by_namespace in ((True, False), (False, True), (False, False)):
+            alike = defaultdict[tuple[str, str, str], list[tuple[Group, ValueCount]]](list)
+            for each in dropped:
+                group = each[0]
+                namespace = group[1] if by_namespace else OTHERS
+                alike[group[0], namespace, group[2] if by_writer else OTHERS].append(each)
+            dropped = []
+            for names, parts in alike.items():
+                if len(parts) < _LEAST_JOINED and (by_writer or by_namespace):
+                    dropped += parts
+                    continue
+                joined, total = Group(*names), total_of([count for _, count in parts])
+                self.counts[joined] = self.counts.get(joined, ValueCount()) + total
+
+
 class Usage:
     """Sums of values and bytes, in bounded memory."""
 
     def __init__(
         self, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
     ) -> None:
-        self.bytes = self._values = 0
-        self.groups = Heaviest[Group]()
+        self.bytes = self._other_values = 0
+        self.groups: Heaviest[Group] = _WideningCounts()
         self._keyspace = keyspace
         self._grouper = Grouper(keyspace, By.WRITER, decrypt_for)
         self._tree = Heaviest[Path]()
@@ -54,23 +81,39 @@ class Usage:
 
     def add(self, entry: KeyValue, values: int = 1) -> None:
         """Count so many values like this one. Raises KmsUnavailable."""
-        key, value = entry.key, entry.value
-        size = file_bytes(len(key) + len(value)) * values
-        self.bytes += size
-        self._values += values
-        if group := self._grouper.of_object(key, value):
-            self.groups.add(group, values, size)
+        self.add_all((entry,), values)
+
+    def add_all(self, entries: Iterable[KeyValue], values: int = 1) -> None:
+        """Count so many values like each of these. Raises KmsUnavailable."""
+        names_of, groups, whole_ends = self._grouper.names_of, self.groups, self._whole_ends
+        for entry in entries:
+            key, value = entry[0], entry[1]
+            size = file_bytes(len(key) + len(value)) * values
+            self.bytes += size
+            if (names := names_of(key, value)) is None:
+                self._add_other(entry, values, size)
+                continue
+            if count := groups.counts.get(names):  # type: ignore[call-overload]  # equal to its Group
+                count.values += values
+                count.bytes += size
+            else:
+                groups.add(_new_tuple(Group, names), values, size)
             self._objects += 1
             # An object that tells its writer has been parsed already. A Helm Secret's name tells it.
-            by = group[2]
-            if not by or by == "helm" or size > LARGE or not value.endswith(self._whole_ends):
+            by = names[2]
+            parsed = by and (by != "helm" or HELM_KEY not in key)
+            if not parsed or size > LARGE or not value.endswith(whole_ends):
                 self._faults.add(key, value)
-            return
+
+    def _add_other(self, entry: KeyValue, values: int, size: int) -> None:
+        """Count a key that names no object."""
+        key, value = entry.key, entry.value
         if self._keyspace.owner(entry.key).resource(entry.key):
             self.groups.add(self._grouper.group(entry), values, size)
             self._objects += 1
             self._faults.add(key, value)
             return
+        self._other_values += values
         if size > LARGE:
             self._faults.add(key, value)
         path = (*(folders(entry.key, _DEEPEST) or [stem(entry.key) + b"*"]), entry.key)
@@ -94,7 +137,8 @@ class Usage:
                 sums[Group(shown(path[0]))] += count
         named = total_of(sums.values())
         if named.bytes < self.bytes:
-            sums[Group(OTHERS)] += ValueCount(self._values - named.values, self.bytes - named.bytes)
+            values = self.groups.total.values + self._other_values
+            sums[Group(OTHERS)] += ValueCount(values - named.values, self.bytes - named.bytes)
         return dict(sums)
 
     def _subtrees(self) -> Iterator[tuple[Group, ValueCount]]:
@@ -116,23 +160,23 @@ class Usage:
 
 def by_resource(counts: Heaviest[Group]) -> list[tuple[Group, ValueCount]]:
     """Return each resource, narrowed to the namespace and the writer that have most of its bytes."""
-    # Plain tuples and sums in place: there may be tens of thousands of groups.
-    sums: defaultdict[tuple[str, str, str], ValueCount] = defaultdict(ValueCount)
-    for (resource, namespace, by), count in counts.counts.items():
-        whole = resource, "", ""
-        for each in {
-            (resource, namespace, by),
-            (resource, "", by),
-            (resource, namespace, ""),
-            whole,
-        }:
-            total = sums[each]
-            total.values += count.values
-            total.bytes += count.bytes
-    shared = {group.resource: (group.resource, "", "") for group in counts.counts}
-    halves = {resource: sums[whole].bytes / 2 for resource, whole in shared.items()}
-    for part, count in sums.items():
-        resource = part[0]
-        if count.bytes > halves[resource] and part.count("") < shared[resource].count(""):
-            shared[resource] = part
-    return [(Group(*part), sums[part]) for part in shared.values()]
+    parts = defaultdict[str, list[tuple[Group, ValueCount]]](list)
+    for each in counts.counts.items():
+        parts[each[0][0]].append(each)
+    return [_narrowed(resource, groups) for resource, groups in parts.items()]
+
+
+def _narrowed(resource: str, groups: list[tuple[Group, ValueCount]]) -> tuple[Group, ValueCount]:
+    half = sum([count.bytes for _, count in groups]) / 2
+    group, count = max(groups, key=lambda each: each[1].bytes)
+    if count.bytes > half and group.namespace and group.by and OTHERS not in group[1:]:
+        return group, ValueCount(count.values, count.bytes)
+    for field in ("by", "namespace"):
+        sizes, place = defaultdict[str, int](int), Group._fields.index(field)
+        for group, count in groups:
+            sizes[group[place]] += count.bytes
+        name = max(sizes, key=sizes.__getitem__)
+        if sizes[name] > half and name not in ("", OTHERS):
+            inside = [count for group, count in groups if group[place] == name]
+            return Group(resource, **{field: name}), total_of(inside)
+    return Group(resource), total_of([count for _, count in groups])

@@ -12,9 +12,10 @@ from etcdmaint.compression import protobuf
 from etcdmaint.compression.resources import Keyspace, ResourceTable
 from etcdmaint.compression.stored_value import Content, examine
 from etcdmaint.storage import attribution, groups
+from etcdmaint.storage.estimate import Packer
 from etcdmaint.storage.groups import By, Group, Grouper, Heaviest, ValueCount, attribution_of
 from etcdmaint.storage.storage_statistics import StorageStatistics, none_for
-from etcdmaint.storage.usage import by_resource
+from etcdmaint.storage.usage import Usage, by_resource, size_of
 from tests.unit.compression import objects
 from tests.unit.compression.objects import entry, field, varint
 
@@ -105,6 +106,36 @@ def test_the_group_of_an_object_does_not_depend_on_those_before_it(entries, by, 
     assert by in (By.RESOURCE, By.NAMESPACE) or len({group.by for group in expected}) > 8
 
 
+def test_usage_has_the_sums_of_each_objects_group(entries) -> None:
+    usage, expected = Usage(KEYSPACE, none_for), dict[Group, ValueCount]()
+    usage.add_all(entries, 3)
+    for each in entries:
+        if KEYSPACE.owner(each.key).resource(each.key):
+            group = plain_group(each.key, each.value, By.WRITER)
+            expected[group] = expected.get(group, ValueCount()) + ValueCount(3, 3 * size_of(each))
+    assert usage.groups.counts == expected
+    assert {type(group) for group in usage.groups.counts} == {Group}
+    total = groups.total_of(usage.by_namespace().values())
+    assert total == ValueCount(3 * len(entries), 3 * sum(map(size_of, entries)))
+
+
+def test_a_damaged_helm_release_is_found_although_its_name_tells_its_writer() -> None:
+    usage, key = Usage(KEYSPACE, none_for), b"/registry/secrets/a/sh.helm.release.v1.web.v2"
+    usage.add(entry(key, b'k8s\0\x0a\x01v\x12\x7f\x1a\0"\0'))
+    assert [group.form.content for group in usage.faults] == [Content.ENVELOPE]
+
+
+def test_revisions_fill_the_same_pages_together_and_one_by_one() -> None:
+    chance, together, single = random.Random(5), Packer(), Packer()
+    for _ in range(300):
+        most = chance.choice((400, 2_000, 9_000))
+        sizes = [chance.randrange(most) for _ in range(chance.randrange(30))]
+        together.add_all(sizes)
+        for size in sizes:
+            single.add(size)
+        assert together.bytes == single.bytes
+
+
 def test_ordinary_values_are_counted_as_when_each_is_looked_at(entries) -> None:
     """With `top`, no value takes the short way."""
     quick, plain = StorageStatistics(KEYSPACE), StorageStatistics(KEYSPACE, top=1)
@@ -128,7 +159,7 @@ def test_the_heavier_half_is_kept_as_by_ranking_all(most: int) -> None:
             counts = dict(ranked[: most // 2])
             others = sum((count for _, count in ranked[most // 2 :]), others)
         counts[name] = counts.get(name, ValueCount()) + ValueCount(1, size)
-        assert (list(heaviest.counts.items()), heaviest.others) == (list(counts.items()), others)
+        assert (heaviest.counts, heaviest.others) == (counts, others)
 
 
 @pytest.mark.parametrize("size", [2, 127, 128, 16_383, 16_384])
@@ -157,3 +188,24 @@ def test_a_resource_is_narrowed_to_what_has_most_of_its_bytes() -> None:
         (Group("events", "a"), ValueCount(2, 6)),
         (Group("jobs"), ValueCount(3, 10)),
     ]
+
+
+def test_a_resource_is_narrowed_as_by_summing_every_part() -> None:
+    chance, names, shapes = random.Random(6), ("", "a", "b"), set()
+    for _ in range(300):
+        counts = Heaviest[Group]()
+        for _ in range(chance.randrange(1, 7)):
+            counts.add(Group("pods", *chance.choices(names, k=2)), 1, chance.randrange(1, 9))
+        heavy = {}
+        for namespace, by in itertools.product(names, names):
+            inside = [
+                count
+                for group, count in counts.counts.items()
+                if namespace in ("", group.namespace) and by in ("", group.by)
+            ]
+            if 2 * (total := groups.total_of(inside)).bytes > counts.total.bytes:
+                heavy[Group("pods", namespace, by)] = total
+        narrowest = max(heavy, key=lambda group: (bool(group.by), bool(group.namespace)))
+        assert by_resource(counts) == [(narrowest, heavy[narrowest])]
+        shapes.add(tuple(map(bool, narrowest)))
+    assert len(shapes) == 4

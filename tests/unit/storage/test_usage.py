@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.storage.estimate import Packer
-from etcdmaint.storage.groups import Group, Heaviest
+from etcdmaint.storage.groups import Group, Heaviest, ValueCount
 from etcdmaint.storage.usage import Usage, by_resource
 from tests.unit.compression import objects
 
@@ -39,3 +41,24 @@ def test_namespaces_add_up_to_the_whole_also_where_small_ones_were_dropped():
     counts = usage.by_namespace().values()
     assert sum(each.values for each in counts) == 200
     assert sum(each.bytes for each in counts) == usage.bytes
+
+
+@pytest.mark.parametrize(
+    ("namespaces", "holders", "expected"),
+    [
+        (1_000, 1, Group("leases.coordination.k8s.io", "", "node-0")),
+        (1, 1_000, Group("leases.coordination.k8s.io", "team-0")),
+        (1_000, 1_000, Group("leases.coordination.k8s.io")),
+    ],
+)
+def test_a_resource_keeps_its_total_with_more_groups_than_are_kept(namespaces, holders, expected):
+    usage = Usage(Keyspace(), lambda *_: None)
+    usage.groups.most = 100
+    for number in range(1_000):
+        spec = objects.field(2, objects.field(1, b"node-%d" % (number % holders)))
+        key = b"/registry/leases/team-%d/%d" % (number % namespaces, number)
+        usage.add(objects.entry(key, b"k8s\0" + objects.field(2, spec)))
+        assert len(usage.groups.counts) <= 100
+    [(group, count)] = usage.largest()
+    assert (group, count) == (expected, ValueCount(1_000, usage.bytes))
+    assert {group.resource for group in usage.by_namespace()} == {expected.resource}

@@ -134,7 +134,7 @@ def diagnose(
                 with working("checking the members, what they store, and who writes"):
                     facts = await examine_cluster(connection, scope, deep=deep)
             else:
-                facts = await examine_file(connection, scope, quota)
+                facts = await examine_file(connection, scope, quota, by_namespace=bool(report))
         except (EtcdError, ClusterNotHealthy) as error:
             access, port = connection.target.access, connection.target.metrics_port
             leaderless = isinstance(error, EtcdError) and await has_no_leader(error, access, port)
@@ -190,12 +190,19 @@ async def examine_cluster(
     return replace(facts, flags=shlex.join(flags))
 
 
-async def examine_file(connection: ConnectionOptions, scope: Scope, quota: int | None) -> Facts:
-    """Read a file whole. Raises InvalidInput."""
+async def examine_file(
+    connection: ConnectionOptions, scope: Scope, quota: int | None, *, by_namespace: bool = True
+) -> Facts:
+    """Read a file whole, as `facts_of_file` does. Raises InvalidInput."""
     from etcdmaint.diagnosis.file_examination import facts_of_file
 
     async with reading(connection, scope) as found:
         assert isinstance(found, FileReading)
         return await asyncio.to_thread(
-            facts_of_file, found.file, scope.keyspace, scope.decrypt_for, quota
+            facts_of_file,
+            found.file,
+            scope.keyspace,
+            scope.decrypt_for,
+            quota,
+            by_namespace=by_namespace,
         )

@@ -69,7 +69,7 @@ def opened(path: Path) -> Iterator[DatabaseFile]:
             with interruptible(), working(f"opening {path.name}"):
                 file = open_backup(path, entry=entry, limit=limit, note=print_note)
             ctx.meta[__name__] = ctx.with_resource(file)
-            ctx.with_resource(_collecting_less())
+            ctx.with_resource(collecting_less())
         except InvalidInput as error:
             ctx.meta[__name__] = error
     if isinstance(found := ctx.meta[__name__], InvalidInput):
@@ -79,7 +79,7 @@ def opened(path: Path) -> Iterator[DatabaseFile]:
 
 
 @contextmanager
-def _collecting_less() -> Iterator[None]:
+def collecting_less() -> Iterator[None]:
     """Let a batch of entries come and go without a garbage collection. Those took a tenth of the time."""
     thresholds = gc.get_threshold()
     gc.set_threshold(_YOUNG_OBJECTS)

@@ -18,7 +18,7 @@ from click.core import ParameterSource
 
 from etcdmaint.cli import console
 from etcdmaint.cli.options import DURATION, FILE, KEY, KEYSPACE, RATE, Parsed, grouped, option
-from etcdmaint.cli.source.file_input import opened
+from etcdmaint.cli.source.file_input import collecting_less, opened
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.clock import SystemClock
 from etcdmaint.errors import InvalidInput
@@ -202,7 +202,8 @@ class ClusterReading:
         self, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object]
     ) -> None:
         """Hand all that keys hold to `take`, in a thread; as `Scanner.feed`."""
-        await self.scanner.feed(progress, take)
+        with collecting_less():
+            await self.scanner.feed(progress, take)
 
     async def history(
         self, progress: ScanProgress, group_of: Callable[[KeyValue], Group], keep: int
