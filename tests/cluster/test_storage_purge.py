@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import shlex
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,7 @@ import yaml
 
 from etcdmaint.cli import console
 from etcdmaint.cli.commands import diagnose
+from etcdmaint.cli.runs import purging
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.kubeapi import ApiError
@@ -303,6 +306,60 @@ def test_encrypted_objects_are_counted_and_a_full_etcd_is_not_filled_further(
         said, result = purged("configmaps", "--history=1s")
         assert (said.code, result["waiting"]) == (0, number), said.everything
         assert member.status().db_size < 0.95 * quota
+
+
+def test_objects_with_finalizers_are_purged_from_an_etcd_without_headroom(
+    tmp_path: Path,
+    etcdmaint: PatientCommandLine,
+    etcd_cluster_factory: EtcdClusterFactory,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    quota, path = 24 << 20, "/api/v1/namespaces/default/configmaps"
+    etcd = etcd_cluster_factory(size=1, quota_backend_bytes=quota)
+    member = etcd.leader()
+    with ControlPlane(tmp_path, etcd=etcd) as plane:
+        metadata = {"generateName": "c-", "labels": {"a": "b"}, "finalizers": ["example.com/hold"]}
+        while member.status().db_size < 0.78 * quota:
+            other = {"metadata": {"generateName": "other-"}, "data": {"a": "x" * 60_000}}
+            plane.api.request("POST", path, other)
+        while member.status().db_size < 0.92 * quota:
+            while member.status().db_size < 0.93 * quota:
+                plane.api.request("POST", path, {"metadata": metadata, "data": {"a": "x" * 30_000}})
+            etcd.etcdctl("defrag", "--command-timeout=60s")
+        arguments = ("cm", "-ndefault", "-la=b", "--yes", "--rate=1000", "--history=1s")
+
+        with monkeypatch.context() as impatient:
+            impatient.setattr(purging, "_REMOVAL_PATIENCE_SECONDS", 0.5)
+            said = purge(etcdmaint, plane, *arguments)
+        assert said.code == 1, said.everything
+        assert "Check that the controller of their finalizers runs" in said.out
+
+        def remove_finalizers() -> None:
+            """Stand in for their controller. Raises if etcd refuses a write."""
+            left = len(plane.api.request("GET", f"{path}?labelSelector=a")["items"])
+            connection, headers = plane.api.connection()
+            connection.timeout = 60
+            connection.request("GET", f"{path}?labelSelector=a&watch=1", headers=headers)
+            with closing(connection), connection.getresponse() as events:
+                while left:
+                    event = json.loads(events.readline())
+                    seen = event["object"]["metadata"]
+                    if event["type"] == "DELETED":
+                        left -= 1
+                    elif "deletionTimestamp" in seen:
+                        released = {**event["object"], "metadata": {**seen, "finalizers": []}}
+                        plane.api.request("PUT", f"{path}/{seen['name']}", released)
+
+        with ThreadPoolExecutor() as pool:
+            controller = pool.submit(remove_finalizers)
+            said = purge(etcdmaint, plane, *arguments)
+            assert said.code == 0, said.everything
+            controller.result()
+        assert not plane.api.request("GET", f"{path}?labelSelector=a")["items"]
+        assert "`etcdmaint defrag`" in said.err
+        assert said.err.count("waiting for a compaction") < 8, "the portions grow"
+        assert member.status().db_size < 0.99 * quota
+        plane.api.request("POST", path, {"metadata": {"name": "no-alarm"}})
 
 
 def test_owners_are_deleted_only_as_fast_as_etcd_has_room_for_their_pods(

@@ -31,7 +31,11 @@ _FILE_RESERVE: Final = 0.05
 # etcd compacts 1,000 revisions in a commit, and the pages that one commit frees can be used three later.
 _VALUES_IN_FLIGHT: Final = 3000
 # A page holds at least two values. One that is left alone is merged with the next page, which is copied too.
-_NEIGHBOURS: Final = 3
+NEIGHBORS: Final = 3
+# A purge leaves other clients at least this share of the quota, however little is left.
+_LEAST_FILE_RESERVE: Final = 0.01
+# The share of the free pages that a purge writes to before it compacts. The rest is for other clients.
+_FREE_PAGES_USED: Final = 0.75
 
 _DISK_RESERVE: Final = 512 << 20
 _WAL_SEGMENT: Final = 64_000_000
@@ -96,12 +100,17 @@ def copied_by_compaction(values: ValueSizes, deleted: float, *, snapshot: bool =
     """
     copied, in_flight = 0.0, math.inf if snapshot else _VALUES_IN_FLIGHT
     for size, number in values.classes:
-        beside_each = max(_NEIGHBOURS, PAGE / size)
+        beside_each = max(NEIGHBORS, PAGE / size)
         touched = min(number, in_flight, deleted * beside_each)
         copied += touched * size
         in_flight -= touched
         deleted = max(0.0, deleted - touched / beside_each)
     return math.ceil(copied)
+
+
+def copied_beside(largest: int) -> int:
+    """Return the most that one deleted revision has copied, among values of at most `largest` bytes."""
+    return max(NEIGHBORS * largest, PAGE)
 
 
 def deletable(values: ValueSizes, free: float, wanted: int, *, snapshot: bool = False) -> int:
@@ -136,15 +145,78 @@ def file_room(usage: QuotaUsage) -> int:
 
 def room_after(usage: QuotaUsage, size: int, values: int) -> int:
     """Return the bytes that can be written, if so many values of `size` bytes are still to be compacted."""
+    return min(headroom(usage), file_room(usage) - _copied_after_writing(usage, size, values))
+
+
+def _copied_after_writing(usage: QuotaUsage, size: int, values: int) -> int:
     # The new values lie between the history of other clients, and those that they replace beside live ones.
     of_new = min(size, size * _VALUES_IN_FLIGHT // max(values, 1))
-    copied = max(of_new, copied_by_compaction(usage.values, values))
-    return min(headroom(usage), file_room(usage) - copied)
+    return max(of_new, copied_by_compaction(usage.values, values))
 
 
 def has_room(usage: QuotaUsage, size: int, values: int) -> bool:
     """Whether so many values, of `size` bytes together, can be written and then compacted."""
     return size <= room_after(usage, size, values)
+
+
+# Deletions
+
+
+def purge_reserve(usage: QuotaUsage) -> int:
+    """Return by how much a purge that begins now keeps the file below the quota.
+
+    That is the usual reserve, or half of what is left: nothing else makes a file this full smaller.
+    """
+    usual, least = _FILE_RESERVE * usage.quota, _LEAST_FILE_RESERVE * usage.quota
+    return int(max(least, min(usual, usage.spare / 2)))
+
+
+def tombstones_need_portions(usage: QuotaUsage, size: int) -> bool:
+    """Whether the records of removals, of `size` bytes together, would use up the reserve of the file.
+
+    They are small enough for any free page. Without any room, portions would only keep etcd full.
+    """
+    room = usage.spare - purge_reserve(usage)
+    return room > 0 and size > room + _FREE_PAGES_USED * _free_pages(usage)
+
+
+def _free_pages(usage: QuotaUsage) -> int:
+    return max(0, usage.quota - usage.spare - usage.in_use)
+
+
+@dataclass(frozen=True, slots=True)
+class PurgeRound:
+    """The deletions between two compactions. `start` is etcd before them, and `reserve` its `purge_reserve`.
+
+    A deletion adds no live data, so it needs no headroom, only room in the file.
+    """
+
+    start: QuotaUsage
+    reserve: int
+
+    def room_after(self, usage: QuotaUsage, size: int, values: int, copied: float) -> int:
+        """Return the bytes that can be written, if this round then has deleted so many values.
+
+        `size` is what is about to be written. `copied` is the most that their compaction copies, where
+        their neighbors are known, and else infinite. Free pages do not count: they may be too scattered.
+        """
+        written = max(0, usage.in_use - self.start.in_use) + size
+        copied = min(copied, _copied_after_writing(usage, written, values))
+        return int(usage.spare - self.reserve - copied)
+
+    def leaves_room(self, usage: QuotaUsage, size: int) -> bool:
+        """Whether the file keeps room for later rounds if `size` more bytes are written.
+
+        A round takes half of the file's room, or the pages that earlier rounds have freed, for as long as
+        the file's size shows that etcd uses them. So rounds grow as space comes back.
+        """
+        start = self.start
+        growth = (start.spare - self.reserve) / 2
+        written = usage.in_use - start.in_use + size
+        return (
+            written <= max(growth, _FREE_PAGES_USED * _free_pages(start))
+            and start.spare - usage.spare <= growth
+        )
 
 
 # Defragmentation

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable
 from http import HTTPStatus
@@ -55,6 +56,7 @@ class Deleter:
         self._due = clock.monotonic()
         self.result = result
         self._tried = 0
+        self._finalizers_of_waiting: dict[Location, tuple[str, ...]] = {}
         self._answered = self._due
         """When the API server last answered anything but: later."""
 
@@ -135,17 +137,26 @@ class Deleter:
             else:
                 if _waits(answer):
                     self.result.waiting += 1
-                    self._count_finalizers(answer["metadata"].get("finalizers") or ())
+                    self._count_finalizers(at, answer["metadata"].get("finalizers") or ())
                 else:
                     self.result.deleted += 1
             self._answered = self._clock.monotonic()
             return
 
-    def _count_finalizers(self, names: Iterable[str]) -> None:
-        counts = self.result.finalizers
+    def _count_finalizers(self, at: Location, names: Iterable[str]) -> None:
+        counts, counted = self.result.finalizers, []
         for name in names:
             if name in counts or len(counts) < _MOST_REASONS:
                 counts[name] += 1
+                counted.append(sys.intern(name))
+        self._finalizers_of_waiting[at] = tuple(counted)
+
+    def count_as_removed(self, at: Location) -> None:
+        """Count an object as deleted, if it was waiting."""
+        if (finalizers := self._finalizers_of_waiting.pop(at, None)) is not None:
+            self.result.waiting -= 1
+            self.result.deleted += 1
+            self.result.finalizers -= Counter(finalizers)
 
     def _fail(self, error: KubeError, at: Location) -> None:
         """Count the reason, which is the same for many objects but for their names."""

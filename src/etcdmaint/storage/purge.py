@@ -11,6 +11,7 @@ from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Content, Decrypt, examine
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.groups import attribution_of, metadata_of
+from etcdmaint.storage.usage import file_bytes, size_of
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +80,21 @@ class PurgeMatch:
         """Whether its deletion writes it again; None if that is not known."""
         metadata = metadata_of(self.plaintext)
         return None if metadata is None else is_written_on_deletion(self.at, metadata)
+
+    @property
+    def tombstone_bytes(self) -> int:
+        """What the record of its removal adds to etcd's file, until a compaction."""
+        return file_bytes(len(self.entry.key))
+
+    @property
+    def written_bytes(self) -> int:
+        """What its deletion adds to etcd's file, if it is written.
+
+        The removal of each finalizer but the last writes it once more.
+        """
+        finalizers = (metadata_of(self.plaintext) or {}).get("finalizers")
+        writes = len(finalizers) if isinstance(finalizers, list) and finalizers else 1
+        return writes * size_of(self.entry) + self.tombstone_bytes
 
 
 @dataclass(slots=True)

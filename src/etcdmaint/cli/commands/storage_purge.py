@@ -142,8 +142,9 @@ class Purged(console.CommandResult):
 @click.option(
     "--history",
     type=DURATION,
-    help="If etcd has no room to delete all Pods, objects with finalizers or their owners at once, delete them "
-    "in portions, and compact all but this much history before each. Default: do not delete them.",
+    help="If etcd has no room to delete all objects at once, delete them in portions, and compact all but this "
+    "much history before each. Pods, objects with finalizers and their owners need the most room. Default: do "
+    "not delete them.",
 )
 @click.option("--dry-run", is_flag=True, help="Only count the objects.")
 @click.option("--yes", is_flag=True, help="Do not ask.")
@@ -191,7 +192,7 @@ def purge(
                 raise InvalidInput("--namespace", f"cannot be used: {name} are in no namespace")
             selection = replace(chosen, now=api.server_now(), namespaced=served.namespaced)
             full = await has_nospace(etcd.cluster)
-            revision, examples, blocked = await _count(
+            revision, examples, blocked, tombstone_bytes = await _count(
                 connection, scope, selection, result, full=full
             )
             if not await _has_one_of(api, served, examples):
@@ -207,7 +208,7 @@ def purge(
                 await purging.find_dependents(served, namespace or "")
                 if not (yes or _agreed(result, rate)):
                     return ExitCode.FAILED
-                await purging.delete(selection, revision)
+                await purging.delete(selection, revision, tombstone_bytes)
                 if blocked and style not in (console.JSON, console.YAML):
                     # The advice was printed above.
                     for reason in [each for each in result.failed if UNDER_NOSPACE in each]:
@@ -255,11 +256,11 @@ async def _has_one_of(api: KubeApi, served: Resource, examples: dict[Location, i
 
 async def _count(
     connection: ConnectionOptions, scope: Scope, selection: Selection, result: Purged, *, full: bool
-) -> tuple[int, dict[Location, int], int]:
+) -> tuple[int, dict[Location, int], int, int]:
     """Count the objects.
 
-    Return the revision at which that began, some objects with their versions, and how many objects cannot be
-    deleted because etcd is `full`.
+    Return the revision at which that began, some objects with their versions, how many objects cannot be
+    deleted because etcd is `full`, and the bytes that the records of all removals take.
     """
     from etcdmaint.storage.purge import PurgeFilter
     from etcdmaint.storage.scan import ScanProgress
@@ -267,12 +268,13 @@ async def _count(
     progress = ScanProgress(scope.spans)
     chosen = PurgeFilter(selection, scope.keyspace, scope.decrypt_for)
     examples: dict[Location, int] = {}
-    blocked = 0
+    blocked = tombstone_bytes = 0
 
     def take(entries: Iterable[KeyValue]) -> None:
-        nonlocal blocked
+        nonlocal blocked, tombstone_bytes
         for match in chosen.matches(entries):
             result.matched += 1
+            tombstone_bytes += match.tombstone_bytes
             blocked += bool(full and match.is_written)
             if len(examples) < _EXAMPLES:
                 examples[match.at] = match.entry.mod_revision
@@ -284,7 +286,7 @@ async def _count(
         await etcd.feed(progress, take)
     result.examples = [f"{at.namespace}/{at.name}".lstrip("/") for at in examples]
     result.encrypted, result.damaged = chosen.encrypted, chosen.damaged
-    return progress.revisions[0], examples, blocked
+    return progress.revisions[0], examples, blocked, tombstone_bytes
 
 
 def _warn_of_unread(result: Purged, scope: Scope) -> None:

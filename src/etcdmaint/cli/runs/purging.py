@@ -1,7 +1,7 @@
 """Carries out a purge without filling etcd, and shows its progress on a terminal.
 
 The API server writes Pods and objects with finalizers once more to delete them. Those, and their owners,
-are deleted last, and only if etcd has room for that.
+are deleted last, and only if etcd has room for that. Other objects only leave a small record of their removal.
 """
 
 from __future__ import annotations
@@ -20,21 +20,24 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import ClusterReading, Scope, watched
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Location
-from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.errors import ClusterNotHealthy, RPCTimeout
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health.room import QuotaUsage, has_room
+from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.health.room import QuotaUsage, has_room, tombstones_need_portions
 from etcdmaint.kube import purge
 from etcdmaint.quantities import format_count
-from etcdmaint.rollout.plan import EVENTS, PendingValue
-from etcdmaint.rollout.portions import migrate_in_portions
+from etcdmaint.rollout.plan import EVENTS
 from etcdmaint.storage.dependents import Dependent, Dependents
+from etcdmaint.storage.neighbors import Neighbors
 from etcdmaint.storage.purge import PurgeFilter, Selection
+from etcdmaint.storage.purge_portions import PendingDeletion, PortionedPurge, PurgeEnd
 from etcdmaint.storage.quota_usage import usage_of
 from etcdmaint.storage.scan import ScanProgress
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 
 _WRITTEN: Final = "The API server writes Pods and objects with finalizers again to delete them"
+_RECORDED: Final = "etcd keeps a record of each deletion until it is compacted"
 UNDER_NOSPACE: Final = (
     f"NOSPACE is armed. {_WRITTEN}, which etcd refuses. Stop their writer: its RoleBinding or "
     "ClusterRoleBinding can still be deleted. Raise --quota-backend-bytes on every member, or purge other "
@@ -44,6 +47,20 @@ UNDER_NOSPACE: Final = (
 _COMMIT_SECONDS: Final = 0.2
 # The garbage collector is waited for until it has deleted nothing for so many seconds.
 _COLLECTOR_PATIENCE: Final = 30
+# Deleted objects are waited for until none has been removed for so long. A Pod's grace period is 30 s.
+_REMOVAL_PATIENCE_SECONDS: Final = 45.0
+# A member can be slow to answer while it frees a large portion.
+_COMPACTION_RETRIES: Final = 2
+_ADVICE: Final = {
+    PurgeEnd.NO_ROOM: (
+        "A compaction was not enough. Run `etcdmaint defrag`, or raise --quota-backend-bytes. Then run this "
+        "command again."
+    ),
+    PurgeEnd.NOT_REMOVED: (
+        "No object of the last portion has been removed, so deleting more would free no space. Check that "
+        "the controller of their finalizers runs, and for Pods their kubelet. Then run this command again."
+    ),
+}
 _WORKLOAD_GROUPS: Final = ("apps", "batch")
 _OWNERS: Final = (
     " Owners are held back too, because the garbage collector deletes their dependents."
@@ -63,15 +80,15 @@ class Deleter(purge.Deleter):
         ).shown()
 
 
-async def has_nospace(cluster: ClusterClient) -> bool:
+async def has_nospace(cluster: ClusterClient, timeout: float | None = None) -> bool:
     """Whether NOSPACE is armed. Raises EtcdError."""
-    _, alarms = await ask_any(cluster, lambda member: member.alarms())
+    _, alarms = await ask_any(cluster, lambda member: member.alarms(timeout=timeout))
     return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
 
 
 @dataclass(slots=True)
 class PurgeRun:
-    """Deletes the objects of a selection. It implements `PortionWriter` for those that are written again.
+    """Deletes the objects of a selection. It implements `PortionDeleter` for those that need room.
 
     `history` is the seconds that a compaction between two portions keeps. With None, etcd is not compacted.
     """
@@ -83,8 +100,11 @@ class PurgeRun:
     history: float | None
     _sampler: ValueSizeSampler = field(default_factory=lambda: ValueSizeSampler(SystemClock()))
     _usage: QuotaUsage = field(default_factory=QuotaUsage)
+    _written: int = 0
     _sent: int = 0
     _has_owners: bool = False
+    # Whether even the objects that are not written again are deleted in portions.
+    _holds_all: bool = False
     _absent: set[int] = field(default_factory=set)
     _dependents: Dependents | None = None
     # The dependents of deleted objects that the garbage collector has not written yet.
@@ -125,14 +145,35 @@ class PurgeRun:
     def _written_after(self, at: Location) -> list[Dependent]:
         return self._dependents.written_after(at) if self._dependents else []
 
-    async def delete(self, selection: Selection, revision: int) -> None:
+    async def delete(self, selection: Selection, revision: int, tombstone_bytes: int = 0) -> None:
         """Delete what was counted: nothing that was created or changed after `revision`."""
+        # Under NOSPACE, deleting is the way out, and no other client has room to lose.
+        with suppress(ClusterNotHealthy):
+            if not await has_nospace(self.etcd.cluster, self.etcd.timeout):
+                self._usage = await self._measure()
+                self._holds_all = tombstones_need_portions(self._usage, tombstone_bytes)
+        await self._delete_all(selection, revision)
+        result, usage = self.deleter.result, self._usage
+        file = 1 - usage.spare / usage.quota
+        if result.deleted and not result.failed and file > NEARLY_FULL:
+            console.print_note(
+                f"etcd's file still takes {file:.0%} of its quota. To shrink it, run `etcdmaint compact`, and "
+                "then `etcdmaint defrag`"
+            )
+
+    async def _delete_all(self, selection: Selection, revision: int) -> None:
         async with self.deleter.shown():
             written = await self._delete_unwritten(selection, revision)
             if not written:
                 return
+            self._written = len(written)
+            patience = min(self.history or 0.0, _REMOVAL_PATIENCE_SECONDS)
+            purging = PortionedPurge(
+                sorted(written), self, SystemClock(), patience, _REMOVAL_PATIENCE_SECONDS
+            )
             try:
-                await migrate_in_portions(written, self)
+                if (end := await purging.run()) is not PurgeEnd.DONE:
+                    raise self._no_room(_ADVICE[end])
             except ClusterNotHealthy as error:
                 reason = str(error)
                 if error.reason not in ("NoRoom", "NoSpace"):
@@ -142,7 +183,7 @@ class PurgeRun:
                 if left := len(written) - self._sent:
                     self.deleter.result.failed[reason] += left
 
-    async def _delete_unwritten(self, selection: Selection, revision: int) -> list[PendingValue]:
+    async def _delete_unwritten(self, selection: Selection, revision: int) -> list[PendingDeletion]:
         """Delete the objects whose deletion takes no room, and return the others."""
         chosen = PurgeFilter(selection, self.scope.keyspace, self.scope.decrypt_for)
         written = []
@@ -159,20 +200,22 @@ class PurgeRun:
                     [
                         (m.at, m.entry.mod_revision)
                         for m, is_written in counted
-                        if is_written is kind and not caused[m.at]
+                        if is_written is kind and not (caused[m.at] or self._holds_all)
                     ]
                     for kind in (False, None)
                 )
                 await self.deleter.delete(plain)
                 kept = await self.deleter.delete_unless_written(unknown)
                 written += [
-                    PendingValue(
+                    PendingDeletion(
                         m.entry.mod_revision,
                         m.entry.key,
-                        caused[m.at] + (0 if is_written is False else len(m.entry.value)),
+                        caused[m.at]
+                        + (m.tombstone_bytes if is_written is False else m.written_bytes),
+                        bool(caused[m.at]),
                     )
                     for m, is_written in counted
-                    if is_written or m.at in kept or caused[m.at]
+                    if is_written or m.at in kept or caused[m.at] or self._holds_all
                 ]
                 self._has_owners |= any(caused.values())
         return written
@@ -184,9 +227,11 @@ class PurgeRun:
         """
         await self._forget_collected()
         await asyncio.sleep(_COMMIT_SECONDS)
-        if await has_nospace(self.etcd.cluster):
+        if await has_nospace(self.etcd.cluster, self.etcd.timeout):
             raise ClusterNotHealthy("NoSpace", UNDER_NOSPACE)
-        self._usage = usage = await self._measure()
+        sizes = await self._measure()
+        values = await self._sampler.read(self.etcd.cluster, self.scope.keyspace)
+        self._usage = usage = replace(sizes, values=values)
         due = sum(dependent.size for dependent in self._uncollected)
         return replace(usage, in_use=usage.in_use + due, spare=usage.spare - due)
 
@@ -203,12 +248,12 @@ class PurgeRun:
                 console.print_note(
                     f"warning: etcd member {member} does not answer. Its room is not checked"
                 )
-        usage = await usage_of(cluster, statuses, self.connection.target.quota_bytes)
-        return replace(usage, values=await self._sampler.read(cluster, self.scope.keyspace))
+        return await usage_of(cluster, statuses, self.connection.target.quota_bytes)
 
     async def _is_collected(self, dependent: Dependent) -> bool:
         _, found = await ask_any(
-            self.etcd.cluster, lambda member: member.range(dependent.key, keys_only=True)
+            self.etcd.cluster,
+            lambda member: member.range(dependent.key, keys_only=True, timeout=self.etcd.timeout),
         )
         return all(entry.mod_revision > dependent.revision for entry in found.kvs)
 
@@ -233,42 +278,60 @@ class PurgeRun:
                 if len(left) < len(self._uncollected):
                     self._uncollected, idle = left, 0
 
-    async def write(self, values: Sequence[PendingValue]) -> None:
+    async def write(self, objects: Sequence[PendingDeletion]) -> None:
         """Delete one portion."""
         locate = self.scope.keyspace.locate
-        objects = [(at, v.revision) for v in values if (at := locate(v.key))]
-        if dependents := [each for at, _ in objects for each in self._written_after(at)]:
+        located = [(at, each.revision) for each in objects if (at := locate(each.key))]
+        if dependents := [each for at, _ in located for each in self._written_after(at)]:
             # Only a write after this revision can be the garbage collector's.
             _, now = await ask_any(self.etcd.cluster, lambda member: member.range(b"\0"))
             self._uncollected += (d._replace(revision=now.header.revision) for d in dependents)
-        await self.deleter.delete(objects)
-        self._sent += len(values)
+        await self.deleter.delete(located)
+        self._sent += len(objects)
+
+    async def is_removed(self, deleted: PendingDeletion) -> bool:
+        """Whether etcd no longer has this object."""
+        _, found = await ask_any(
+            self.etcd.cluster,
+            lambda member: member.range(deleted.key, keys_only=True, timeout=self.etcd.timeout),
+        )
+        is_removed = all(entry.create_revision > deleted.revision for entry in found.kvs)
+        if is_removed and (at := self.scope.keyspace.locate(deleted.key)):
+            self.deleter.count_as_removed(at)
+        return is_removed
+
+    async def read_neighbors(self, neighbors: Neighbors) -> None:
+        """Hand it every value of the store."""
+        progress = ScanProgress()
+        async with watched(progress, "measuring what a compaction copies: "):
+            await self.etcd.feed(progress, neighbors.take)
 
     async def compact(self) -> None:
         """Free the old revisions, if that is allowed."""
         if self.history is None:
             raise self._no_room(
-                "Add --history=5m to delete them in portions, with a compaction before each. Or raise "
-                "--quota-backend-bytes."
+                "Run the same command with --history=75s, which deletes them in portions and compacts "
+                "between those. Or raise --quota-backend-bytes."
             )
         await self._wait_for_collector()
-        console.print_note("the next portion needs room: waiting for a compaction")
-        await compact_until_now(self.connection, self.history)
-
-    async def defragment(self) -> None:
-        """Stop: a purge blocks no member."""
-        raise self._no_room(
-            "A compaction was not enough. Run `etcdmaint defrag`, or raise --quota-backend-bytes. Then run "
-            "this command again."
+        left = self._written - self._sent
+        console.print_note(
+            f"{format_count(left, 'object is', 'objects are')} left, and etcd uses "
+            f"{self._usage.share():.0%} of its quota: waiting for a compaction"
         )
+        for _ in range(_COMPACTION_RETRIES):
+            with suppress(RPCTimeout):
+                return await compact_until_now(self.connection, self.history)
+            console.print_note("etcd did not answer in time: waiting for another compaction")
+        return await compact_until_now(self.connection, self.history)
 
     def _no_room(self, advice: str) -> ClusterNotHealthy:
-        usage = self._usage
+        usage, why = self._usage, _RECORDED if self._holds_all else _WRITTEN
         if self._uncollected:
             due = format_count(len(self._uncollected), "dependent", "dependents")
             advice = f"The garbage collector has still to delete {due}. {advice}"
         return ClusterNotHealthy(
             "NoRoom",
-            f"etcd has no room. {_WRITTEN}. etcd uses {usage.share():.0%} of its quota, and its file takes "
+            f"etcd has no room. {why}. etcd uses {usage.share():.0%} of its quota, and its file takes "
             f"{1 - usage.spare / usage.quota:.0%}. {advice}",
         )

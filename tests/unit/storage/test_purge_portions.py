@@ -1,0 +1,81 @@
+"""The portions of a purge, against a stand-in that counts bytes. tests/cluster has the real etcd."""
+
+import asyncio
+
+import pytest
+
+from etcdmaint.health.room import QuotaUsage, ValueSizes, tombstones_need_portions
+from etcdmaint.storage.neighbors import Neighbors
+from etcdmaint.storage.purge_portions import PendingDeletion, PortionedPurge, PurgeEnd
+from etcdmaint.storage.usage import size_of
+from tests.unit.clock import FakeClock
+from tests.unit.compression.objects import entry
+
+QUOTA, VALUE = 16 << 20, bytes(16_000)
+SIZE = size_of(entry(b"k", VALUE))
+
+
+class Store:
+    """A full file whose free pages are all usable, or none."""
+
+    def __init__(self, share, *, removes=True, reuses=True):
+        number = int(share * QUOTA / SIZE)
+        self.objects = [PendingDeletion(n, b"k", SIZE) for n in range(number)]
+        self.file = self.in_use = number * SIZE
+        self.rounds = [0]
+        self._removes, self._reuses = removes, reuses
+
+    async def usage(self):
+        values = ValueSizes.of([(SIZE, len(self.objects))])
+        return QuotaUsage(self.in_use, QUOTA, QUOTA - self.file, values)
+
+    async def write(self, objects):
+        self.rounds[-1] += len(objects)
+        self.in_use += len(objects) * SIZE
+        self.file = max(self.file, self.in_use) if self._reuses else self.file + len(objects) * SIZE
+
+    async def is_removed(self, deleted):
+        return self._removes
+
+    async def read_neighbors(self, neighbors):
+        neighbors.take(entry(b"k", VALUE, revision=each.revision) for each in self.objects)
+
+    async def compact(self):
+        self.in_use -= self.rounds[-1] * SIZE * (2 if self._removes else 1)
+        self.rounds.append(0)
+
+    def purge(self):
+        return asyncio.run(PortionedPurge(self.objects, self, FakeClock(), 1.0, 1.0).run())
+
+
+def test_rounds_grow_as_space_comes_back():
+    store = Store(0.94)
+    assert store.purge() is PurgeEnd.DONE
+    assert sum(store.rounds) == len(store.objects)
+    assert store.rounds[-2] > 10 * store.rounds[1]
+    assert store.file < 0.97 * QUOTA
+
+
+@pytest.mark.parametrize(
+    ("store", "end"),
+    [
+        (Store(0.94, removes=False), PurgeEnd.NOT_REMOVED),
+        (Store(0.94, reuses=False), PurgeEnd.NO_ROOM),
+    ],
+)
+def test_a_purge_that_gains_no_room_leaves_half_of_the_rest(store, end):
+    assert store.purge() is end
+    assert store.file < 0.97 * QUOTA
+
+
+def test_only_values_near_the_deleted_ones_are_copied():
+    neighbors, large = Neighbors(range(0, 200, 2)), entry(b"k", bytes(500_000), revision=101)
+    neighbors.take([large])
+    assert neighbors.copied(0, 40) < size_of(large) < neighbors.copied(40, 60)
+
+
+@pytest.mark.parametrize(
+    ("in_use", "spare", "needed"), [(960, 40, True), (800, 40, False), (995, 5, False)]
+)
+def test_the_records_of_removals_need_room_too(in_use, spare, needed):
+    assert tombstones_need_portions(QuotaUsage(in_use, 1000, spare), 60) is needed
