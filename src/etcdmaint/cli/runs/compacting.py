@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdmaint.cli.console import CommandResult, print_line, print_note
@@ -60,22 +61,24 @@ async def compact_until_now(connection: ConnectionOptions, interval: float) -> N
     from etcdmaint.etcd.cluster import ask_any, voters_of
     from etcdmaint.health.consistency import require_same_data
 
+    timeout = connection.command_timeout
     async with await connection.open() as cluster:
-        member, found = await ask_any(cluster, lambda member: member.range(b"\0"))
+        member, found = await ask_any(cluster, lambda member: member.range(b"\0", timeout=timeout))
         async with asyncio.TaskGroup() as group:
             rounds = group.create_task(_hold_rounds(connection, interval))
             # An API server may get there in the middle of a round.
             with working(f"waiting until revision {found.header.revision} is compacted"):
                 while True:
-                    _, compacted = await ask_any(cluster, read_compacted)
+                    _, compacted = await ask_any(cluster, partial(read_compacted, timeout=timeout))
                     if compacted >= found.header.revision:
                         break
                     await asyncio.sleep(min(interval / 2, 2.0))
             rounds.cancel()
-        await require_same_data(cluster, timeout=connection.command_timeout)
+        await require_same_data(cluster, timeout=timeout)
         # A member counts the pages that it has freed when it writes again: a lease is the least to write.
         for _ in range(2):
-            await member.lease_revoke((await member.lease_grant(60))[0])
+            lease, _ = await member.lease_grant(60, timeout=PHYSICAL_TIMEOUT)
+            await member.lease_revoke(lease, timeout=PHYSICAL_TIMEOUT)
             await wait_for_compaction(voters_of(cluster).values(), PHYSICAL_TIMEOUT)
 
 

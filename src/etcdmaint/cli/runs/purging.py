@@ -20,7 +20,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import ClusterReading, Scope, watched
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Location
-from etcdmaint.errors import ClusterNotHealthy, RPCTimeout
+from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.quota import NEARLY_FULL
@@ -49,8 +49,6 @@ _COMMIT_SECONDS: Final = 0.2
 _COLLECTOR_PATIENCE: Final = 30
 # Deleted objects are waited for until none has been removed for so long. A Pod's grace period is 30 s.
 _REMOVAL_PATIENCE_SECONDS: Final = 45.0
-# A member can be slow to answer while it frees a large portion.
-_COMPACTION_RETRIES: Final = 2
 _ADVICE: Final = {
     PurgeEnd.NO_ROOM: (
         "A compaction was not enough. Run `etcdmaint defrag`, or raise --quota-backend-bytes. Then run this "
@@ -319,11 +317,7 @@ class PurgeRun:
             f"{format_count(left, 'object is', 'objects are')} left, and etcd uses "
             f"{self._usage.share():.0%} of its quota: waiting for a compaction"
         )
-        for _ in range(_COMPACTION_RETRIES):
-            with suppress(RPCTimeout):
-                return await compact_until_now(self.connection, self.history)
-            console.print_note("etcd did not answer in time: waiting for another compaction")
-        return await compact_until_now(self.connection, self.history)
+        await compact_until_now(self.connection, self.history)
 
     def _no_room(self, advice: str) -> ClusterNotHealthy:
         usage, why = self._usage, _RECORDED if self._holds_all else _WRITTEN
