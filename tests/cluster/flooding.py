@@ -169,9 +169,9 @@ class Scene(contextlib.ExitStack):
         self.callback(client.link.close)
         return client
 
-    def protect(self, namespace="kube-system"):
+    def protect(self, namespace="kube-system", *, early=True):
         """Describe the etcd, as `connect --policy` does."""
-        protection = {"earlyCompaction": True, "rescue": True}
+        protection = {"earlyCompaction": early, "rescue": True}
         connect(self.plane, namespace, self.etcd, kubernetesStorage={}, quotaProtection=protection)
 
     def operator(self, **options):

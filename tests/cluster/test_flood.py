@@ -21,7 +21,7 @@ def scope_of(brake):
 def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_once_lifted(tmp_path):
     values = f"--set=brake.resources={{{REPORTS}}}", "--set=brake.duration=1m"
     with Scene(tmp_path, QUOTA, *values) as scene:
-        scene.protect()
+        scene.protect(early=False)
         scanner, shop = scene.scanner, scene.shop
         with scene.operator() as operator:
             scene.wait_protected()
@@ -35,8 +35,7 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
                 )
             with repeating(lambda: scanner.create(REPORTS, size=16_000), 12):
                 told = scene.wait_protected("LiveDataGrows")
-                until(lambda: scanner.answers[201] > 180, "history counts")
-            assert scene.in_use() > 0.75
+                until(lambda: scene.in_use() > 0.79, "history counts")
             assert scene.brakes() == []
             assert f"`etcdmaint brake {REPORTS} --namespace=scanner --manager=scanner`" in told
             assert "Compaction does not help" in scene.events("LiveDataGrows")[0]

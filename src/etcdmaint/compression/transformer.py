@@ -2,8 +2,8 @@
 
 On the way in the plaintext is framed and then handed down, on the way out the delegate comes first:
 there is no way to build the other order, which would compress ciphertext. Reading goes by the bytes
-and never by the policy; only writing and staleness ask the rule. One predicate decides both, so a
-value written under a policy is never stale under it.
+and never by the policy; only writing and staleness ask the rule (rule.py). One predicate decides both, so
+a value written under a policy is never stale under it.
 
 This module must not know what the delegate is, nor talk to etcd.
 """

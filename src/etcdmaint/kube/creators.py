@@ -19,7 +19,8 @@ from etcdmaint.kube.api_servers import published_addresses
 from etcdmaint.kube.client import KubeApi
 
 _DUMP: Final = "/debug/api_priority_and_fairness/dump_requests?includeRequestDetails=1"
-_POLL_SECONDS: Final = 0.03
+# A dump holds a lock that every request needs.
+_POLL_SECONDS: Final = 0.05
 _REMEMBERED_SECONDS: Final = 300.0
 # A user is named only with this share of at least so many requests.
 _LEAST_REQUESTS, _LEAST_SHARE = 10, 0.8
@@ -59,7 +60,8 @@ class Creators:
             while (now := self._clock.monotonic()) < began + seconds:
                 dumps = await asyncio.gather(*(server.text(_DUMP) for server in servers or [api]))
                 for dump in dumps:
-                    for request in creations_in(dump, self.scope):
+                    # Each poll counts a user once, so a few requests that hang weigh little.
+                    for request in dict(creations_in(dump, self.scope)).items():
                         self._seen.setdefault(request, now)
                 self._seen = dict(list(self._seen.items())[-_MOST_REQUESTS:])
                 if self.user and sum(at >= began for at in self._seen.values()) >= _LEAST_REQUESTS:
@@ -68,13 +70,16 @@ class Creators:
 
 
 def creations_in(dump: str, scope: BrakeScope) -> Iterator[tuple[str, str]]:
-    """Return the user and the time of arrival of each request in a dump that creates an object in the scope."""
+    """Return the user and the time of arrival of each request in a dump that may create an object in the scope.
+
+    Server-side apply creates by a patch.
+    """
     header, *rows = ([cell.strip() for cell in line.split(",")] for line in dump.split("\n"))
     for cells in (row for row in rows if len(row) == len(header)):
         request = dict(zip(header, cells, strict=True))
         resource = request.get("APIVersion", "").rpartition("/")[0], request.get("Resource", "")
         if (
-            request.get("Verb") == "create"
+            request.get("Verb") in ("create", "patch")
             and not request["SubResource"]
             and named(*(stored_as(*resource) or resource)) == scope.resource
             and scope.namespace in ("", request["Namespace"])

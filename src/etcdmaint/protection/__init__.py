@@ -1,1 +1,12 @@
-"""Keeps an etcd cluster below its quota, and makes one that has reached it accept writes again."""
+"""Keeps an etcd cluster below its quota, and makes one that has reached it accept writes again.
+
+`Protector` in `protector` takes one step at a time; `service` repeats that without Kubernetes.
+
+- When is history compacted early, and how far? `growth` plans it, `prevention` holds it back, and
+  `early_compaction` holds the round of the election.
+- What are the steps of a rescue? `rescue`. `defrag.alarms` has the rule for disarming NOSPACE.
+- When does a rescue run without a person? `healer`, unless `obstacles` or `live_data` find that it cannot help.
+- What is a flood of objects? `flood`, fed by `flood_watch`.
+- When is it braked, and how narrowly? `braking`, and `late_brake` at the end of a rescue.
+- What is recorded? `incidents`.
+"""

@@ -1,6 +1,7 @@
 """Decides when the operator sets, renews and gives up an automatic brake. Pure.
 
-A brake refuses writes, so a wrong one is an outage. Whatever is in doubt is left to a person.
+A brake refuses writes, so a wrong one is an outage. Whatever is in doubt is left to a person. kube/creators.py
+finds the user, where a scope needs one.
 """
 
 from __future__ import annotations
@@ -13,11 +14,14 @@ from typing import Final
 from etcdmaint.api.brake import WRITTEN_BY_EVERYONE, Brake, BrakeScope
 from etcdmaint.api.protection import BrakeRecord, BrakeState
 from etcdmaint.health.quota import NEARLY_FULL
-from etcdmaint.protection.flood import Flood, Source
+from etcdmaint.protection.flood import STEP, Flood
 
 # Shares of the quota in live data. The file of a flood is larger by about a seventh.
 BRAKE_FROM: Final = 0.75
 RENEW_FROM: Final = 0.70
+LEAST_SHARE: Final = 0.1
+"""The share of the quota that a client must have added before it is braked."""
+_TEST_SECONDS: Final = 600.0
 # A flood that leaves a person more time is braked only when etcd is nearly full.
 _URGENT_SECONDS: Final = 3600.0
 # Many unrelated clients have these names, so they narrow nothing.
@@ -48,19 +52,25 @@ def is_due(flood: Flood) -> bool:
     return soon and flood.live >= BRAKE_FROM * flood.quota
 
 
-def scope_of(source: Source, braked: Iterable[BrakeScope]) -> BrakeScope:
-    """Return the scope that the stored objects show. It may still need a user.
+def scope_of(flood: Flood) -> BrakeScope | None:
+    """Return the narrowest scope that was seen to add much of the quota, or None. It may still need a user."""
+    if flood.added >= LEAST_SHARE * flood.quota:
+        return without_common_manager(flood.source.scope)
+    if flood.added_anywhere >= LEAST_SHARE * flood.quota:
+        # The writer goes through the namespaces one by one.
+        return without_common_manager(replace(flood.source.scope, namespace=""))
+    return None
 
-    A writer that goes on in another namespace than the `braked` one floods across namespaces.
-    """
-    scope = source.scope
-    if not scope.namespace and scope.manager.startswith(_COMMON_MANAGERS):
-        return replace(scope, manager="")
-    everywhere = replace(scope, namespace="")
-    has_moved = any(each != scope and replace(each, namespace="") == everywhere for each in braked)
-    if has_moved and scope.manager and not scope.manager.startswith(_COMMON_MANAGERS):
-        return everywhere
-    return scope
+
+def without_common_manager(scope: BrakeScope) -> BrakeScope:
+    """Drop a field manager that would be all that narrows a scope, if many clients have that name."""
+    is_common = not scope.namespace and scope.manager.startswith(_COMMON_MANAGERS)
+    return replace(scope, manager="") if is_common else scope
+
+
+def can_test_user(flood: Flood) -> bool:
+    """Whether the flood is so fast that a brake on the wrong user would show within ten minutes."""
+    return flood.rate * _TEST_SECONDS >= 3 * STEP * flood.quota
 
 
 def needs_user(scope: BrakeScope) -> bool:

@@ -1,6 +1,7 @@
 """Compacts ahead of time, as one more round of the compact_rev_key election.
 
-API servers learn from that key what is gone, and its compare-and-swap lets several copies run.
+API servers learn from that key what is gone, and its compare-and-swap lets several copies run. `growth`
+decides when to compact, and how far.
 """
 
 from __future__ import annotations

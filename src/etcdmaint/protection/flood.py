@@ -10,6 +10,7 @@ import math
 from collections import Counter, deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from statistics import fmean
 from typing import Final, NamedTuple
 
 from etcdmaint.api.brake import WRITTEN_BY_EVERYONE, BrakeScope
@@ -25,17 +26,22 @@ _RECENT: Final = 0.03
 # Growth that takes longer to fill the whole quota is left to the forecast.
 _SLOWEST_SECONDS: Final = 4 * 24 * 3600.0
 _SHORTEST_SILENCE_SECONDS: Final = 60.0
-_FEWEST_CREATIONS, _MOST_CREATIONS = 20, 1000
+_FEWEST_CHANGES, _MOST_CHANGES = 20, 1000
+_MOST_WRITERS: Final = 500
 _MOST_COUNTS: Final = 20
 _DOMINANT: Final = 2 / 3
 
 
-class Creation(NamedTuple):
-    """A new object, and the bytes that it takes in the file. `writer` is "" where it does not tell."""
+class Change(NamedTuple):
+    """A new object, and the bytes that it takes in the file. `writer` is "" where it does not tell.
+
+    A deleted object has no size and no writer, until `with_deleted_sizes` has guessed them. `key` is a hash.
+    """
 
     namespace: str
     writer: str
     size: int
+    key: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,12 +72,17 @@ class Source:
 
 @dataclass(frozen=True, slots=True)
 class Flood:
-    """A resource that grows by `rate` bytes a second, in a store with `live` bytes of live data."""
+    """A resource that grows by `rate` bytes a second, in a store with `live` bytes of live data.
+
+    The source was seen to have `added` so many bytes, and its writer `added_anywhere` in all namespaces.
+    """
 
     source: Source
     rate: float
     live: int
     quota: int
+    added: float = 0.0
+    added_anywhere: float = 0.0
 
     @property
     def seconds_left(self) -> float:
@@ -91,12 +102,29 @@ class Flood:
         )
 
 
-def source_of(resource: str, creations: Sequence[Creation], *, is_object: bool = True) -> Source:
-    """Name the namespace that has most of these bytes, and the writer that has most of those."""
-    namespace = _dominant((each.namespace, each.size) for each in creations)
-    inside = [each for each in creations if namespace in ("", each.namespace)]
+def with_deleted_sizes(changes: Sequence[Change], earlier: Iterable[Change] = ()) -> list[Change]:
+    """Give each deletion a writer and a negative size, which etcd does not tell.
+
+    They are those of its creation if that was seen, or else of the last one in its namespace, or of any.
+    """
+    created = [each for each in (*earlier, *changes) if each.size > 0]
+    by_key = {each.key: each for each in created}
+    by_namespace = {each.namespace: each for each in created}
+    unknown = Change("", "", round(fmean([each.size for each in created] or [0])))
+
+    def undo(deleted: Change) -> Change:
+        like = by_key.get(deleted.key) or by_namespace.get(deleted.namespace, unknown)
+        return deleted._replace(writer=like.writer, size=-like.size)
+
+    return [each if each.size else undo(each) for each in changes]
+
+
+def source_of(resource: str, changes: Sequence[Change], *, is_object: bool = True) -> Source:
+    """Name the namespace that has gained most bytes by these changes, and the writer that has most of those."""
+    namespace = _dominant((each.namespace, each.size) for each in changes)
+    inside = [each for each in changes if namespace in ("", each.namespace)]
     writer = _dominant((each.writer, each.size) for each in inside)
-    sizes = sorted((each.size for each in inside), reverse=True)
+    sizes = sorted((each.size for each in inside if each.size > 0), reverse=True)
     even = 2 * sum(sizes[: math.ceil(len(sizes) / 5)]) < sum(sizes)
     return Source(resource, namespace, writer, is_object, even)
 
@@ -105,7 +133,8 @@ def _dominant(sizes: Iterable[tuple[str, int]]) -> str:
     sums = Counter[str]()
     for name, size in sizes:
         sums[name] += size
-    return next((name for name, size in sums.items() if size > _DOMINANT * sums.total()), "")
+    gained = (+sums).total()
+    return next((name for name, size in sums.items() if size > _DOMINANT * gained), "")
 
 
 class Inflow:
@@ -118,52 +147,67 @@ class Inflow:
         """Bytes since the first look: counted, and estimated since the last count."""
         self._quota = quota
         self._is_object = is_object
-        self._recent = deque[Creation](maxlen=_MOST_CREATIONS)
+        self._recent = deque[Change](maxlen=_MOST_CHANGES)
+        self._gains = Counter[tuple[str, str]]()
+        """The bytes that each namespace and writer seems to have gained since the first look."""
         self._counts = deque[tuple[float, float]](maxlen=_MOST_COUNTS)
-        """When the objects were counted, and `grown` as that showed it."""
-        self._objects = 0
-        self._counted = self._stepped = 0.0
+        """The counts that may prove growth: when each was made, and `grown` as it showed it."""
+        self._objects: int | None = None
+        # `grown` at the last count, at the lowest count, when the proof last began or went on, and at the
+        # last step.
+        self._counted = self._lowest = self._floor = self._stepped = 0.0
         self._stepped_at = -math.inf
-        self._created_bytes = self._created = 0.0
+        self._created_bytes = self._created = self._mean_size = 0.0
 
     @property
-    def source(self) -> Source:
-        """Who has created the latest objects."""
-        return source_of(self.resource, self._recent, is_object=self._is_object)
+    def uncounted(self) -> float:
+        """The bytes by which it seems to have grown since the last count."""
+        return self.grown - self._floor
 
-    def add(self, at: float, created: Sequence[Creation], deleted: int, scale: float) -> None:
+    def flood(self, at: float, live: int) -> Flood:
+        """Describe it as a flood. It must have a rate."""
+        source = source_of(self.resource, self._recent, is_object=self._is_object)
+        # The changes that were seen tell whose the growth is, and the counts how large.
+        scale = (self.grown - self._lowest) / max((+self._gains).total(), 1)
+        gains = {
+            where: size for (where, writer), size in self._gains.items() if writer == source.writer
+        }
+        anywhere = sum(gains.values())
+        added = anywhere
+        if source.namespace:
+            inside = (size for (where, _), size in self._gains.items() if where == source.namespace)
+            added = gains.get(source.namespace, 0) if source.writer else sum(inside)
+        elif not source.writer:
+            added = anywhere = self._gains.total()
+        return Flood(source, self.rate(at), live, self._quota, scale * added, scale * anywhere)
+
+    def add(self, at: float, changes: Sequence[Change], scale: float) -> None:
         """Take in changes, each of which stands for `scale` of them."""
-        self._recent += created
+        changes = with_deleted_sizes(changes, self._recent)
+        self._recent += changes
         excess = sum(each.size for each in self._recent) - _RECENT * self._quota
-        while len(self._recent) > _FEWEST_CREATIONS and excess > 0:
+        while len(self._recent) > _FEWEST_CHANGES and excess > 0:
             excess -= self._recent.popleft().size
-        size = sum(each.size for each in created)
-        self._created_bytes += scale * size
-        self._created += scale * len(created)
-        self.grown += scale * (size - deleted * self._mean_size)
+        for each in changes:
+            whose = each.namespace, each.writer
+            if whose not in self._gains and len(self._gains) >= _MOST_WRITERS:
+                whose = "", each.writer if len(self._gains) < 2 * _MOST_WRITERS else ""
+            self._gains[whose] += round(scale * each.size)
+        if created := [each.size for each in changes if each.size > 0]:
+            self._created_bytes += scale * sum(created)
+            self._created += scale * len(created)
+            self._mean_size = self._created_bytes / self._created
+        self.grown += scale * sum(each.size for each in changes)
         if self.grown - self._stepped >= STEP * self._quota:
             self._stepped, self._stepped_at = self.grown, at
         elif self.uncounted <= -STEP * self._quota:
             self.forget()
 
-    @property
-    def uncounted(self) -> float:
-        """The bytes by which it seems to have grown since the last count."""
-        return self.grown - self._counted
-
-    @property
-    def _mean_size(self) -> float:
-        """Of the objects that were created since the last count, or else before it."""
-        if self._created:
-            return self._created_bytes / self._created
-        return sum(each.size for each in self._recent) / max(len(self._recent), 1)
-
     def forget(self) -> None:
-        """Begin anew to gather proof."""
+        """Begin anew to prove that it grows."""
         self._counts.clear()
         self._recent.clear()
-        self._counted = self._stepped = self.grown
-        self._created_bytes = self._created = 0.0
+        self._floor = self._stepped = self.grown
 
     def needs_count(self, at: float) -> bool:
         """Whether it seems to have grown since the last count. A proven flood is counted less often."""
@@ -171,13 +215,13 @@ class Inflow:
 
     def count(self, at: float, objects: int) -> None:
         """Replace the estimate by an exact number of objects."""
-        if self._counts:
+        if self._objects is not None:
             self.grown = self._counted + (objects - self._objects) * self._mean_size
-            if self.uncounted < STEP * self._quota / 4:
+            if self.grown - self._counted < STEP * self._quota / 4:
                 self._counts.clear()  # the new objects have only replaced others
         self._counts.append((at, self.grown))
-        self._objects, self._counted = objects, self.grown
-        self._stepped = min(self._stepped, self.grown)
+        self._objects, self._counted, self._floor = objects, self.grown, self.grown
+        self._lowest, self._stepped = min(self._lowest, self.grown), min(self._stepped, self.grown)
         self._created_bytes = self._created = 0.0
 
     def rate(self, at: float) -> float:

@@ -21,7 +21,7 @@ from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue, prefix_end
-from etcdmaint.protection.flood import STEP, Creation, Flood, Inflow
+from etcdmaint.protection.flood import STEP, Change, Flood, Inflow
 from etcdmaint.storage.groups import By, Grouper
 from etcdmaint.storage.latest_changes import latest_changes
 from etcdmaint.storage.usage import size_of
@@ -46,8 +46,7 @@ class ResourceChanges:
 
     resource: str
     is_object: bool
-    created: list[Creation] = field(default_factory=list)
-    deleted: int = 0
+    changes: list[Change] = field(default_factory=list)
 
 
 def changes_by_prefix(
@@ -63,13 +62,11 @@ def changes_by_prefix(
             changes[prefix] = ResourceChanges(
                 named(*resource) if resource else shown(prefix), bool(resource)
             )
-        if not entry.version:
-            changes[prefix].deleted += 1
-            continue
         group = grouper.group(entry)
         # An owner is Kind/name, and External Secrets puts the name of a Secret behind its own.
-        writer = "" if "/" in group.by else group.by[:128]
-        changes[prefix].created.append(Creation(group.namespace, writer, size_of(entry)))
+        writer = "" if "/" in group.by or not entry.version else group.by[:128]
+        size = size_of(entry) if entry.version else 0
+        changes[prefix].changes.append(Change(group.namespace, writer, size, hash(entry.key)))
     return changes
 
 
@@ -178,9 +175,9 @@ class FloodWatch:
             )
         if self._sampler.taken_at != before:
             self._grown_at_sample = {each.resource: each.grown for each in self._inflows.values()}
-        grown = 0.0
-        if (inflow := self._fastest) is not None:
-            grown = inflow.grown - self._grown_at_sample.get(inflow.resource, 0.0)
+        now = self._clock.monotonic()
+        growing = (each for each in self._inflows.values() if each.rate(now))
+        grown = sum(each.grown - self._grown_at_sample.get(each.resource, 0.0) for each in growing)
         live = round(min(values.bytes + grown, self._in_use))
         self.flood = self.flood and replace(self.flood, live=live)
         return live
@@ -202,7 +199,7 @@ class FloodWatch:
                 self._inflows[prefix] = Inflow(
                     changes.resource, prefix, quota, is_object=changes.is_object
                 )
-            self._inflows[prefix].add(now, changes.created, changes.deleted, scale)
+            self._inflows[prefix].add(now, changes.changes, scale)
 
     async def _count(self, member: MemberClient, inflow: Inflow) -> None:
         began, prefix = self._clock.monotonic(), inflow.prefix
@@ -222,8 +219,4 @@ class FloodWatch:
             self.flood = None
             return
         live = await self.measure(cluster, keyspace, within=within)
-        self.flood = (
-            Flood(inflow.source, inflow.rate(now), live, quota)
-            if live >= _TELL_FROM * quota
-            else None
-        )
+        self.flood = inflow.flood(now, live) if live >= _TELL_FROM * quota else None

@@ -6,7 +6,7 @@ braked at once. The room has to hold ten minutes of all other writes, and a comp
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from statistics import fmean
@@ -16,10 +16,12 @@ from etcdmaint.api.brake import BrakeScope
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.types import prefix_end
+from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import ValueSizes, copied_by_compaction
-from etcdmaint.storage.usage import file_bytes
+from etcdmaint.protection.flood import Source, source_of, with_deleted_sizes
+from etcdmaint.protection.flood_watch import changes_by_prefix
+from etcdmaint.storage.usage import file_bytes, size_of
 
 NOT_BRAKED: Final = "The flood is not braked"
 """How `LateBrake.set` begins its answer if it has failed."""
@@ -96,3 +98,13 @@ def disarm_limit(
     beside = ValueSizes.of([(file_bytes(round(flood.size)), flood.objects)])
     need = round(others) + copied_by_compaction(beside, 2 * flood.leases)
     return max(HEADROOM_LIMIT, Fraction(1000 * (quota - need) // quota, 1000))
+
+
+def latest_source(entries: Sequence[KeyValue], keyspace: Keyspace) -> Source | None:
+    """Name the resource whose new objects are most of these writes, after its deletions are subtracted."""
+    written = sum(size_of(entry) for entry in entries if entry.version)
+    for each in changes_by_prefix(entries, keyspace).values():
+        changes = with_deleted_sizes(each.changes)
+        if each.is_object and 2 * sum(change.size for change in changes) > written:
+            return source_of(each.resource, changes)
+    return None

@@ -50,15 +50,20 @@ _ALERT_PAUSE = 1.0
 _SHORTEST_PAUSE = 0.5
 _CAUSE_KEEPS = 60.0
 """Seconds for which a cause is used again, while attempts to compact fail or are lost."""
+_OFFER_KEEPS = 10.0
+"""Seconds. A person may lift a brake, or delete its objects, while etcd is full."""
 _SAME_WRITER_WITHIN = timedelta(minutes=30)
 _COMPACTED = "Compacted history ahead of the regular compaction."
 
 FindCause = Callable[[MemberClient, str], Awaitable[IncidentCause | None]]
 """Names who wrote most of late, given the storage prefix. Returns within two seconds, and never raises."""
 FindBrake = Callable[
-    [ClusterClient, Keyspace, Mapping[int, MemberSizes]], Awaitable[LateBrake | None]
+    [ClusterClient, Keyspace, Mapping[int, MemberSizes], float], Awaitable[LateBrake | None]
 ]
-"""Under NOSPACE: returns the brake with which a rescue is to end, if one is allowed. It never raises."""
+"""Under NOSPACE: returns the brake with which a rescue is to end, if one is allowed. It never raises.
+
+The last argument is the same for all calls during one outage.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,7 +153,7 @@ class Protector:
         self._cluster_id = 0
         self._raft = (0, 0)
         self._cause: IncidentCause | None = None
-        self._cause_at = self._full_at = -math.inf
+        self._cause_at = self._offered_at = self._full_at = -math.inf
         self._full_since: datetime | None = None
 
     @property
@@ -324,7 +329,6 @@ class Protector:
             cause = await self._find_cause(member, target.kubernetes_prefix)
             self._note(kind, self._full_since, cause=cause)
             self._recorder.event(Severity.WARNING, kind, describe(self.incidents[-1]))
-            self._brake = await self._offered_brake(cluster, target) if allowed.rescue else None
         self._note(kind, self._full_since)
         outcome: Condition | None = Condition(False, "RescueOff", "Not rescued: the rescue is off.")
         if allowed.rescue:
@@ -336,14 +340,14 @@ class Protector:
                 self._full_since - each.last_seen_at for each in self.incidents if each.type is kind
             )
             again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in earlier)
-            brake = self._brake
+            brake = await self._offered_brake(cluster, target)
             find_obstacle = partial(
                 self._obstacles.now,
                 cluster,
                 member,
                 target,
                 estimate,
-                again=again and not brake,
+                again=again,
                 share=brake.limit if brake else HEADROOM_LIMIT,
             )
             outcome = await self._healer.heal(
@@ -360,11 +364,15 @@ class Protector:
         return 0.0
 
     async def _offered_brake(self, cluster: ClusterClient, target: Target) -> LateBrake | None:
-        """Ask once in an outage, before the rescue drops the revisions that show its cause."""
-        if self._find_brake is None:
-            return None
-        keyspace = Keyspace(target.kubernetes_prefix.encode())
-        return await self._find_brake(cluster, keyspace, self.sampler.sizes)
+        """Ask before the rescue drops the revisions that show the cause, and again while the outage lasts."""
+        since = max(self._full_at, self._clock.monotonic() - _OFFER_KEEPS)
+        if self._find_brake is not None and self._offered_at < since:
+            keyspace = Keyspace(target.kubernetes_prefix.encode())
+            self._brake = await self._find_brake(
+                cluster, keyspace, self.sampler.sizes, self._full_at
+            )
+            self._offered_at = self._clock.monotonic()
+        return self._brake
 
     def _note(
         self,

@@ -1,16 +1,19 @@
 """Decides what happens between `kubectl apply` of a StorageCompressionConfiguration and a smaller etcd.
 
 1. The operator publishes the policy as a file in a ConfigMap, if the API servers would start with it.
-2. An administrator gives the file to each API server (`etcdmaint compression install`), which restarts and
-   compresses what it writes from then on. Before Kubernetes 1.38, gateways compress instead, by a policy
-   that the operator writes to etcd. The operator migrates nothing for gateways.
+   It has the right to do so only with the chart's features.storageCompression.
+2. An administrator gives the file to each API server (`etcdmaint compression install`), which restarts with
+   --min-compatibility-version=1.38 and compresses what it writes from then on. Before Kubernetes 1.38,
+   gateways compress, by a policy that the operator writes to etcd whatever becomes of the file. The operator
+   migrates nothing for gateways.
 3. With spec.migration.enabled, once all API servers have the file, the stored objects are written again, one
    resource at a time: by a StorageVersionMigration where that is safe, and else by the command line.
+   Events are left to expire, and resources in another etcd are not migrated.
 4. Each old value stays until etcd is compacted. The operator waits for that.
 5. An EtcdDefrag gives the free pages back. Only now is etcd's file smaller.
 
 Nothing here reads or writes. handlers/compression/controller.py calls `decide` and carries out its action,
-until there is none. The commands ask `whose_turn`.
+until there is none; those of a migration are in migration.py beside it. The commands ask `whose_turn`.
 """
 
 from __future__ import annotations

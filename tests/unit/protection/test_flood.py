@@ -1,18 +1,19 @@
 """What counts as a flood, and when and how narrowly it is braked."""
 
 import random
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.protection import BrakeRecord, BrakeState
+from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.types import KeyValue
 from etcdmaint.kube.creators import creations_in
 from etcdmaint.protection import braking
-from etcdmaint.protection.flood import Creation, Flood, Inflow, Source, source_of
-from etcdmaint.protection.late_brake import FloodSize, disarm_limit
+from etcdmaint.protection.flood import Change, Flood, Inflow, Source, source_of
+from etcdmaint.protection.late_brake import FloodSize, disarm_limit, latest_source
 
 QUOTA, SIZE, REPORTS = 2 << 30, 20_000, "reports.example.com"
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -25,8 +26,9 @@ def watch(net_objects, *, seconds, sees_deletions=True, churn=0):
     for step, net in enumerate(net_objects, start=1):
         created, deleted = churn + max(net, 0), churn + max(-net, 0)
         objects += net
-        seen = [Creation("scanner", "trivy", SIZE)] * (created // 10)
-        inflow.add(step * seconds, seen, deleted // 10 * sees_deletions, 10)
+        seen = [Change("scanner", "trivy", SIZE)] * (created // 10)
+        seen += [Change("scanner", "", 0)] * (deleted // 10 * sees_deletions)
+        inflow.add(step * seconds, seen, 10)
         if inflow.needs_count(step * seconds):
             inflow.count(step * seconds, objects)
             counts += 1
@@ -69,7 +71,7 @@ def test_a_flood_is_braked_from_three_quarters_on_and_a_slow_one_later(
 
 
 def spread(writer, namespaces=("a", "b", "c")):
-    return [Creation(namespace, writer, SIZE) for namespace in namespaces for _ in range(10)]
+    return [Change(namespace, writer, SIZE) for namespace in namespaces for _ in range(10)]
 
 
 @pytest.mark.parametrize(
@@ -77,7 +79,7 @@ def spread(writer, namespaces=("a", "b", "c")):
     [
         (
             REPORTS,
-            spread("trivy", ["scanner"]) + [Creation("shop", "shop", 100)] * 99,
+            spread("trivy", ["scanner"]) + [Change("shop", "shop", 100)] * 99,
             NARROW,
             False,
         ),
@@ -92,20 +94,72 @@ def spread(writer, namespaces=("a", "b", "c")):
     ],
 )
 def test_a_brake_is_as_narrow_as_the_evidence(resource, creations, scope, needs_user):
-    assert braking.scope_of(source_of(resource, creations), []) == scope
+    assert braking.without_common_manager(source_of(resource, creations).scope) == scope
     assert braking.needs_user(scope) is needs_user
 
 
-def test_a_writer_that_moves_on_to_the_next_namespace_is_braked_in_all():
-    moved = source_of(REPORTS, spread("trivy", ["next"]))
-    assert braking.scope_of(moved, [NARROW]) == BrakeScope(REPORTS, manager="trivy")
-    assert braking.scope_of(replace(moved, writer="another"), [NARROW]).namespace == "next"
+def scope_after(steps):
+    """Each step is a list of changes, all of which are seen."""
+    inflow, objects = Inflow(REPORTS, b"", QUOTA), 0
+    for now, changes in enumerate(steps):
+        objects += sum(1 if each.size else -1 for each in changes)
+        inflow.add(now, changes, 1)
+        if inflow.needs_count(now):
+            inflow.count(now, objects)
+    assert inflow.rate(now)
+    return braking.scope_of(inflow.flood(now, int(0.8 * QUOTA)))
+
+
+def half_a_percent(namespace, writer, first_key=0):
+    return [Change(namespace, writer, QUOTA // 2000, first_key + number) for number in range(10)]
+
+
+def test_only_a_writer_that_has_added_a_tenth_of_the_quota_is_braked():
+    assert scope_after([half_a_percent("scanner", "trivy")] * 21) == NARROW
+    assert scope_after([half_a_percent("scanner", "trivy")] * 18) is None
+    after_another = [half_a_percent("shop", "rollout")] * 40 + [
+        half_a_percent("scanner", "trivy")
+    ] * 8
+    assert scope_after(after_another) is None
+
+
+def test_a_writer_that_goes_through_the_namespaces_is_braked_in_all():
+    steps = [half_a_percent(f"team-{step // 8}", "trivy") for step in range(32)]
+    assert scope_after(steps) == BrakeScope(REPORTS, manager="trivy")
+
+
+@pytest.mark.parametrize("namespace", ["ci", "scanner"])
+def test_a_client_that_deletes_what_it_creates_is_not_blamed_for_the_flood_beside_it(namespace):
+    def step(number):
+        churn = [
+            each
+            for n in range(4)
+            for each in half_a_percent(namespace, "ci", 1000 * number + 10 * n)
+        ]
+        deleted = [each._replace(writer="", size=0) for each in churn]
+        return churn + half_a_percent("scanner", "trivy", 1000 * number + 500) + deleted
+
+    assert scope_after(map(step, range(25))) == NARROW
+
+
+def test_a_rescue_blames_new_objects_only_if_they_are_most_of_the_latest_writes():
+    def entry(name, size, version):
+        return KeyValue(
+            b"/registry/example.com/reports/scanner/" + name, b"x" * size, version, 1, 1, 0
+        )
+
+    created = [entry(b"new-%d" % number, 16_000, 1) for number in range(20)]
+    history = [entry(b"old", 100_000, 7)] * 20
+    deleted = [each._replace(value=b"", version=0) for each in created]
+    assert latest_source(created, Keyspace()) == Source(REPORTS, "scanner")
+    assert latest_source(created + history, Keyspace()) is None
+    assert latest_source(created + deleted, Keyspace()) is None
 
 
 def test_the_number_of_requests_names_no_user_if_a_few_objects_have_the_bytes():
     assert source_of("secrets", spread("")).even
     assert not source_of(
-        "secrets", [Creation("a", "", 500)] * 90 + [Creation("a", "", 10**6)] * 10
+        "secrets", [Change("a", "", 500)] * 90 + [Change("a", "", 10**6)] * 10
     ).even
 
 
@@ -171,7 +225,7 @@ def test_only_creations_in_the_scope_are_read_from_the_requests_of_an_api_server
     )
     rows = [
         "t1, old, create, /p, a, , v1, events, ",
-        "t2, new, create, /p, a, , events.k8s.io/v1, events, ",
+        "t2, new, patch, /p, a, , events.k8s.io/v1, events, ",
         "t3, reader, list, /p, a, , v1, events, ",
         "t4, elsewhere, create, /p, b, , v1, events, ",
         "t5, foreign, create, /p, a, , example.com/v1, events, ",

@@ -186,5 +186,28 @@ roleRef:
   name: {{ include "etcdmaint.fullname" . }}-brake
 subjects:
 - {kind: ServiceAccount, name: {{ $account }}, namespace: {{ $namespace }}}
+---
+# An aggregated API server evaluates the policy too. If it cannot watch the brakes, each creation waits a second.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "etcdmaint.fullname" . }}-brake-reader
+  labels: {{- include "etcdmaint.labels" . | nindent 4 }}
+rules:
+- apiGroups: [etcdmaint.io]
+  resources: [etcdbrakes]
+  verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ include "etcdmaint.fullname" . }}-brake-reader
+  labels: {{- include "etcdmaint.labels" . | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ include "etcdmaint.fullname" . }}-brake-reader
+subjects:
+- {apiGroup: rbac.authorization.k8s.io, kind: Group, name: "system:serviceaccounts"}
 {{- end }}
 {{- end }}

@@ -171,7 +171,9 @@ async def _set(api: KubeApi, request: BrakeRequest, *, dry_run: bool) -> Brakes:
     except KubeError as error:
         if "database space exceeded" not in str(error):
             raise
-        flags = shlex.join([f"--brake={scope.resource}", *scope.flags("--brake-")])
+        flags = shlex.join(
+            [f"--brake={scope.resource}", *(scope.flags("--brake-") or ["--brake-user=USER"])]
+        )
         raise click.ClickException(
             "etcd is full, so no brake can be stored. On a control-plane host, run "
             f"`etcdmaint rescue {flags} --profile=PROFILE`"

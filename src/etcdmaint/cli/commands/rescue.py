@@ -105,6 +105,8 @@ def rescue(
         raise InvalidInput(
             "--brake", "is needed with --brake-namespace, --brake-user and --brake-manager"
         )
+    if brake and not any(narrowing):
+        raise InvalidInput("--brake", "needs --brake-namespace, --brake-user or --brake-manager")
     late: LateBrake | None = None
     brake_step = ""
 

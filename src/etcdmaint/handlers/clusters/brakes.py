@@ -6,11 +6,9 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from functools import partial
 from typing import Final
 
 from etcdmaint.api.brake import Brake, BrakeScope
@@ -18,11 +16,8 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
 from etcdmaint.api.protection import BrakeRecord, BrakeState
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.diagnosis.brake import has_brake_policy
-from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.brakes import (
     BrakePolicy,
@@ -37,23 +32,13 @@ from etcdmaint.kube.client import Json, KubeError, read_exactly
 from etcdmaint.kube.creators import Creators
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.protection import braking
-from etcdmaint.protection.flood import Source, source_of
-from etcdmaint.protection.flood_watch import changes_by_prefix, fullest, read_changes
-from etcdmaint.protection.late_brake import NOT_BRAKED, LateBrake, disarm_limit, read_flood_size
-from etcdmaint.storage.value_sizes import ValueSizeSampler
+from etcdmaint.protection.flood import Source
 
 log = logging.getLogger(__name__)
 
 _CONFIRM_SECONDS: Final = 3.0
-# A rescue waits for these: for the API to answer at all, and for the whole search.
-_ANSWER_SECONDS, _SEARCH_SECONDS = 3.0, 40.0
-_FIND_USER_SECONDS: Final = 10.0
-# Under NOSPACE no growth can be counted. The cause must have this share of the new bytes, and of the quota.
-_OF_NEW_BYTES, _OF_QUOTA = 0.8, 0.1
-
-
-class _NoLateBrake(EtcdmaintError):
-    """A flood has filled etcd, but the rescue may not brake it."""
+# A brake whose objects have shrunk below this share of the quota is not renewed.
+_LEAST_RENEWED_SHARE: Final = 0.02
 
 
 class AutomaticBrakes:
@@ -63,7 +48,7 @@ class AutomaticBrakes:
         self.policy: BrakePolicy | None = None
         self.brakes: list[Brake] = []
         self.records: tuple[BrakeRecord, ...] = ()
-        self.is_own_etcd = False
+        self.is_installed = self.is_own_etcd = False
         self._deps = deps
         self._ref = ref
         self._obj: Json = {}
@@ -75,15 +60,19 @@ class AutomaticBrakes:
         now = self._deps.api.server_now()
         return [brake for brake in self.brakes if now < brake.until]
 
-    async def read(self, member: MemberClient, keyspace: Keyspace) -> None:
-        """Read the policy and the brakes, if this is the etcd of the operator's own cluster."""
-        api, ref = self._deps.api, self._ref
-        policy, brakes = None, list[Brake]()
-        self.is_own_etcd = ref.resource is ETCD_CONNECTIONS and await self._stores_object(
+    async def read(
+        self, member: MemberClient, keyspace: Keyspace, *, recorded: bool = False
+    ) -> None:
+        """Read the policy and the brakes, if this is the etcd of the operator's own cluster.
+
+        Where etcd holds no policy, the Kubernetes API is asked only if brakes are `recorded` in the status.
+        """
+        api, policy, brakes = self._deps.api, None, list[Brake]()
+        self.is_installed = await has_brake_policy(member, keyspace)
+        self.is_own_etcd = (self.is_installed or recorded) and await self._stores_object(
             member, keyspace
         )
-        # Where the policy is not installed, the operator has no right to ask the API for it.
-        if self.is_own_etcd and await has_brake_policy(member, keyspace):
+        if self.is_own_etcd and self.is_installed:
             policy, brakes = await read_policy(api), await list_brakes(api)
         stored = EtcdConnectionStatus.of(self._obj).brakes
         self.records = tuple({each.scope: each for each in (*stored, *self.records)}.values())
@@ -95,7 +84,9 @@ class AutomaticBrakes:
         A tenant could make an etcd that answers so. Only objects in the control plane's namespaces count.
         """
         ref = self._ref
-        if ref.namespace not in (self._deps.clusters.control_plane_namespaces or ()):
+        if ref.resource is not ETCD_CONNECTIONS or ref.namespace not in (
+            self._deps.clusters.control_plane_namespaces or ()
+        ):
             return False
         key = keyspace.key(
             Location(ref.resource.group, ref.resource.plural, ref.namespace, ref.name)
@@ -113,6 +104,8 @@ class AutomaticBrakes:
 
     def obstacle(self, source: Source) -> str:
         """Say why this flood is not braked automatically, or return ""."""
+        if self.is_installed and not self.is_own_etcd:
+            return "The operator sets no brake, because this is not its own cluster's etcd."
         if self.policy is None:
             return "That command needs the chart value brake.enabled."
         if self.policy.exempts(source.scope):
@@ -128,19 +121,25 @@ class AutomaticBrakes:
             return f"{why} the brake on {record.scope}, so no other is set in this incident."
         return ""
 
-    async def find_scope(self, source: Source, seconds: float) -> BrakeScope | None:
-        """Return the scope of a brake for this flood; None while its user is needed and not known.
+    async def with_user(self, scope: BrakeScope, seconds: float) -> BrakeScope | None:
+        """Add the user to a scope that needs one; None while that is not known.
 
-        It looks for the user for at most so many seconds, and remembers what it has seen.
+        It looks for at most so many seconds, and remembers what it has seen.
         """
-        scope = braking.scope_of(source, (each.scope for each in self.in_force if each.automatic))
         if not braking.needs_user(scope):
             return scope
         if self._creators is None or self._creators.scope != scope:
             self._creators = Creators(scope, self._deps.clock)
         await self._creators.observe(self._deps.api, seconds)
         user = self._creators.user
-        return replace(scope, user=user) if user and source.even else None
+        return replace(scope, user=user) if user else None
+
+    async def check(self, scope: BrakeScope) -> None:
+        """Raise KubeError if the API server would not admit such a brake."""
+        assert self.policy is not None
+        api = self._deps.api
+        brake = braking.automatic_brake(scope, api.server_now(), self.policy.seconds)
+        await set_brake(api, brake, dry_run=True)
 
     async def set(self, scope: BrakeScope, *, after_rescue: bool = False) -> str:
         """Set a brake, record it and confirm it. Return the sentences that tell of it."""
@@ -164,8 +163,13 @@ class AutomaticBrakes:
         )
         return message
 
-    async def maintain(self, *, needed: bool, calm: list[str]) -> None:
-        """Record what has become of the brakes, renew those that are `needed`, and delete ended ones."""
+    async def maintain(
+        self, share_of: Callable[[BrakeScope], Awaitable[float]], *, needed: bool, calm: list[str]
+    ) -> None:
+        """Record what has become of the brakes, renew those that are `needed`, and delete ended ones.
+
+        `share_of` tells how much of the quota the objects of a scope take.
+        """
         if self.policy is None:
             # Without the policy all brakes are void, and no person has lifted them.
             await self.store(())
@@ -188,7 +192,8 @@ class AutomaticBrakes:
                 )
                 self._deps.events.post(self._ref, Severity.NORMAL, "BrakeLifted", message)
         for brake in review.renew:
-            await self._renew(brake, self.policy.seconds)
+            if await share_of(brake.scope) >= _LEAST_RENEWED_SHARE:
+                await self._renew(brake, self.policy.seconds)
         # With an empty list, the operator has no right to delete.
         for brake in review.delete if listed else ():
             await lift_brake(api, brake.name)
@@ -220,79 +225,3 @@ class AutomaticBrakes:
             self._obj = await self._deps.api.merge(
                 self._ref, {"status": {"brakes": wire}}, "status"
             )
-
-    async def offer_late(
-        self,
-        cluster: ClusterClient,
-        keyspace: Keyspace,
-        sizes: Mapping[int, MemberSizes],
-    ) -> LateBrake | None:
-        """Under NOSPACE: return the brake that a rescue is to set, if a listed resource is the cause."""
-        member_id, _, quota = fullest(sizes)
-        try:
-            async with asyncio.timeout(_ANSWER_SECONDS):
-                if quota:
-                    await self.read(cluster.client(member_id), keyspace)
-            if not (quota and self.policy and self.policy.automatic):
-                return None
-            async with asyncio.timeout(_SEARCH_SECONDS):
-                return await self._find_late(cluster, member_id, keyspace, quota)
-        except (EtcdmaintError, TimeoutError) as error:
-            log.warning(
-                "the rescue sets no brake", extra={"error": str(error) or "no answer in time"}
-            )
-            return None
-
-    async def _find_late(
-        self,
-        cluster: ClusterClient,
-        member_id: int,
-        keyspace: Keyspace,
-        quota: int,
-    ) -> LateBrake | None:
-        assert self.policy is not None
-        api = self._deps.api
-        automatic = [brake for brake in self.brakes if brake.automatic]
-        self.records = braking.review(
-            self.records, automatic, api.server_now(), seconds=0, listed=(), needed=True
-        ).records
-        source = await _latest_source(cluster.client(member_id), keyspace)
-        if source is None:
-            return None
-        if why := self.obstacle(source):
-            raise _NoLateBrake(why)
-        if any(each.after_rescue for each in self.in_force):
-            raise _NoLateBrake("etcd has filled up under the brake of an earlier rescue")
-        size = await read_flood_size(cluster, member_id, keyspace, source.scope)
-        if size.bytes < _OF_QUOTA * quota:
-            return None
-        live = await ValueSizeSampler(self._deps.clock).read(cluster, keyspace)
-        if live.bytes < braking.BRAKE_FROM * quota:
-            return None
-        if (scope := await self.find_scope(source, _FIND_USER_SECONDS)) is None:
-            raise _NoLateBrake(f"no single user is seen creating {source.resource}")
-        brake = braking.automatic_brake(scope, api.server_now(), self.policy.seconds)
-        await set_brake(api, brake, dry_run=True)
-        metrics = await cluster.metrics(member_id, timeout=_ANSWER_SECONDS)
-        limit = disarm_limit(size, metrics, quota, self._deps.clock.now().timestamp())
-        told = f"the rescue will brake {scope}, if the file ends below {float(100 * limit):g} % of the quota"
-        log.info(told, extra={"object": str(self._ref)})
-        return LateBrake(limit, partial(self._set_late, scope))
-
-    async def _set_late(self, scope: BrakeScope) -> str:
-        try:
-            return await self.set(scope, after_rescue=True)
-        except KubeError as error:
-            return f"{NOT_BRAKED}: {error}."
-
-
-async def _latest_source(member: MemberClient, keyspace: Keyspace) -> Source | None:
-    """Name the resource that has nearly all bytes of the last new objects, unless as many were deleted."""
-    entries, _ = await read_changes(member)
-    changes = changes_by_prefix(entries, keyspace).values()
-    total = sum(new.size for each in changes for new in each.created)
-    for each in changes:
-        dominant = sum(new.size for new in each.created) > _OF_NEW_BYTES * total
-        if dominant and each.is_object and len(each.created) > 2 * each.deleted:
-            return source_of(each.resource, each.created)
-    return None

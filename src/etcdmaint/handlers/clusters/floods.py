@@ -31,8 +31,16 @@ from etcdmaint.observability.protection import show_flood
 from etcdmaint.protection import braking
 from etcdmaint.protection.flood import Flood
 from etcdmaint.protection.flood_watch import FLOODED, FloodWatch, fullest
+from etcdmaint.protection.late_brake import read_flood_size
 
-_READ_BRAKES_SECONDS: Final = 10.0
+_WAITING: Final = (
+    f"The operator sets a brake itself from {braking.BRAKE_FROM:.0%} on, if it has seen this writer add "
+    f"{braking.LEAST_SHARE:.0%} of the quota."
+).replace("%", " %")
+_NO_USER: Final = "The operator sets no brake, because it cannot tell which user creates them."
+
+_READ_BRAKES_SECONDS, _SEEK_BRAKES_SECONDS = 10.0, 60.0
+_RETRY_SECONDS: Final = 20.0
 _RETELL_SECONDS: Final = 1800.0
 # An incident ends when its resource has not flooded for this long.
 _CALM_SECONDS: Final = 3600.0
@@ -57,8 +65,24 @@ class WatchedStore(Tracked):
     flooded_at: dict[str, float] = field(default_factory=dict)
     """When each resource was last seen flooding, or braked."""
     told_at: dict[str, float] = field(default_factory=dict)
-    braked: dict[BrakeScope, tuple[float, float]] = field(default_factory=dict)
-    """When each brake of this leader was set, and the rate of its flood."""
+    braked: dict[BrakeScope, float] = field(default_factory=dict)
+    """The automatic brakes in force, each with the rate of its flood, or 0 if another replica has set it."""
+    flooding_since: float = math.inf
+    retry_at: float = -math.inf
+
+
+@dataclass(frozen=True, slots=True)
+class _Store:
+    """Where one step reads: at the fullest member."""
+
+    cluster: ClusterClient
+    member_id: int
+    keyspace: Keyspace
+    quota: int
+
+    async def share_of(self, scope: BrakeScope) -> float:
+        size = await read_flood_size(self.cluster, self.member_id, self.keyspace, scope)
+        return size.bytes / self.quota
 
 
 class FloodController(Controller[WatchedStore]):
@@ -116,92 +140,106 @@ class FloodController(Controller[WatchedStore]):
     ) -> None:
         sampler = protected.protector.sampler
         member_id, in_use, quota = fullest(sampler.sizes)
+        store = _Store(cluster, member_id, keyspace, quota)
         await it.watch.step(cluster, keyspace, sampler.sizes)
         flood, now = it.watch.flood, self._deps.clock.monotonic()
         held = [each.resource for each in it.brakes.records if each.state is BrakeState.IN_FORCE]
         it.flooded_at |= dict.fromkeys([*held, flood.source.resource] if flood else held, now)
+        it.flooding_since = min(it.flooding_since, now) if flood else math.inf
         if sampler.alarms or not quota:
             return
-        has_brakes = (
-            it.brakes.brakes or it.brakes.records or part_of(it.obj, "status").get("brakes")
-        )
-        if (flood or has_brakes) and now - it.read_at >= _READ_BRAKES_SECONDS:
-            await it.brakes.read(cluster.client(member_id), keyspace)
+        recorded = bool(it.brakes.records or part_of(it.obj, "status").get("brakes"))
+        nearly_full = in_use >= braking.RENEW_FROM * quota
+        # A rescue may have set a brake that it could not record.
+        interval = _SEEK_BRAKES_SECONDS if nearly_full else math.inf
+        if flood or recorded or it.brakes.brakes:
+            interval = _READ_BRAKES_SECONDS
+        if interval < math.inf and now >= it.read_at + interval:
             it.read_at = now
-            needed = in_use >= braking.RENEW_FROM * quota
-            if needed and it.brakes.records:
-                needed = await self._is_needed(it, cluster, keyspace, quota)
-            await it.brakes.maintain(needed=needed, calm=self._calm_resources(it))
+            await self._maintain(it, store, recorded=recorded, nearly_full=nearly_full)
         if flood is not None:
-            await self._consider_brake(it, flood, cluster, keyspace, member_id)
+            await self._withdraw_useless(it, flood)
+            await self._consider_brake(it, flood, store)
 
-    async def _is_needed(
-        self, it: WatchedStore, cluster: ClusterClient, keyspace: Keyspace, quota: int
-    ) -> bool:
+    async def _maintain(
+        self, it: WatchedStore, store: _Store, *, recorded: bool, nearly_full: bool
+    ) -> None:
+        brakes = it.brakes
+        await brakes.read(store.cluster.client(store.member_id), store.keyspace, recorded=recorded)
+        scopes = [brake.scope for brake in brakes.in_force if brake.automatic]
+        if scopes - it.braked.keys():
+            it.watch.forget()
+        it.braked = {scope: it.braked.get(scope, 0.0) for scope in scopes}
+        needed = nearly_full and (
+            not (brakes.records or scopes) or await self._is_needed(it, store)
+        )
+        await brakes.maintain(store.share_of, needed=needed, calm=self._calm_resources(it))
+
+    async def _is_needed(self, it: WatchedStore, store: _Store) -> bool:
         try:
-            live = await it.watch.measure(cluster, keyspace, within=_RECENT_SECONDS)
+            live = await it.watch.measure(store.cluster, store.keyspace, within=_RECENT_SECONDS)
         except (EtcdError, TimeoutError):
             return True  # an etcd that is too busy to be sampled is no reason to let the flood in
-        return live >= braking.RENEW_FROM * quota
+        return live >= braking.RENEW_FROM * store.quota
 
     def _calm_resources(self, it: WatchedStore) -> list[str]:
         since = self._deps.clock.monotonic() - _CALM_SECONDS
         resources = (record.resource for record in it.brakes.records)
         return [each for each in resources if it.flooded_at.get(each, it.began_at) < since]
 
-    async def _consider_brake(
-        self,
-        it: WatchedStore,
-        flood: Flood,
-        cluster: ClusterClient,
-        keyspace: Keyspace,
-        member_id: int,
-    ) -> None:
-        brakes, source = it.brakes, flood.source
-        if not (brakes.is_own_etcd and source.is_object) or source.scope.is_exempt:
+    async def _consider_brake(self, it: WatchedStore, flood: Flood, store: _Store) -> None:
+        source, now = flood.source, self._deps.clock.monotonic()
+        if not source.is_object or source.scope.is_exempt:
             it.note = ""
-            return
-        it.note = brakes.obstacle(source)
-        if it.note:
-            return
-        it.note = f"The operator sets a brake itself from {round(100 * braking.BRAKE_FROM)} % on."
-        if flood.live < _FIND_USER_FROM * flood.quota or not it.watch.is_growing:
-            return
-        try:
-            scope = await brakes.find_scope(source, _FIND_USER_SECONDS)
-        except KubeError as error:
-            it.note = f"The operator sets no brake, because it cannot find the user: {error}."
-            return
-        if scope is None:
-            it.note = "The operator sets no brake, because no single user is seen creating them."
-        elif any(brake.scope == scope for brake in brakes.in_force):
-            it.note = f"The brake on {scope} does not stop them."
-            await self._withdraw_if_useless(it, scope, flood)
-        elif braking.is_due(flood):
-            await it.watch.confirm(cluster, keyspace, member_id)
-            # A person may have lifted a brake since the last reading.
-            await brakes.read(cluster.client(member_id), keyspace)
-            await brakes.maintain(needed=True, calm=[])
-            confirmed = it.watch.flood
-            if (
-                confirmed
-                and confirmed.source == source
-                and braking.is_due(confirmed)
-                and not brakes.obstacle(source)
-            ):
-                self._deps.leadership.assert_held()
-                self._tell(it)
-                await brakes.set(scope)
-                it.braked[scope] = self._deps.clock.monotonic(), flood.rate
-                it.watch.forget()
+        elif obstacle := it.brakes.obstacle(source):
+            it.note = obstacle
+        elif now >= it.retry_at:
+            try:
+                it.note = await self._brake_if_due(it, flood, store)
+            except KubeError as error:
+                it.note, it.retry_at = (
+                    f"The operator cannot set a brake: {error}.",
+                    now + _RETRY_SECONDS,
+                )
 
-    async def _withdraw_if_useless(self, it: WatchedStore, scope: BrakeScope, flood: Flood) -> None:
+    async def _brake_if_due(self, it: WatchedStore, flood: Flood, store: _Store) -> str:
+        """Return what the operator does about the flood."""
+        brakes, watch, scope = it.brakes, it.watch, braking.scope_of(flood)
+        if scope is None or flood.live < _FIND_USER_FROM * flood.quota or not watch.is_growing:
+            return _WAITING
+        if braking.needs_user(scope) and not (flood.source.even and braking.can_test_user(flood)):
+            return _NO_USER
+        if (scope := await brakes.with_user(scope, _FIND_USER_SECONDS)) is None:
+            return _NO_USER
+        if any(brake.scope == scope for brake in brakes.in_force):
+            return f"The brake on {scope} does not stop them."
+        if not braking.is_due(flood):
+            return _WAITING
+        # A sample loads etcd, so none is taken for a brake that would be refused.
+        await brakes.check(scope)
+        await watch.confirm(store.cluster, store.keyspace, store.member_id)
+        # A person may have lifted a brake since the last reading.
+        await self._maintain(it, store, recorded=True, nearly_full=True)
+        confirmed = watch.flood
+        if confirmed and braking.is_due(confirmed) and not brakes.obstacle(flood.source):
+            self._deps.leadership.assert_held()
+            self._tell(it)
+            await brakes.set(scope)
+            it.braked[scope], it.flooding_since = flood.rate, math.inf
+            watch.forget()
+        return _WAITING
+
+    async def _withdraw_useless(self, it: WatchedStore, flood: Flood) -> None:
         """Only a user is a guess. A namespace and a field manager are read from the stored objects."""
-        set_at, rate = it.braked.get(scope, (math.inf, 0.0))
-        lasted = self._deps.clock.monotonic() - set_at > _LAPSE_SECONDS
-        if scope.user and lasted and flood.rate > _NOT_SLOWED * rate:
-            await it.brakes.withdraw(scope)
-            it.read_at = -math.inf
+        lasted = self._deps.clock.monotonic() - it.flooding_since > _LAPSE_SECONDS
+        source = flood.source
+        for scope, rate in tuple(it.braked.items()):
+            covers = scope.resource == source.resource and scope.namespace in ("", source.namespace)
+            goes_on = lasted and it.watch.is_growing and flood.rate > _NOT_SLOWED * rate
+            if scope.user and covers and goes_on:
+                del it.braked[scope]
+                await it.brakes.withdraw(scope)
+                it.read_at = -math.inf
 
     def _tell(self, it: WatchedStore) -> None:
         flood, now = it.watch.flood, self._deps.clock.monotonic()

@@ -22,9 +22,9 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.latest_writer import latest_writer
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.clusters.incidents import IncidentWriter
+from etcdmaint.handlers.clusters.late_braking import LateBraking
 from etcdmaint.handlers.clusters.rescue_environment import RescueEnvironment
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
@@ -77,7 +77,7 @@ class ProtectionController(Controller[ProtectedCluster]):
             rescue_dependencies(environment, progress, deps.clock, stop, deps.timing),
             latest_writer,
             partial(ClusterClient.connect, observer=deps.observer),
-            lambda *full: AutomaticBrakes(deps, ref).offer_late(*full),
+            LateBraking(deps, ref).offer,
         )
         incidents = IncidentWriter(deps, ref)
         return ProtectedCluster(
