@@ -1,7 +1,8 @@
 """Decides what happens between `kubectl apply` of a StorageCompressionConfiguration and a smaller etcd.
 
 1. The operator publishes the policy as a file in a ConfigMap, if the API servers would start with it.
-   It has the right to do so only with the chart's features.storageCompression.
+   It has the right to do so only with the chart's features.storageCompression. The first file is held
+   back until they have the compatibility version of step 2, so that step then comes first.
 2. An administrator gives the file to each API server (`etcdmaint compression install`), which restarts with
    --min-compatibility-version=1.38 and compresses what it writes from then on. Before Kubernetes 1.38,
    gateways compress, by a policy that the operator writes to etcd whatever becomes of the file. The operator
