@@ -30,7 +30,7 @@ async def store_objects(member):
 
     async def store():
         for first in batches:
-            puts = [PutOp(key % (first % 499, first + n), b"x" * 700) for n in range(125)]
+            puts = [PutOp(key % (first % 499, first + n), b"x" * 1000) for n in range(125)]
             await client.txn([], puts)
 
     async with client_of(member) as client:

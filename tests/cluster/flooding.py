@@ -155,7 +155,11 @@ class Scene(contextlib.ExitStack):
             plane.wait_established(crd["metadata"]["name"])
         plane.apply("\n---\n".join(json.dumps(each) for each in manifests if each not in crds))
         rules = [
-            {"apiGroups": ["*"], "resources": ["*"], "verbs": ["get", "update", "delete", "create"]}
+            {
+                "apiGroups": ["*"],
+                "resources": ["*"],
+                "verbs": ["get", "update", "patch", "delete", "create"],
+            }
         ]
         for user in ("scanner", "shop"):
             for namespace in ("scanner", "shop", "kube-system", "sys"):
