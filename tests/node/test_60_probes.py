@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+from collections.abc import Iterator
+
 import pytest
 
 from tests.controlplane.processes import wait_until
@@ -18,21 +21,29 @@ pytestmark = [pytest.mark.node, pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module")
-def fragile(connected: Node) -> Node:
+def fragile(connected: Node) -> Iterator[Node]:
     """Member etcd-2 has a liveness probe that gives it up after seconds; it leads, and so comes last."""
-    manifest = kubeadm.etcd(2, connected.programs, connected.data, kubeadm.FRAGILE)
-    kubeadm.write_manifest(connected.configuration, manifest)
+    before = json.loads((connected.configuration / "manifests" / "etcd-2.yaml").read_text())
+    replace_member(connected, kubeadm.etcd(2, connected.programs, connected.data, kubeadm.FRAGILE))
+    lead(connected, "etcd-2")
+    yield connected
+    for index in range(3):
+        connected.throttle(index, 0)
+    replace_member(connected, before)
+
+
+def replace_member(node: Node, manifest: kubeadm.Manifest) -> None:
+    """Start etcd-2 with another liveness probe, and wait until it is ready."""
+    kubeadm.write_manifest(node.configuration, manifest)
+
+    def failures(pod: kubeadm.Manifest) -> int:
+        return int(pod["spec"]["containers"][0]["livenessProbe"]["failureThreshold"])
 
     def replaced() -> bool:
-        pod = asked(connected, "pod", f"etcd-2-{kubeadm.NODE}")
-        if pod is None:
-            return False
-        probe = pod["spec"]["containers"][0]["livenessProbe"]
-        return probe["failureThreshold"] == kubeadm.FRAGILE.failure_threshold and is_ready(pod)
+        pod = asked(node, "pod", f"etcd-2-{kubeadm.NODE}")
+        return pod is not None and failures(pod) == failures(manifest) and is_ready(pod)
 
     wait_until(replaced, "etcd-2 has its new probe", 120.0, pause=1.0)
-    lead(connected, "etcd-2")
-    return connected
 
 
 def test_a_turn_that_would_outlast_a_probe_is_not_begun(fragile: Node) -> None:

@@ -9,7 +9,6 @@ from tests.node.node import ROOT, Node
 from tests.node.steps import (
     NAMESPACE,
     WHERE,
-    rows,
     run,
 )
 from tests.release import registry
@@ -36,9 +35,6 @@ def test_uninstalling_takes_seconds_and_leaves_what_it_says(connected: Node) -> 
 def test_make_deploy_upgrades_the_chart_before_from_a_private_registry(connected: Node) -> None:
     """With its objects: the CRDs change under them. The node has no image of that release."""
     where = f"--namespace={NAMESPACE}"
-    # Earlier stories leave a member that a rescue may not touch, so `Protected` cannot be promised.
-    off = '--patch={"spec": {"quotaProtection": null}}'
-    connected.run("kubectl", "patch", WHERE, "ec", "kube-etcd", "--type=merge", off)
     connected.run("helm", "uninstall", "etcdmaint", where, "--ignore-not-found")
     connected.run("helm", "install", "etcdmaint", str(BEFORE), where, "--set=replicaCount=1")
     host = connected.start_registry(5001, private=True)
@@ -58,10 +54,7 @@ def test_make_deploy_upgrades_the_chart_before_from_a_private_registry(connected
             f"--docker-password={registry.PASSWORD}",
         )
     upgraded = connected.run(*deploy, "PULL_SECRET=login", timeout=400.0)
-    assert "NOT protected" in upgraded.stdout + upgraded.stderr
+    assert "kube-system/kube-etcd is Protected." in upgraded.stdout
     assert connected.get("deployment", where, "etcdmaint")["spec"]["replicas"] == 1
     status = run(connected, "upgraded", rule={"freeSpaceAbove": "20Mi"})
-    # That member is left alone if it has space to give back.
-    spared = rows(status)["etcd-2"] in (("Skipped", "TurnTooLong"), ("Skipped", "MemberRestarted"))
-    assert status["phase"] == ("Failed" if spared else "Complete"), rows(status)
-    assert "Failed" not in {outcome for outcome, _ in rows(status).values()}, rows(status)
+    assert status["phase"] == "Complete", status
