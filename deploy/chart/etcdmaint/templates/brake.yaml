@@ -1,7 +1,7 @@
 {{- include "etcdmaint.defaults" . -}}
 {{- $listed := .Values.brake.resources | default list }}
 {{- if and $listed (not .Values.brake.enabled) }}
-{{- fail "brake.resources needs brake.enabled" }}
+{{- fail "brake.resources needs brake.enabled. To turn brakes off, add --set-json 'brake.resources=[]'" }}
 {{- end }}
 {{- if .Values.brake.enabled }}
 {{- $never := .Files.Get "files/never-braked.yaml" | fromYaml }}
