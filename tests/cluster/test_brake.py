@@ -127,6 +127,9 @@ def test_no_brake_applies_to_what_a_cluster_needs(scene, brake):
         (["secrets"], "--all-namespaces"),
         (["things.example.com", "-A"], "not served"),
         (["pv", "-n", "shop"], "in no namespace"),
+        (["secrets", "-n", "scaner"], "no Namespace 'scaner'"),
+        (["secrets", "--user=system:serviceaccount:shop:nosuch"], "no ServiceAccount 'nosuch'"),
+        (["secrets", "--user=USER"], "system:serviceaccount:NAMESPACE:NAME"),
         (["--lift"], "RESOURCE"),
     ],
 )
@@ -204,6 +207,9 @@ def test_a_rescue_with_a_brake_ends_above_90_percent_but_only_once(cluster, comm
         f"rescue --brake={REPORTS} --brake-namespace=scanner"
         in command("brake", REPORTS, "-n", "scanner", scene.kubeconfig).err
     )
+    # The member forgets those bursts, which would count as the other clients' usual writes.
+    etcd.members[0].kill()
+    etcd.members[0].start()
     assert command(*rescue).code == 4
 
     done = command(*with_brake)
@@ -213,7 +219,7 @@ def test_a_rescue_with_a_brake_ends_above_90_percent_but_only_once(cluster, comm
     assert (scene.scanner.create(REPORTS), scene.shop.create(REPORTS, "shop")) == (403, 201)
     fill_with_history()
     assert (
-        f"rescue --brake={REPORTS} --brake-namespace=scanner"
+        "rescue --brake=configmaps --brake-namespace=shop --brake-user=USER"
         in command("diagnose", endpoints(etcd)).out
     )
     again = command(*with_brake)

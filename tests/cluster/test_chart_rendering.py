@@ -102,11 +102,12 @@ def test_helm_lint_finds_nothing(tmp_path: Path, values: Path) -> None:
 
 
 def test_the_charts_crds_are_word_for_word_those_of_the_source(tmp_path: Path) -> None:
-    crds = list(of_kind(rendered(tmp_path), "CustomResourceDefinition"))
+    crds = list(of_kind(rendered(tmp_path, "--set=brake.enabled=true"), "CustomResourceDefinition"))
     source = [yaml.safe_load(path.read_text()) for path in sorted((ROOT / "crds").glob("*.yaml"))]
     assert source
     for crd in crds:
-        assert crd["metadata"].pop("annotations") == {"helm.sh/resource-policy": "keep"}
+        kept = crd["metadata"].pop("annotations", None) == {"helm.sh/resource-policy": "keep"}
+        assert kept is (crd["spec"]["names"]["kind"] != "EtcdBrake")
     by_name = {crd["metadata"]["name"]: crd for crd in crds}
     assert by_name == {crd["metadata"]["name"]: crd for crd in source}
 
@@ -191,6 +192,9 @@ def test_every_binding_leads_from_an_account_that_is_there_to_a_role_that_is_the
             reference = binding["roleRef"]
             role = named_in(manifests, reference["kind"], reference["name"], binding)
             assert role["rules"]
+            if binding["metadata"]["name"].endswith("-brake-reader"):
+                assert [rule["verbs"] for rule in role["rules"]] == [["list", "watch"]]
+                continue
             assert all(s["name"] in accounts and s["namespace"] == "sys" for s in subjects(binding))
             bound += 1
     assert bound >= 4

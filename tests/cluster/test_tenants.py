@@ -122,7 +122,8 @@ def test_the_tenant_below_uses_every_field_of_every_kind():
     for file in (ROOT / "crds").glob("*.yaml"):
         crd = yaml.safe_load(file.read_text())["spec"]
         schema = crd["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
-        defined |= fields(example(schema), crd["names"]["kind"])
+        if crd["scope"] == "Namespaced":
+            defined |= fields(example(schema), crd["names"]["kind"])
     assert used == defined
 
 

@@ -79,7 +79,8 @@ def _operated(root, plane):
     crds = [yaml.safe_load(path.read_bytes()) for path in sorted((root / "crds").glob("*.yaml"))]
     for crd in crds:
         plane.api.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd)
-    paths = [objects.path_of(crd["spec"]["names"]["plural"], "default") for crd in crds]
+    namespaced = (crd["spec"] for crd in crds if crd["spec"]["scope"] == "Namespaced")
+    paths = [objects.path_of(spec["names"]["plural"], "default") for spec in namespaced]
     for path in paths:
         wait_until(lambda path=path: _served(plane, path), path, 60)
 

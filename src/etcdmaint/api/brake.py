@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import shlex
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from typing import Any, Final
 
@@ -101,9 +101,20 @@ class BrakeScope:
         return [f"{prefix}{name}={value}" for name, value in fields if value]
 
     @property
+    def lacks_user(self) -> bool:
+        """Whether a brake of this scope would deny clients that have no part in a flood."""
+        is_wide = self.resource in WRITTEN_BY_EVERYONE or not (self.namespace or self.manager)
+        return is_wide and not self.user
+
+    @property
+    def advised(self) -> BrakeScope:
+        """This scope, with a placeholder where a person has to name the user."""
+        return replace(self, user="USER") if self.lacks_user else self
+
+    @property
     def command(self) -> str:
-        """The command that sets such a brake. Where nothing narrows it, a person has to name the user."""
-        return shlex.join(["etcdmaint", "brake", self.resource, *(self.flags() or ["--user=USER"])])
+        """The command to advise for such a brake."""
+        return shlex.join(["etcdmaint", "brake", self.resource, *self.advised.flags()])
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,7 +29,7 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
         return
     if facts.rewriting and any(each.resource == cause.resource for each in facts.growing[:1]):
         yield Step(
-            f"A brake does not help: {cause.resource} are updated, and it denies only new objects."
+            f"A brake does not help: {cause.resource} are updated or replaced, and it denies only new objects."
         )
         return
     if not facts.brake_policy:
@@ -44,7 +44,7 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
 def brake_in_rescue(facts: Facts, cause: Evidence, *flags: str) -> Iterator[Step]:
     """Advise a rescue with a brake. The policy cannot be installed under NOSPACE."""
     if facts.brake_policy and (scope := _scope_of(facts, cause)):
-        narrowing = scope.flags("--brake-") or ["--brake-user=USER"]
+        narrowing = scope.advised.flags("--brake-")
         yield Step(
             "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects:",
             facts.command("rescue", f"--brake={scope.resource}", *narrowing, *flags),

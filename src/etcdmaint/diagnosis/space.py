@@ -176,9 +176,12 @@ def _explain(
             " These may be free pages that a defragmentation gives back: history is compacted, and etcd "
             "counts its pages as in use until it writes again."
         )
-    steps = [_stop(evidence, armed=armed)] if evidence else []
-    if most == LIVE and evidence and not armed:
-        steps += brake_now(facts, evidence[0])
+    # What is largest may have been written long ago, by a client that has stopped.
+    is_flooded = most == LIVE and not (armed or facts.rewriting) and facts.full_in is not None
+    writers = facts.growing if is_flooded and facts.growing else evidence
+    steps = [_stop(writers, armed=armed)] if writers else []
+    if most == LIVE and writers and not armed:
+        steps += brake_now(facts, writers[0])
     if most in _ADVICE:
         steps.append(Step(_ADVICE[most]))
     if facts.estimated and 10 * (live.most - live.least) > live.likely:

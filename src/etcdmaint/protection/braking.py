@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Final
 
-from etcdmaint.api.brake import WRITTEN_BY_EVERYONE, Brake, BrakeScope
+from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.api.protection import BrakeRecord, BrakeState
 from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.protection.flood import STEP, Flood
@@ -71,11 +71,6 @@ def without_common_manager(scope: BrakeScope) -> BrakeScope:
 def can_test_user(flood: Flood) -> bool:
     """Whether the flood is so fast that a brake on the wrong user would show within ten minutes."""
     return flood.rate * _TEST_SECONDS >= 3 * STEP * flood.quota
-
-
-def needs_user(scope: BrakeScope) -> bool:
-    """Whether a brake without a user would be wider than the evidence."""
-    return scope.resource in WRITTEN_BY_EVERYONE or not (scope.namespace or scope.manager)
 
 
 def automatic_brake(

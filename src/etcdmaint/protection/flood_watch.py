@@ -214,7 +214,9 @@ class FloodWatch:
     ) -> None:
         now = self._clock.monotonic()
         growing = (each for each in self._inflows.values() if each.rate(now))
-        inflow = self._fastest = max(growing, key=lambda each: each.rate(now), default=None)
+        inflow = self._fastest = max(
+            growing, key=lambda each: (each.is_growing(now), each.rate(now)), default=None
+        )
         if inflow is None or self._in_use < _TELL_FROM * quota:
             self.flood = None
             return

@@ -66,7 +66,7 @@ RESCUE = (
         (REPORTS, {"rewriting": True, "growing": (REPORTS,)}, []),
         (REPORTS, {"alarms": FULL}, [RESCUE]),
         (REPORTS, {"alarms": FULL, "brake_policy": False}, []),
-        (EVENTS, {}, ["etcdmaint brake events --namespace=default"]),
+        (EVENTS, {}, ["etcdmaint brake events --namespace=default --user=USER"]),
         (replace(REPORTS, resource="pods"), {}, []),
         (replace(REPORTS, namespace="kube-system"), {}, []),
     ],
@@ -76,3 +76,15 @@ def test_a_brake_is_advised_only_where_it_would_deny_the_cause(cause, facts, adv
     assert [
         each.removesuffix(f" {FLAGS}") for each in commands(diagnosis) if "brake" in each
     ] == advised
+
+
+def test_the_client_that_creates_objects_now_is_blamed_and_not_the_one_with_most():
+    stored = replace(REPORTS, resource="configmaps", writer="shop")
+    flooded = {
+        "growing": (REPORTS,),
+        "full_in": 50,
+        "full_by": "at this pace",
+        "brake_policy": True,
+    }
+    steps = diagnosed(FILLED, live=93 * MIB, largest=(stored,), **flooded).findings[0].steps
+    assert (steps[0].text, steps[1].command) == ("Stop trivy, or etcd fills again.", BRAKE)

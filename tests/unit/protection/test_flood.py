@@ -95,7 +95,7 @@ def spread(writer, namespaces=("a", "b", "c")):
 )
 def test_a_brake_is_as_narrow_as_the_evidence(resource, creations, scope, needs_user):
     assert braking.without_common_manager(source_of(resource, creations).scope) == scope
-    assert braking.needs_user(scope) is needs_user
+    assert scope.lacks_user is needs_user
 
 
 def scope_after(steps):

@@ -49,7 +49,8 @@ groups:
         within {{ $value | humanizeDuration }}.
       description: >-
         Compaction does not help. Stop the writer{{ with $labels.resource }}, or run `etcdmaint brake {{ . }}
-        {{ with $labels.object_namespace }}--namespace={{ . }}{{ else }}--user=USER{{ end }}`{{ end }}.
+        {{- with $labels.object_namespace }} --namespace={{ . }}{{ end }}
+        {{- if or (match "^(configmaps|events|secrets)$" .) (not $labels.object_namespace) }} --user=USER{{ end }}`{{ end }}.
       runbook: docs/runbooks/Flood.md
   - alert: EtcdBrakeInForce
     expr: |-

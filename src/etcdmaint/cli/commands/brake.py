@@ -79,7 +79,10 @@ def _line(text: str) -> str:
 @grouped("kubernetes", Kubernetes, *KUBERNETES_OPTIONS)
 @click.option("-n", "--namespace", type=LABEL, help="Deny only in this namespace.")
 @click.option(
-    "--user", type=TEXT, help="Deny only this user, such as system:serviceaccount:NAMESPACE:NAME."
+    "--user",
+    "braked_user",
+    type=TEXT,
+    help="Deny only this user, such as system:serviceaccount:NAMESPACE:NAME.",
 )
 @click.option("--manager", type=TEXT, help="Deny only this field manager.")
 @click.option("-A", "--all-namespaces", is_flag=True, help="Deny every client, in all namespaces.")
@@ -99,7 +102,7 @@ def brake(
     kubernetes: Kubernetes,
     *,
     namespace: str | None,
-    user: str | None,
+    braked_user: str | None,
     manager: str | None,
     all_namespaces: bool,
     seconds: float,
@@ -110,12 +113,12 @@ def brake(
 ) -> int:
     """Deny the creation of objects of a RESOURCE for a while, so that they do not fill etcd.
 
-    Nothing is deleted, and existing objects can still be changed. Run it again to extend a brake. Without a
+    Nothing is deleted, and existing objects can still be changed. Run it again to set a new end. Without a
     RESOURCE, it lists the brakes. It needs the chart value brake.enabled, and only the Kubernetes API.
     """
     from etcdmaint.cli.runs.braking import BrakeRequest
 
-    narrowing = namespace, user, manager
+    narrowing = namespace, braked_user, manager
     if resource is None and (any(narrowing) or all_namespaces or lift or reason):
         raise InvalidInput("RESOURCE", "is missing. `etcdmaint brake` alone lists the brakes")
     if all_namespaces and namespace:
@@ -162,7 +165,7 @@ async def _list(api: KubeApi) -> Brakes:
 async def _set(api: KubeApi, request: BrakeRequest, *, dry_run: bool) -> Brakes:
     from etcdmaint.cli.runs.braking import CONFIRM_SECONDS
     from etcdmaint.clock import SystemClock
-    from etcdmaint.kube.brakes import is_in_force, set_brake
+    from etcdmaint.kube.brakes import is_in_force, list_brakes, set_brake
 
     await request.check(api)
     new, scope = request.brake(api), request.scope
@@ -172,7 +175,10 @@ async def _set(api: KubeApi, request: BrakeRequest, *, dry_run: bool) -> Brakes:
         if "database space exceeded" not in str(error):
             raise
         flags = shlex.join(
-            [f"--brake={scope.resource}", *(scope.flags("--brake-") or ["--brake-user=USER"])]
+            [
+                f"--brake={scope.resource}",
+                *(scope.flags("--brake-") or scope.advised.flags("--brake-")),
+            ]
         )
         raise click.ClickException(
             "etcd is full, so no brake can be stored. On a control-plane host, run "
@@ -195,6 +201,16 @@ async def _set(api: KubeApi, request: BrakeRequest, *, dry_run: bool) -> Brakes:
         f"EtcdBrake {new.name} denies new {scope} until {new.ends}.",
         f"To lift it earlier: {lifting}",
     ]
+    if scope.lacks_user:
+        messages.append(
+            f"This denies every client that creates {scope.resource} there. --user narrows a brake."
+        )
+    others = (each for each in await list_brakes(api) if each.name != new.name)
+    messages += (
+        f"EtcdBrake {other.name} also denies new {other.scope}."
+        for other in others
+        if other.scope.resource == scope.resource and api.server_now() < other.until
+    )
     return Brakes([_row(new, "InForce")], messages)
 
 

@@ -9,12 +9,16 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from etcdmaint.api.brake import INSTALL_POLICY, Brake, BrakeScope
+from etcdmaint.api.names import Resource
+from etcdmaint.cli.console import print_note
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import named
 from etcdmaint.errors import InvalidInput
 from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.brakes import is_in_force, list_brakes, read_policy, set_after_rescue, set_brake
-from etcdmaint.kube.client import KubeApi, KubeError
+from etcdmaint.kube.client import Forbidden, KubeApi, KubeError, NotFound
+from etcdmaint.kube.resources import NAMESPACES
+from etcdmaint.quantities import quoted
 
 if TYPE_CHECKING:
     from etcdmaint.cli.source.connection import ConnectionOptions
@@ -23,6 +27,8 @@ if TYPE_CHECKING:
 
 # An API server notices a new policy or CRD within half a minute.
 CONFIRM_SECONDS: Final = 40.0
+_ACCOUNT_PREFIX: Final = "system:serviceaccount:"
+_SERVICE_ACCOUNTS: Final = Resource("", "v1", "serviceaccounts", "ServiceAccount")
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +70,10 @@ class BrakeRequest:
             )
         served = await served_resource(api, *scope.stored_as)
         if served is None:
-            raise InvalidInput("RESOURCE", f"{scope.resource} is not served by the API server")
+            raise InvalidInput(
+                "RESOURCE",
+                f"{scope.resource} is not served by the API server. `kubectl api-resources` lists the plurals",
+            )
         if scope.namespace and not served.namespaced:
             raise InvalidInput(
                 f"{self.prefix}namespace", f"cannot be used: {scope.resource} are in no namespace"
@@ -77,6 +86,30 @@ class BrakeRequest:
             )
         if policy.exempts(scope):
             raise InvalidInput(f"{self.prefix}namespace", f"no brake applies in {scope.namespace}")
+        await self._check_names(api)
+
+    async def _check_names(self, api: KubeApi) -> None:
+        """Refuse a misspelt namespace or ServiceAccount, as far as this user may read them."""
+        wanted = [("namespace", NAMESPACES, "", self.scope.namespace)]
+        # Advice has USER where a person must name one.
+        if self.scope.user == "USER" or self.scope.user.startswith(_ACCOUNT_PREFIX):
+            namespace, _, name = self.scope.user.removeprefix(_ACCOUNT_PREFIX).partition(":")
+            if not (namespace and name):
+                raise InvalidInput(f"{self.prefix}user", f"is not {_ACCOUNT_PREFIX}NAMESPACE:NAME")
+            wanted.append(("user", _SERVICE_ACCOUNTS, namespace, name))
+        elif self.scope.user:
+            print_note(
+                f"this user is no ServiceAccount. Those are named {_ACCOUNT_PREFIX}NAMESPACE:NAME"
+            )
+        for flag, resource, namespace, name in (each for each in wanted if each[-1]):
+            try:
+                await api.get(resource, namespace, name)
+            except NotFound:
+                raise InvalidInput(
+                    f"{self.prefix}{flag}", f"there is no {resource.kind} {quoted(name)}"
+                ) from None
+            except Forbidden:
+                continue
 
 
 async def prepare_late_brake(

@@ -126,7 +126,7 @@ class AutomaticBrakes:
 
         It looks for at most so many seconds, and remembers what it has seen.
         """
-        if not braking.needs_user(scope):
+        if not scope.lacks_user:
             return scope
         if self._creators is None or self._creators.scope != scope:
             self._creators = Creators(scope, self._deps.clock)

@@ -207,10 +207,10 @@ class FloodController(Controller[WatchedStore]):
         brakes, watch, scope = it.brakes, it.watch, braking.scope_of(flood)
         if scope is None or flood.live < _FIND_USER_FROM * flood.quota or not watch.is_growing:
             return _WAITING
-        if braking.needs_user(scope) and not (flood.source.even and braking.can_test_user(flood)):
+        if scope.lacks_user and not (flood.source.even and braking.can_test_user(flood)):
             return _NO_USER
         if (scope := await brakes.with_user(scope, _FIND_USER_SECONDS)) is None:
-            return _NO_USER
+            return _NO_USER if braking.is_due(flood) else _WAITING
         if any(brake.scope == scope for brake in brakes.in_force):
             return f"The brake on {scope} does not stop them."
         if not braking.is_due(flood):

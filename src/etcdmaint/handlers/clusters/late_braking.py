@@ -124,7 +124,7 @@ class LateBraking:
         if (await outage.sampler.read(cluster, keyspace)).bytes < braking.BRAKE_FROM * quota:
             raise _NoLateBrake("history has filled etcd, and not live data")
         scope = braking.without_common_manager(source.scope)
-        if outage.scope is None and (source.even or not braking.needs_user(scope)):
+        if outage.scope is None and (source.even or not scope.lacks_user):
             outage.scope = await brakes.with_user(scope, _FIND_USER_SECONDS)
         if outage.scope is None:
             raise _NoLateBrake(f"no single user is seen creating {source.resource}")
