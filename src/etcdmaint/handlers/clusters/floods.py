@@ -24,6 +24,7 @@ from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.clusters.protection import ProtectedCluster, ProtectionController
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter
 from etcdmaint.kube.client import Json, KubeError
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.observability import metrics
@@ -40,6 +41,8 @@ _WAITING: Final = (
 _NO_USER: Final = "The operator sets no brake, because it cannot tell which user creates them."
 
 _READ_BRAKES_SECONDS, _SEEK_BRAKES_SECONDS = 10.0, 60.0
+# A look at the latest revisions can hold 10 MiB.
+_AT_ONCE: Final = 4
 _RETRY_SECONDS: Final = 20.0
 _RETELL_SECONDS: Final = 1800.0
 # An incident ends when its resource has not flooded for this long.
@@ -93,6 +96,8 @@ class FloodController(Controller[WatchedStore]):
     def __init__(self, deps: Dependencies, protection: ProtectionController) -> None:
         super().__init__(deps)
         self._protection = protection
+        self._limit = ConcurrencyLimiter(_AT_ONCE, spare=_AT_ONCE // 2)
+        self._own_limit = ConcurrencyLimiter(_AT_ONCE, spare=0)
         self._installed = False  # another controller logs a kind that is missing
         self.on_condition: Callable[[str], None] = lambda uid: None
 
@@ -141,7 +146,10 @@ class FloodController(Controller[WatchedStore]):
         sampler = protected.protector.sampler
         member_id, in_use, quota = fullest(sampler.sizes)
         store = _Store(cluster, member_id, keyspace, quota)
-        await it.watch.step(cluster, keyspace, sampler.sizes)
+        # No tenant's etcd may delay the watch on the control plane's.
+        trusted = it.ref.namespace in (self._deps.clusters.control_plane_namespaces or ())
+        async with (self._own_limit if trusted else self._limit).place(it.ref.namespace):
+            await it.watch.step(cluster, keyspace, sampler.sizes)
         flood, now = it.watch.flood, self._deps.clock.monotonic()
         held = [each.resource for each in it.brakes.records if each.state is BrakeState.IN_FORCE]
         it.flooded_at |= dict.fromkeys([*held, flood.source.resource] if flood else held, now)
@@ -152,7 +160,12 @@ class FloodController(Controller[WatchedStore]):
         nearly_full = in_use >= braking.RENEW_FROM * quota
         # A rescue may have set a brake that it could not record.
         interval = _SEEK_BRAKES_SECONDS if nearly_full else math.inf
-        if flood or recorded or it.brakes.brakes:
+        if (
+            flood
+            or recorded
+            or it.brakes.in_force
+            or any(each.automatic for each in it.brakes.brakes)
+        ):
             interval = _READ_BRAKES_SECONDS
         if interval < math.inf and now >= it.read_at + interval:
             it.read_at = now
@@ -197,10 +210,8 @@ class FloodController(Controller[WatchedStore]):
             try:
                 it.note = await self._brake_if_due(it, flood, store)
             except KubeError as error:
-                it.note, it.retry_at = (
-                    f"The operator cannot set a brake: {error}.",
-                    now + _RETRY_SECONDS,
-                )
+                it.note = f"The operator cannot set a brake: {error}."
+                it.retry_at = now + _RETRY_SECONDS
 
     async def _brake_if_due(self, it: WatchedStore, flood: Flood, store: _Store) -> str:
         """Return what the operator does about the flood."""
@@ -263,9 +274,8 @@ class FloodController(Controller[WatchedStore]):
         for it in self:
             show_flood(it.watch.flood, self._deps.clock.now(), *it.ref.key)
             by_end = sorted(it.brakes.in_force, key=lambda brake: brake.until)
-            for (scope, _), brake in {
-                (each.scope, each.automatic): each for each in by_end
-            }.items():
+            latest = {(each.scope, each.automatic): each for each in by_end}
+            for (scope, _), brake in latest.items():
                 labels = scope.resource, scope.namespace, scope.user, scope.manager
                 metrics.BRAKE_END.show(
                     brake.until, *it.ref.key, *labels, str(brake.automatic).lower()
