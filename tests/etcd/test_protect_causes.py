@@ -42,7 +42,8 @@ async def test_a_field_manager_does_not_give_away_the_name_of_a_secret(cluster):
 
 
 async def test_small_values_are_named_in_a_large_file(cluster, monkeypatch):
-    monkeypatch.setattr(module, "_MOST_REVISIONS", 16)
+    monkeypatch.setattr(module, "MOST_REVISIONS", 16)
+    monkeypatch.setattr("etcdmaint.storage.latest_changes.MOST_REVISIONS", 16)
     put(cluster, b"/earlier", b"x" * 1_000_000, 3)
     put(cluster, b"/service/batman/status", b'{"optime":67108960}', 20)
     cluster.etcdctl("defrag")  # commits, so that the size is known
