@@ -430,7 +430,9 @@ def test_who_may_not_delete_is_told_at_once(
         *(endpoints(control_plane.etcd), f"--kubeconfig={control_plane.kubeconfig('reader')}"),
     )
     assert said.code == 1
-    assert 'User "reader" cannot delete resource "configmaps"' in one_sentence(said)
+    # A busy machine gets to print its progress first.
+    (error,) = (line for line in said.err.splitlines() if not line.startswith("tried "))
+    assert 'User "reader" cannot delete resource "configmaps"' in error
     assert len(names(control_plane, namespace)) >= 300
 
 

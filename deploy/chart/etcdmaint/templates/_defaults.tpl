@@ -8,6 +8,8 @@ the defaults are this chart's own: a missing value is then one that the user rem
 {{- if ne (toString .Values.defaultsVersion) $added.defaultsVersion -}}
 {{- include "etcdmaint.fill" (list .Values $added) -}}
 {{- end -}}
+{{- /* Some charts with this defaultsVersion do not have these values. */ -}}
+{{- include "etcdmaint.fill" (list .Values (pick $added "brake")) -}}
 {{- end -}}
 
 {{/* Unlike `merge`, this keeps false, 0 and empty lists. */}}
