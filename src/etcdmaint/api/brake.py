@@ -66,6 +66,15 @@ class BrakeScope:
     user: str = ""
     manager: str = ""
 
+    @classmethod
+    def of_writer(cls, resource: str, namespace: str, writer: str) -> BrakeScope:
+        """Return the narrowest scope that stored objects show.
+
+        Their writer counts as field manager, unless it is an owner (Kind/name) or everyone writes the resource.
+        """
+        is_manager = resource not in WRITTEN_BY_EVERYONE and "/" not in writer
+        return cls(resource, namespace, manager=writer if is_manager else "")
+
     def __str__(self) -> str:
         parts = [
             self.resource,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from etcdmaint.api.brake import BRAKE_POLICY, INSTALL_POLICY, WRITTEN_BY_EVERYONE, BrakeScope
+from etcdmaint.api.brake import BRAKE_POLICY, INSTALL_POLICY, BrakeScope
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis.findings import Evidence, Facts, Step
 
@@ -59,7 +59,5 @@ def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
     )
     if facts.brake_policy is None or not is_object or cause.percent <= 50:
         return None
-    # A writer with a slash is an owner, and that of an Event is its source.
-    has_manager = cause.resource not in WRITTEN_BY_EVERYONE and "/" not in cause.writer
-    scope = BrakeScope(cause.resource, cause.namespace, manager=cause.writer if has_manager else "")
+    scope = BrakeScope.of_writer(cause.resource, cause.namespace, cause.writer)
     return None if scope.is_exempt else scope

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from statistics import fmean
 from typing import Final, NamedTuple
 
-from etcdmaint.api.brake import WRITTEN_BY_EVERYONE, BrakeScope
+from etcdmaint.api.brake import BrakeScope
 from etcdmaint.quantities import format_size, rough_duration
 
 # Shares of the quota.
@@ -65,9 +65,8 @@ class Source:
 
     @property
     def scope(self) -> BrakeScope:
-        """The narrowest scope that the stored objects show. Of an Event, the writer is no field manager."""
-        manager = "" if self.resource in WRITTEN_BY_EVERYONE else self.writer
-        return BrakeScope(self.resource, self.namespace, manager=manager)
+        """The narrowest scope that the stored objects show."""
+        return BrakeScope.of_writer(self.resource, self.namespace, self.writer)
 
 
 @dataclass(frozen=True, slots=True)

@@ -93,7 +93,7 @@ class Usage:
             if (names := names_of(key, value)) is None:
                 self._add_other(entry, values, size)
                 continue
-            if count := groups.counts.get(names):  # type: ignore[call-overload]  # equal to its Group
+            if count := groups.counts.get(names):  # type: ignore[call-overload]  # a plain tuple hashes as its Group, and is quicker to make
                 count.values += values
                 count.bytes += size
             else:
