@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 import click
@@ -25,9 +26,7 @@ _HEAD = """\
 - Durations are Go's (`5s`, `1h30m`), sizes are Kubernetes' quantities (`200Mi`, `1.5Gi`).
 - Results go to standard output, everything else to standard error. A failure is one sentence that
   says what to do.
-- On a terminal, tables fit its width. Reasons go below a table, long names are shortened, and a table that is
-  still too wide is split. In a pipe, each row is one line with whole names, and a size is a quantity.
-- On a terminal, one line on standard error shows the progress of work that takes over a second.
+- On a terminal, tables fit its width. In a pipe, each row is one line with whole names.
 - Input is limited to 16 MiB for a value, and 4 MiB for a file. A YAML file may have 100,000 values, or one for
   every 8 bytes, nested 256 deep. Its aliases may stand for another 100,000 values and 4 MiB.
   Snapshots have [their own limits](../how-to/read-a-snapshot.md#unpacking).
@@ -46,20 +45,15 @@ _CONNECTION = """\
 The flags for reaching etcd are etcdctl's, with its variables as fallback; you can put them before or
 after the command.
 
-- `--endpoints` is where to start: the member list gives the rest, and every member is reached at
-  the URL that it advertises. An endpoint without a scheme is dialled with TLS where `--cacert`,
-  `--cert`, `--key` or `--insecure-transport=false` is given, as etcdctl does; `http://` beside
-  those is refused rather than dialled in the clear. `https://` without `--cacert` is verified by
-  the CAs of this machine.
+- An endpoint without a scheme is dialled with TLS where `--cacert`, `--cert`, `--key` or
+  `--insecure-transport=false` is given. `http://` beside those is refused. `https://` without `--cacert`
+  is verified by the CAs of this machine.
 - On a control-plane host, `--profile` finds the endpoints and certificates; `--endpoints` can be added.
   Without any flag or variable, a command that only reads detects the host's profile, and says so.
   `defrag`, `rescue`, `protect`, `compact` and `storage rewrite` change etcd, and exit with 2 instead.
 - `--connection` reads an EtcdConnection once, at the start, using `--kubeconfig` and `--context`. Its
   metrics port, volume size, quota, prefix and server name apply too. If it is paused, nothing is changed.
 - `--insecure-skip-tls-verify` is refused: gRPC for Python always verifies.
-- A password is only sent over TLS, unless you give `--allow-plaintext-password`.
-  Without `--password`, what follows the colon in `--user` is the
-  password, and without a colon it is asked for on the terminal.
 - If etcd's authentication is off, a command prints a note and ignores `--user`. The operator stops with
   the reason `AuthNotEnabled` instead, because it may have reached the wrong etcd.
 - `status` answers within `--dial-timeout` and `--command-timeout` together, whichever member hangs.
@@ -107,15 +101,44 @@ Sizes are bytes, IDs are hexadecimal as etcdctl prints them but always of 16 dig
 known is null.
 """
 
+_SHARED = """\
+## Flags of several commands
+
+Each command names the ones that it takes.
+
+"""
+
 _COLUMNS = "| flag | default | meaning |\n|---|---|---|\n"
+_SHARED_FROM = 3
+"""The number of commands from which a flag is described once for all."""
 
 
 def page() -> str:
     """The whole page."""
     codes = "".join(f"| {code.value} | {meaning} |\n" for code, meaning in MEANINGS.items())
     flags = "".join(_row(flag) for flag in CONNECTION_OPTIONS if not flag.hidden)
-    commands = "".join(_command(path, command) for path, command in _commands(etcdmaint, ""))
-    return f"{_HEAD}{codes}\n{_CONNECTION}{_COLUMNS}{flags}\n{commands}{_COMPLETION}{_JSON}"
+    found = dict(_commands(etcdmaint, ""))
+    shared = _shared_rows(found.values())
+    commands = "".join(_command(path, command, shared) for path, command in found.items())
+    return (
+        f"{_HEAD}{codes}\n{_CONNECTION}{_COLUMNS}{flags}\n{_SHARED}{_COLUMNS}{''.join(shared)}\n"
+        f"{commands}{_COMPLETION}{_JSON}"
+    )
+
+
+def _shared_rows(commands: Iterable[click.Command]) -> list[str]:
+    """The most common row of each flag. A command in which the flag differs has its own row."""
+    counts = Counter((each.opts[-1], _row(each)) for one in commands for each in _own_options(one))
+    rows: dict[str, str] = {}
+    for (name, row), count in counts.most_common():
+        if count >= _SHARED_FROM:
+            rows.setdefault(name, row)
+    return [rows[name] for name in sorted(rows)]
+
+
+def _own_options(command: click.Command) -> list[click.Option]:
+    options = (each for each in command.params if isinstance(each, click.Option))
+    return [each for each in options if each not in CONNECTION_OPTIONS and not each.hidden]
 
 
 def _commands(command: click.Command, path: str) -> Iterator[tuple[str, click.Command]]:
@@ -133,22 +156,25 @@ def _commands(command: click.Command, path: str) -> Iterator[tuple[str, click.Co
             yield from _commands(child, path)
 
 
-def _command(path: str, command: click.Command) -> str:
-    options = [each for each in command.params if isinstance(each, click.Option)]
-    own = [each for each in options if each not in CONNECTION_OPTIONS and not each.hidden]
+def _command(path: str, command: click.Command, shared: Collection[str]) -> str:
+    options = _own_options(command)
     arguments = [each for each in command.params if isinstance(each, click.Argument)]
     words = " ".join(each.make_metavar(click.Context(command)) for each in arguments)
-    text = [f"## {path}\n", f"`{path} [FLAGS] {words}".rstrip() + "`\n"]
+    text = [f"## {path}\n", *([f"`{path} [FLAGS] {words}`\n"] if words else [])]
     text += [_prose(command.help or ""), ""]
     if examples := EXAMPLES.get(name := path.removeprefix("etcdmaint ")):
         lines = (f"# {purpose}\netcdmaint {name} {words}\n" for purpose, words in examples.items())
         text.append(f"```sh\n{''.join(lines)}```\n")
     if command.epilog:
         text.append(_codes(command.epilog))
-    if own:
-        text.append(_COLUMNS + "".join(map(_row, own)))
-    if CONNECTION_OPTIONS[1] in options:
-        text.append("And the flags for [reaching etcd](#reaching-etcd).\n")
+    if own := [row for row in map(_row, options) if row not in shared]:
+        text.append(_COLUMNS + "".join(own))
+    also = [f"`{each.opts[-1]}`" for each in options if _row(each) in shared]
+    also[:1] = [f"[{name}](#flags-of-several-commands)" for name in also[:1]]
+    if CONNECTION_OPTIONS[1] in command.params:
+        also.append("[etcd's flags](#reaching-etcd)")
+    if also:
+        text.append(f"Also {', '.join(also)}.\n")
     return "\n".join(text) + "\n"
 
 
@@ -160,9 +186,8 @@ def _prose(text: str) -> str:
 def _codes(epilog: str) -> str:
     """The exit codes that only this command has."""
     head, *codes = epilog.replace("\b", "").strip().splitlines()
-    return "\n".join(
-        [head, "", *(f"- `{c}` {m}" for c, m in (line.split(None, 1) for line in codes)), ""]
-    )
+    listed = (f"`{code}` {meaning}" for code, meaning in (line.split(None, 1) for line in codes))
+    return f"{head} {'; '.join(listed)}.\n"
 
 
 def _row(option: click.Option) -> str:
