@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,6 +12,8 @@ import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "reference" / "custom-resources.md"
+# The description of such a field has its range already.
+_RANGE = re.compile(r"must be (a quantity|a duration|at most 99%)")
 
 HEAD = """\
 # Custom resources
@@ -146,7 +149,8 @@ def _type(node: dict[str, Any]) -> str:
 
 def _rules(node: dict[str, Any], path: str) -> Iterator[tuple[str, str]]:
     for rule in node.get("x-kubernetes-validations", ()):
-        yield path + rule.get("fieldPath", ""), rule["message"]
+        if not _RANGE.search(rule["message"]):
+            yield path + rule.get("fieldPath", ""), rule["message"]
     for name, child in node.get("properties", {}).items():
         yield from _rules(child, f"{path}.{name}")
     if "items" in node:
