@@ -99,6 +99,8 @@ def test_a_restore_under_a_running_api_server(
         (finding,) = (each for each in diagnosis["findings"] if "restore" in each["summary"])
         assert "in a version that etcd does not have" in finding["summary"]
         assert finding["steps"][0]["text"].startswith("Restart every API server")
+        plane.restart()
+        assert cache().startswith("passed")
 
 
 @pytest.mark.soak
@@ -162,6 +164,11 @@ def test_the_cures_for_kubernetes_are_followed_and_not_advised_again(
         plane.kubectl(*shlex.split(re.search("`kubectl (.*?)`", advice)[1]))
         scene.diagnose()
         assert "Quota protection was set up" in scene.text
+        annotate = "annotate", "--namespace=kube-system", "ec", "kube-etcd"
+        plane.kubectl(*annotate, "etcdmaint.io/paused=true")
+        scene.refused("defrag --all", "remove the annotation")
+        plane.kubectl(*annotate, "etcdmaint.io/paused-")
+        scene.run("defrag --all --yes")
         plane.apply(ROOT / "examples" / "etcddefragpolicy.yaml")
         options = ConnectionOptions(
             Target(seeds=()),

@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import threading
@@ -11,11 +12,17 @@ from contextlib import ExitStack, suppress
 from http.client import HTTPException
 from itertools import count
 
+import pytest
+
+from etcdmaint.cli.commands import diagnose
 from tests.controlplane import build
 from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import Server, wait_until
+from tests.unit.diagnosis.steps import followed_in
 
-from .commandline import endpoints, patient
+from .commandline import PatientCommandLine, endpoints, patient
+
+MIB = 1 << 20
 
 # A busy test machine really has a slow disk, and its members really lose their leader.
 OF_THE_MACHINE = (
@@ -27,8 +34,12 @@ OF_THE_MACHINE = (
 )
 # Steps for a case that does not apply, unless the scene says so.
 _CONDITIONAL = r"Or, if|Only after a deletion|Delete the|Turn on quota protection"
-_ANSWERS = {"rescue": ["--yes"], "top": ["--for=1s"]}
+_ANSWERS = {"top": ["--for=1s"]} | {each: ["--yes"] for each in ("rescue", "storage", "defrag")}
 _UNITS = {"h": 3600, "m": 60, "s": 1}
+
+
+def _seconds(duration):
+    return sum(int(n) * _UNITS[unit] for n, unit in re.findall(r"(\d+)(\w)", duration))
 
 
 class Load:
@@ -68,6 +79,8 @@ class Advised(ExitStack):
         self.first = cluster.members[0]
         self.flags = [endpoints(cluster)]
         self.followed = []
+        self.retention = None
+        self.user = None
 
     def write(self, write, per_second):
         self.load = Load(self.first.gateway, write, per_second)
@@ -81,9 +94,9 @@ class Advised(ExitStack):
         wanted = done() + more
         wait_until(lambda: done() >= wanted or self.load.refused_at, "compactions", 400, pause=0.5)
 
-    def diagnose(self, *flags):
-        """Return the worst state."""
-        found = json.loads(self.etcdmaint("diagnose", "-ojson", *self.flags, *flags).out)
+    def diagnose(self, *flags, at=None):
+        """Return the worst state. `at`: other flags that lead to etcd, or to a file."""
+        found = json.loads(self.etcdmaint("diagnose", "-ojson", *(at or self.flags), *flags).out)
         self.at = time.monotonic()
         self.findings = [
             f for f in found["findings"] if not f["summary"].startswith(OF_THE_MACHINE)
@@ -96,30 +109,95 @@ class Advised(ExitStack):
     def deadline(self):
         """The seconds that were given; None if none were."""
         if told := re.search(r"full in about (\w+)", self.text):
-            return sum(int(n) * _UNITS[unit] for n, unit in re.findall(r"(\d+)(\w)", told[1]))
+            return _seconds(told[1])
         return None
 
     def follow(self, skip=_CONDITIONAL):
         """Carry out each command and setting. A step that asks to stop a client is not followed."""
+        for finding in self.findings:
+            for text, command in ((each["text"], each["command"]) for each in finding["steps"]):
+                enough = re.match(r"Skip the other steps .* is (\w+) or less", text)
+                if enough and self.retention and _seconds(self.retention) <= _seconds(enough[1]):
+                    break
+                if not re.match(skip, text) and self._carry_out(text, command):
+                    self.followed.append(f"{text} {command}")
+
+    def step(self, pattern):
+        """Run the command of the step that has this pattern. The caller carries out what it says in words."""
         for step in (step for finding in self.findings for step in finding["steps"]):
-            if not re.match(skip, step["text"]) and self._carry_out(step["text"], step["command"]):
-                self.followed.append(f"{step['text']} {step['command']}")
+            if found := re.search(pattern, whole := f"{step['text']} {step['command']}"):
+                self.followed.append(whole)
+                if step["command"].startswith("etcdmaint"):
+                    self._carry_out(step["text"], step["command"])
+                return found
+        raise AssertionError(f"no step has {pattern}: {self.text}")
+
+    def refused(self, words, pattern, at=None):
+        """Run a command that is refused. The caller carries out the advice that has this pattern."""
+        said = self.etcdmaint(*words.split(), *(at or self.flags))
+        found = re.search(pattern, told := " ".join(said.everything.split()))
+        assert (bool(said.code), bool(found)) == (True, True), told
+        self.followed.append(told)
+        return found
+
+    def run(self, words, *flags, at=None):
+        said = self.etcdmaint(*words.split(), *flags, *(at or self.flags))
+        assert said.code == 0, said.everything
+
+    def etcdctl(self, words):
+        """Repeat it until etcd accepts it: a change of members needs peers that were connected for 5 s."""
+
+        def done():
+            said = self.cluster.etcdctl(*words.split(), member=self.first, check=False)
+            print(said.stderr[-200:], end="", file=sys.__stderr__)
+            return not said.returncode and said
+
+        return wait_until(done, words, 60, pause=1).stdout
+
+    def restart(self, member, *flags):
+        member.stop()
+        member.server.arguments += flags
+        member.start()
+
+    def add_again(self, member, *, learner=False, before_start=lambda: None):
+        """Add a member that was removed, and start it with an empty data directory."""
+        member.kill()
+        shutil.rmtree(member.data_dir, ignore_errors=True)
+        told = self.etcdctl(
+            f"member add {member.name} --peer-urls={member.peer_url}{' --learner' * learner}"
+        )
+        before_start()
+        peers = re.search(r'ETCD_INITIAL_CLUSTER="(.*)"', told)[1]
+        self.restart(member, f"--initial-cluster={peers}", "--initial-cluster-state=existing")
+        if learner:
+            self.etcdctl(f"member promote {member.status().member_id:x}")
+
+    def assert_works(self):
+        """Every member has what was written first, and takes writes."""
+        self.cluster.wait_healthy()
+        for member in self.cluster.members:
+            assert member.gateway.get_value(b"/mill/first") == b"is kept" * 9
+            member.gateway.put(b"/mill/probe", b"")
+        assert self.diagnose() == "WORKS", self.text
 
     def _carry_out(self, text, command):
         settings = re.findall(r"(--auto-compaction-\w+|--quota-backend-bytes)(?:=| to )(\w+)", text)
         if command:
+            command = (
+                command.replace("=USER", f"={self.user}") if "Replace USER" in text else command
+            )
             words = shlex.split(command)[1:]
             said = self.etcdmaint(*words, *_ANSWERS.get(words[0], []))
             # A rescue may say what remains.
             assert said.code == 0 or (words[0], said.code) == ("rescue", 4), said.everything
         elif settings:
+            self.retention = dict(settings).get("--auto-compaction-retention", self.retention)
             for member in self.cluster.members:
-                member.stop()
-                member.server.arguments += map("=".join, settings)
-                member.start()
+                self.restart(member, *map("=".join, settings))
         elif service := re.search(r"`etcdmaint (protect .*?)`", text):
             words = [sys.executable, "-m", "etcdmaint", *shlex.split(service[1])]
-            process = Server("protect", words, self.cluster.folder / "protect.log", patient())
+            log = self.cluster.folder / f"protect-{len(self.followed)}.log"
+            self.protection = process = Server("protect", words, log, patient())
             self.enter_context(process)
             process.wait_until(lambda: "The rescue is on" in process.log_text(), "protects", 120)
         elif learner := re.match(r"(\S+) is a learner.*`etcdutl (.*?)`", text):
@@ -129,13 +207,36 @@ class Advised(ExitStack):
             subprocess.run([build.program("etcdutl"), *words], check=True, capture_output=True)
             member.start()
         elif promote := re.search(r"`etcdctl (member promote \w+)`", text):
-            words = promote[1].split()
-            wait_until(
-                lambda: not self.cluster.etcdctl(*words, member=self.first, check=False).returncode,
-                "promoted",
-                60,
-                pause=0.5,
-            )
+            self.etcdctl(promote[1])
         else:
             return False
         return True
+
+
+@pytest.fixture
+def start(etcd_cluster_factory, capsys, monkeypatch, request):
+    """Each scene must follow the steps that tests/unit/diagnosis/steps.py says it does."""
+    if not request.node.get_closest_marker("soak"):
+        monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 1.0)
+    scenes = []
+
+    def start(quota=32, retention=None, size=1, arguments=(), **how):
+        arguments = [*arguments, *[f"--auto-compaction-retention={retention}"] * bool(retention)]
+        cluster = etcd_cluster_factory(
+            size=size,
+            quota_backend_bytes=quota * MIB,
+            extra_arguments=arguments,
+            election_ms=2500,
+            **how,
+        )
+        scenes.append(
+            stack.enter_context(Advised(PatientCommandLine(capsys, monkeypatch), cluster))
+        )
+        scenes[-1].retention = retention
+        scenes[-1].first.gateway.put(b"/mill/first", b"is kept" * 9)
+        return scenes[-1]
+
+    with ExitStack() as stack:
+        yield start
+    followed = " ".join(each for scene in scenes for each in scene.followed)
+    assert [each for each in followed_in(request.node.name) if not re.search(each, followed)] == []

@@ -3,52 +3,22 @@
 import json
 import re
 import sys
-from contextlib import ExitStack, closing
+from contextlib import closing
 from itertools import count
 
 import pytest
 
-from etcdmaint.cli.commands import diagnose as command
 from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import wait_until
 from tests.sampling import soak
-from tests.unit.diagnosis.steps import followed_in
 
-from .advised import Advised
-from .commandline import PatientCommandLine, endpoints
+from .advised import MIB
+from .advised import start as start
+from .commandline import endpoints
 from .planting import plant
 
 pytestmark = [pytest.mark.etcd, pytest.mark.timeout(900)]
-
-MIB = 1 << 20
-
-
-@pytest.fixture
-def start(etcd_cluster_factory, capsys, monkeypatch, request):
-    """Each scene must follow the steps that tests/unit/diagnosis/steps.py says it does."""
-    if not request.node.get_closest_marker("soak"):
-        monkeypatch.setattr(command, "WATCHING_SECONDS", 1.0)
-    scenes = []
-
-    def start(quota=32, retention=None, size=1, arguments=(), **how):
-        arguments = [*arguments, *[f"--auto-compaction-retention={retention}"] * bool(retention)]
-        cluster = etcd_cluster_factory(
-            size=size,
-            quota_backend_bytes=quota * MIB,
-            extra_arguments=arguments,
-            election_ms=2500,
-            **how,
-        )
-        scenes.append(
-            stack.enter_context(Advised(PatientCommandLine(capsys, monkeypatch), cluster))
-        )
-        return scenes[-1]
-
-    with ExitStack() as stack:
-        yield start
-    followed = "\n".join(each for scene in scenes for each in scene.followed)
-    assert [each for each in followed_in(request.node.name) if not re.search(each, followed)] == []
 
 
 def rewrite(size, keys=20):
@@ -92,31 +62,26 @@ def stock(scene, mebibytes):
 HEALTHY = {
     "steady churn": ({"retention": "2s"}, 0, rewrite(20_000), 10),
     "heavy churn": ({"retention": "5s"}, 0, rewrite(100_000), 15),
-    "churn beside much live data": ({"retention": "3s"}, 18, rewrite(30_000), 10),
+    "churn beside much live data": ({"retention": "20s"}, 16, rewrite(30_000), 4),
     "three members": ({"retention": "3s", "size": 3}, 4, rewrite(20_000), 10),
-    "etcd 3.5": ({"retention": "3s", "version": "3.5"}, 4, rewrite(40_000), 10),
-    "a queue": ({"retention": "3s"}, 0, queue, 10),
+    "etcd 3.5 at a minute": ({"retention": "1m", "version": "3.5"}, 2, rewrite(40_000, 1), 4),
+    "a queue at a minute": ({"retention": "1m"}, 0, queue, 6),
     "keys with leases": ({"retention": "3s"}, 0, leased, 10),
     "mixed sizes": ({"retention": "3s"}, 8, mixed, 30),
     "batches": ({"retention": "3s"}, 0, batches, 3),
     "85 % that does not grow": ({"retention": "2s"}, 27, rewrite(100), 2),
 }
 FILLING = {
-    "history": ({"quota": 16}, 0, rewrite(60_000), 10),
-    "history of one large key": ({"quota": 32}, 0, rewrite(500_000, 1), 2),
-    "history beside much live data": ({"quota": 32}, 18, rewrite(50_000), 10),
-    "history on three members": ({"quota": 12, "size": 3}, 0, rewrite(40_000), 10),
-    "a retention of an hour": ({"quota": 12, "retention": "1h", "version": "3.5"}, 0, mixed, 30),
-    "a retention that is a little too long": (
-        {"quota": 16, "retention": "20s"},
-        0,
-        rewrite(100),
-        2,
-    ),
-    "a queue": ({"quota": 8}, 0, queue, 12),
-    "batches": ({"quota": 12}, 0, batches, 3),
-    "new keys": ({"quota": 12, "retention": "3s"}, 0, create(40_000), 10),
-    "new keys and history": ({"quota": 12}, 0, half_new, 10),
+    "history": ({"quota": 32}, 0, rewrite(60_000), 9),
+    "history of one large key": ({"quota": 64}, 0, rewrite(500_000, 1), 2),
+    "history beside much live data": ({"quota": 64}, 34, rewrite(50_000), 9),
+    "history on three members": ({"quota": 24, "size": 3}, 0, rewrite(60_000), 6),
+    "a retention of an hour": ({"quota": 24, "retention": "1h", "version": "3.5"}, 0, mixed, 30),
+    "a retention that is a little too long": ({"retention": "40s"}, 0, rewrite(50_000), 9),
+    "a queue": ({"quota": 16}, 0, queue, 12),
+    "batches": ({"quota": 24}, 0, batches, 3),
+    "new keys": ({"quota": 24, "retention": "3s"}, 0, create(40_000), 10),
+    "new keys and history": ({"quota": 24}, 0, half_new, 10),
 }
 
 
@@ -126,6 +91,10 @@ def test_a_healthy_cluster_gets_no_deadline_and_no_harm(start, shape):
     scene = start(**how)
     stock(scene, stored)
     scene.write(write, per_second)
+    if how["retention"] == "1m":
+        scene.diagnose()
+        scene.follow()
+        assert (scene.deadline, scene.followed) == (None, []), "before its first compaction"
     scene.wait_for_compactions(3)
     state = scene.diagnose()
     assert scene.deadline is None
@@ -135,29 +104,30 @@ def test_a_healthy_cluster_gets_no_deadline_and_no_harm(start, shape):
     else:
         assert "The present writes do not fill it" in scene.text
     scene.follow()
-    scene.wait_for_compactions(2)
+    scene.wait_for_compactions(1 if how["retention"] == "1m" else 2)
     assert scene.diagnose() in ("WORKS", "BUSY")
     assert (scene.deadline, scene.load.refused_at) == (None, None)
 
 
 @pytest.mark.parametrize("shape", soak(*FILLING))
 def test_a_filling_cluster_gets_its_deadline_and_a_cure(start, shape):
-    """It is left to fill first, which shows the true time, and that the cure is needed."""
+    """It is left to fill first, which shows the true time, and that the cure is needed.
+
+    A young etcd shows its deadline once it has gone without a compaction for longer than it has left.
+    """
     how, stored, write, per_second = FILLING[shape]
     scene = start(**how)
     stock(scene, stored)
     scene.write(write, per_second)
-    if how.get("retention") == "20s":
-        scene.wait_for_compactions(2)
-        scene.load.close()
-        scene.write(rewrite(60_000), 10)
     assert scene.diagnose() == "AT RISK"
-    told, told_at = scene.deadline, scene.at
-    left = wait_until(lambda: scene.load.refused_at, "etcd is full", 300) - told_at
-    print(f"DEADLINE {shape}: told {told}, full after {left:.0f} s", file=sys.__stderr__)
-    if how.get("retention") == "20s" and told is None:
-        assert "A few seconds do not show how much is kept" in scene.text
-    else:
+    early = [(scene.deadline, scene.at)] if scene.deadline else []
+    half = (0.55 * how.get("quota", 32) + 0.45 * stored) * MIB
+    wait_until(lambda: scene.first.status().db_size_in_use > half, "half full", 300, pause=0.5)
+    assert scene.diagnose() == "AT RISK"
+    full_at = wait_until(lambda: scene.load.refused_at, "etcd is full", 300)
+    for told, at in (*early, (scene.deadline, scene.at)):
+        left = full_at - at
+        print(f"DEADLINE {shape}: told {told}, full after {left:.0f} s", file=sys.__stderr__)
         assert left / 2 <= told <= 2 * left
 
     assert scene.diagnose() == "READ-ONLY"
@@ -176,14 +146,24 @@ def test_a_filling_cluster_gets_its_deadline_and_a_cure(start, shape):
 
 @pytest.mark.soak
 def test_quota_protection_alone_keeps_etcd_writable(start):
-    scene = start(quota=24)
-    scene.write(rewrite(50_000), 10)
-    assert scene.diagnose() == "AT RISK"
-    scene.follow(skip="(?!Turn on quota protection)")
+    """A burst gets no retention. Protection that has ended is advised again, although its tickets stay."""
+    scene = start(quota=24, retention="30s")
+    scene.write(rewrite(100), 2)
     scene.wait_for_compactions(2)
+    scene.load.close()
+    scene.write(rewrite(50_000), 10)
+    assert (scene.diagnose(), "--auto-compaction" in scene.text) == ("AT RISK", False)
+    scene.follow(skip="(?!Turn on quota protection)")
+    scene.wait_for_compactions(4)
     scene.diagnose()
     assert "Turn on" not in scene.text
     assert (scene.deadline, scene.load.refused_at) == (None, None)
+
+    scene.protection.stop()
+    wait_until(lambda: scene.load.refused_at, "etcd is full", 300)
+    assert scene.diagnose() == "READ-ONLY"
+    scene.follow(skip="(?!Quota protection has run here before)")
+    wait_until(lambda: not scene.cluster.etcdctl("alarm", "list").stdout, "rescued", 120, pause=1)
 
 
 @pytest.mark.parametrize("full", [False, *soak(True)])

@@ -271,7 +271,7 @@ def test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them(s
     assert worst["cause"].startswith("users and roles")
 
 
-def test_a_few_large_writes_give_a_time_and_a_command(start, monkeypatch):
+def test_a_few_large_writes_give_a_rate_and_a_command(start, monkeypatch):
     monkeypatch.setattr(command, "WATCHING_SECONDS", 2.0)
     scene, stop = start(size=1, quota_backend_bytes=128 * MIB), threading.Event()
 
@@ -287,7 +287,7 @@ def test_a_few_large_writes_give_a_time_and_a_command(start, monkeypatch):
     finally:
         stop.set()
         writer.join()
-    assert worst["summary"].startswith("etcd is full in about")
+    assert re.match(r"history may fill etcd.* grows by [\d.]+[KM]i a second", worst["summary"])
     assert "Find out who writes /app/state" in scene.advice
     scene.follow("compact", "top")
     scene.assert_works()

@@ -28,8 +28,10 @@ _PATCH = '{"spec":{"quotaProtection":{"earlyCompaction":true,"rescue":true}}}'
 
 
 def _rate(facts: Facts) -> float:
-    """The bytes of history a second; the mean since the member's start where none are written now."""
-    return (facts.pace.history_rate or facts.pace.usual_rate) if facts.pace else 0.0
+    """The bytes of history a second; the mean since the member's start in a pause or a burst."""
+    if (pace := facts.pace) is None:
+        return 0.0
+    return pace.history_rate if pace.history_rate and not pace.burst else pace.usual_rate
 
 
 def _quota(facts: Facts) -> int:
@@ -51,16 +53,11 @@ def _retention(facts: Facts) -> float:
     return max((each for each in _RETENTIONS if _INTERVALS * each <= fits), default=_RETENTIONS[0])
 
 
-def _present_retention(facts: Facts) -> float:
-    return facts.pace.kept.most / 2 if facts.pace else math.inf
-
-
 def compaction(facts: Facts) -> Step:
     """Have history compacted at an interval that fits."""
     interval, rate = format_duration(_retention(facts)), _rate(facts)
-    at = f" That is for {format_size(round(rate))} of history a second." if rate else ""
-    if rate and facts.pace and not facts.pace.history_rate:
-        at = f"{at[:-1]}, the mean since etcd started."
+    mean = ", the mean since etcd started" if facts.pace and facts.pace.history_rate != rate else ""
+    at = f" That is for {format_size(round(rate))} of history a second{mean}." if rate else ""
     at += " Clients that are further behind must list again."
     # The present setting is never certain: a full or idle etcd skips compactions, and a mean outlives a change.
     lead = "Keep history short. Unless they have this or less already,"
@@ -76,14 +73,15 @@ def compaction(facts: Facts) -> Step:
 
 def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
     """What keeps history from filling etcd. `pressing`: it has, or it will within minutes."""
-    retention, present = _retention(facts), _present_retention(facts)
-    # The present one is measured, and is not worth a restart for a little less.
-    if 4 * retention < 3 * present:
+    pace, retention = facts.pace, _retention(facts)
+    present, burst = (pace.kept.most / 2, pace.burst) if pace else (math.inf, False)
+    # The present one is not worth a restart for a little less. A setting would outlast a burst.
+    if 4 * retention < 3 * present and not (burst and pace and pace.kept.regular):
         yield compaction(facts)
     needed = _live(facts) + _INTERVALS * min(retention, present) * _rate(facts)
-    if facts.pace and facts.pace.history_rate and needed > NEARLY_FULL * _quota(facts):
+    if pace and pace.history_rate and needed > NEARLY_FULL * _quota(facts):
         yield quota(facts, "If the writes must go on", needed)
-    if pressing:
+    if pressing or burst:
         yield _protection(facts)
     if AlarmKind.NOSPACE in facts.alarms and not facts.file:
         yield Step(
@@ -102,12 +100,8 @@ def quota(facts: Facts, condition: str, needed: float = 0.0) -> Step:
             "--quota-backend-bytes (docs/how-to/raise-the-quota.md)."
         )
     least = max(max(needed, _live(facts)) / NEARLY_FULL, *quotas)
-    size = (
-        max(min(2 * present, _LARGEST_QUOTA), least)
-        if present < _LARGEST_QUOTA
-        else max(1.5 * present, least)
-    )
-    size = math.ceil(size / (1 << 20)) << 20
+    larger = min(2 * present, _LARGEST_QUOTA) if present < _LARGEST_QUOTA else 1.5 * present
+    size = math.ceil(max(larger, least) / (1 << 20)) << 20
     text = (
         f"{condition}, raise --quota-backend-bytes to {size} ({format_size(size)}) and restart the members one "
         f"at a time. Each needs {format_size(2 * size)} on its disk, beside the write-ahead log "
@@ -126,10 +120,10 @@ def _protection(facts: Facts) -> Step:
         return Step(
             "Quota protection was set up for this etcd. Check that it runs: its log says what holds it back."
         )
-    lead = (
-        "Turn on quota protection. It compacts early when etcd nears its quota, and drops all history if it "
-        "is full."
-    )
+    lead = "Turn on quota protection"
+    if facts.protected is None:
+        lead = "Quota protection has run here before. If it no longer runs, turn it on"
+    lead += ". It compacts early when etcd nears its quota, and drops all history if it is full."
     if facts.connection:
         namespace, _, name = facts.connection.partition("/")
         patch = f"kubectl patch --namespace {namespace} ec {name} --type merge --patch '{_PATCH}'"

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -25,10 +25,11 @@ if TYPE_CHECKING:
 
 USUAL_INTERVAL = 300.0
 """kube-apiserver's default. It keeps one to two intervals, as etcd's periodic compactor does."""
+_USUAL_HISTORY = 2 * USUAL_INTERVAL
 FAR_SECONDS = 6 * 3600.0
 """A few seconds of writes prove no risk that is further away."""
 # Less may be a coincidence, and tells nothing beyond an hour. Kubernetes' Events expire after as long.
-_ENOUGH_WRITES, _ENOUGH_BYTES, _HOUR = 50, 256 << 10, 3600.0
+_ENOUGH_WRITES, _ENOUGH_BYTES, HOUR = 50, 256 << 10, 3600.0
 
 
 class Watch(Activity):
@@ -76,7 +77,7 @@ class Signs:
     live: int = 0
     old: int = 0
     kubernetes: bool = False
-    protected: bool = False
+    may_be_protected: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,9 +90,9 @@ class Kept:
     regular: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class Pace:
-    """The terms of `seconds_until_full`. `usual_rate` is the mean since the member started."""
+    """The terms of `seconds_until_full`. A `burst` is far above `usual_rate`, the mean since etcd started."""
 
     room: float
     live_rate: float
@@ -99,6 +100,7 @@ class Pace:
     history: float
     kept: Kept
     usual_rate: float = 0.0
+    burst: bool = False
 
     def full_in(self, kept: float) -> float:
         """Return the seconds until etcd is full, if so many seconds of history are kept."""
@@ -113,8 +115,10 @@ class Pace:
     @property
     def seen(self) -> str:
         """What was seen of history, in sentences."""
-        rate = format_size(round(self.history_rate))
-        return f"History grows by {rate} a second, and {self.kept.seen}."
+        rate = f"{format_size(round(self.history_rate))} a second"
+        return (
+            f"History grows by {rate}{', far more than usual' * self.burst}, and {self.kept.seen}."
+        )
 
 
 def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
@@ -139,11 +143,11 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     if size:
         grown = now.grown
         if isinstance(now, Watch):
-            grown = now.lasting(leased=written * _HOUR > room)
+            grown = now.lasting(leased=written * HOUR > room)
         live_rate = now.scale * max(grown, 0) * pages / size
     rate = max(round(written - live_rate, 3), 0)
     enough = now.counted >= _ENOUGH_WRITES or max(size, written * now.seconds) >= _ENOUGH_BYTES
-    if not enough and written * _HOUR < room:
+    if not enough and written * HOUR < room:
         live_rate = rate = 0
     if 2 * signs.file_growth > written > 0 and signs.before.compactions == signs.after.compactions:
         # Free pages beside which the file grows are too scattered for these writes.
@@ -152,51 +156,46 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     revisions = report.history.kept if report.history else 0
     by_revisions = revisions * rate / max(now.scale * now.counted, 0.001)
     history = max(signs.old, min(by_revisions, in_use - signs.live))
+    # The history and the free pages, in seconds of the present writes.
     held, unused = (history / rate, free / rate) if rate else (0.0, 0.0)
-    kept = _kept(report, signs, held, unused if free else None)
-    if signs.protected:
-        kept = Kept(0.0, kept.most, kept.seen, kept.regular)
+    kept = _regular(report, signs, held, unused) or _irregular(report, signs, held, unused)
+    kept = replace(kept, least=0.0) if signs.may_be_protected else kept
     put, start = signs.before.put_bytes or 0, signs.before.process_start
+    uptime = max(signs.at - start, 1) if start else math.inf
+    # The mean of a member that has just started is not its usual load.
+    known = put > 0 and (kept.regular or uptime > _USUAL_HISTORY)
+    burst = known and held < _USUAL_HISTORY and now.scale * size > 3 * put / uptime
     if not (report.history and report.history.compacted_revision):
         put = min(put, signs.old)
-    return Pace(
-        room=room,
-        live_rate=live_rate,
-        history_rate=rate,
-        history=history,
-        kept=kept,
-        usual_rate=put / max(signs.at - start, 1) if start else 0.0,
-    )
+    return Pace(room, live_rate, rate, history, kept, put / uptime, burst)
 
 
-def _kept(report: ClusterSummary, signs: Signs, held: float, unused: float | None) -> Kept:
-    """`held` and `unused`: the history and the free pages, in seconds of the present writes."""
-    if regular := _regular(report, signs, held, unused):
-        return regular
-    last, start = signs.before.last_compaction, signs.before.process_start
-    idle = max(signs.at - since, 0) if (since := last or start) else 0.0
-    never = bool(report.history and not report.history.compacted_revision)
-    seen = "it is not known how often it is compacted"
-    if never:
-        seen = "nothing has compacted it yet"
-    elif since:
-        event = "its last compaction was" if last else "it was not compacted since etcd started"
-        seen = f"{event} {rough_duration(max(round(idle), 1))} ago"
-    if idle > _STALLED_SECONDS:
-        return Kept(math.inf, math.inf, seen)
-    usual = 2 * USUAL_INTERVAL
-    if never or last:
-        # A compactor that has not shown itself in this time has a longer interval.
-        least = max(usual, 2 * idle)
-        due = signs.kubernetes and start is not None and idle < 3 * USUAL_INTERVAL
-        return Kept(usual, usual, seen) if due else Kept(least, math.inf, seen)
+def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float) -> Kept:
+    """Return what is kept if no interval of compaction shows."""
+    last, history = signs.before.last_compaction, report.history
+    # etcd 3.4 counts its compactions, but does not tell when the last one was.
+    since = last or (None if signs.before.compactions else signs.before.process_start)
+    idle = max(signs.at - since, 0) if since else 0.0
+    event = "its last compaction was" if last else "it was not compacted since etcd started"
+    seen = f"{event} {_about(idle)} ago" if since else "it is not known how often it is compacted"
+    # A compactor's interval is longer than writes have waited for it. etcd's own skips rounds without writes.
+    waited = idle if signs.kubernetes else min(idle, held)
     # History at most doubles until the next compaction, unless the writes have just begun.
-    return Kept(2 * idle, max(2 * idle, 2 * held, usual if unused is None else 0), seen)
+    least, most = 2 * waited, 2 * max(idle, held, 0 if unused else USUAL_INTERVAL)
+    if never := not last and history and not history.compacted_revision:
+        # The first round drops nothing. Until it has come, as long again passes before any history is dropped.
+        least = idle if history and history.key_version else idle + max(idle, held)
+        seen = "nothing has compacted it yet"
+    # A retention of hours also passes before the first compaction after a start.
+    if waited > _STALLED_SECONDS and (last or signs.kubernetes):
+        return Kept(math.inf, math.inf, seen)
+    if never or last:
+        due = signs.kubernetes and since and idle < 3 * USUAL_INTERVAL
+        most = _USUAL_HISTORY if due else math.inf
+    return Kept(min(least, most), most, seen)
 
 
-def _regular(
-    report: ClusterSummary, signs: Signs, held: float, unused: float | None
-) -> Kept | None:
+def _regular(report: ClusterSummary, signs: Signs, held: float, unused: float) -> Kept | None:
     """Return what is kept if the member was compacted at intervals, and the next time is not overdue."""
     before, history = signs.before, report.history
     last, start, count = before.last_compaction, before.process_start, before.compactions
@@ -206,14 +205,24 @@ def _regular(
     left = held - idle  # by the last compaction
     elected = history.key_version > 1 and history.key_revision == history.compacted_revision
     # The first round of an election compacts nothing.
-    interval = (last - start) / (count + (elected and history.key_version == count + 1))
+    longest = (last - start) / (count + (elected and history.key_version == count + 1))
     if signs.after.compactions == count + 1 and signs.after.last_compaction:
-        interval = max(signs.after.last_compaction - last, 1)
-    elif idle > 1.5 * interval + 5 or (count == 1 and 2 * left < interval):
+        longest = max(signs.after.last_compaction - last, 1)
+    elif idle > 1.5 * longest + 5 or (count == 1 and 2 * left < longest):
         return None  # A single compaction that left nothing was a person's.
-    elif unused is not None and idle + unused < 2 * left:
-        # The file has been through a whole round at this rate. An idle etcd skips rounds, which the mean hides.
-        interval = min(interval, max(idle + unused, left))
-    least = max(left, interval if elected else 0) + interval
-    seen = f"it is compacted about every {rough_duration(max(round(interval), 1))}"
-    return Kept(least, max(least, 2 * interval), seen, regular=True)
+    elif unused and idle + unused < 2 * left:
+        # The file has been through a whole round at this rate.
+        longest = min(longest, max(idle + unused, left))
+    # The mean is only a bound: an idle etcd skips rounds, and an API server may have got a shorter interval.
+    shortest = min(longest, max(left, idle if elected else min(idle, held)))
+    least = max(left, shortest if elected else 0) + shortest
+    how = (
+        "is compacted about every {}"
+        if 2 * shortest > longest
+        else "was compacted every {} on average"
+    )
+    return Kept(least, max(left, longest) + longest, f"it {how.format(_about(longest))}", True)
+
+
+def _about(seconds: float) -> str:
+    return rough_duration(max(round(seconds), 1))

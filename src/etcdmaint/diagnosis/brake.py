@@ -12,6 +12,8 @@ from etcdmaint.diagnosis.findings import Evidence, Facts, Step
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
 
+_USER = " Replace USER with the writer's user name, which the audit log shows."
+
 
 async def has_brake_policy(member: MemberClient, keyspace: Keyspace) -> bool:
     """Whether the cluster of this etcd has the admission policy for brakes. Raises EtcdError."""
@@ -38,17 +40,16 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
             INSTALL_POLICY,
         )
     lead = "If you cannot stop the writer, deny" if facts.brake_policy else "Then deny"
-    yield Step(f"{lead} its new objects for an hour. Nothing is deleted:", scope.command)
+    text = f"{lead} its new objects for an hour.{_USER * scope.lacks_user} Nothing is deleted:"
+    yield Step(text, scope.command)
 
 
 def brake_in_rescue(facts: Facts, cause: Evidence, *flags: str) -> Iterator[Step]:
     """Advise a rescue with a brake. The policy cannot be installed under NOSPACE."""
     if facts.brake_policy and (scope := _scope_of(facts, cause)):
-        narrowing = scope.advised.flags("--brake-")
-        yield Step(
-            "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects:",
-            facts.command("rescue", f"--brake={scope.resource}", *narrowing, *flags),
-        )
+        text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
+        flags = (f"--brake={scope.resource}", *scope.advised.flags("--brake-"), *flags)
+        yield Step(f"{text}{_USER * scope.lacks_user}"[:-1] + ":", facts.command("rescue", *flags))
 
 
 def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:

@@ -70,7 +70,7 @@ class Examination:
     watching_seconds: float
     _unknown: list[str] = field(default_factory=list)
     protected: bool | None = None
-    """Whether quota protection is on; None to judge by its tickets."""
+    """Whether quota protection is on; None if that is not known."""
 
     async def facts(
         self,
@@ -82,17 +82,15 @@ class Examination:
         facts = evidence.of_summary(self.report)
         facts = replace(facts, majority=self.survey.has_quorum, has_leader=led)
         if (member_id := self._reader()) is not None:
-            facts = await self._stored(facts, member_id)
+            facts, client = await self._stored(facts, member_id), self.cluster.client(member_id)
             if facts.kubernetes:
                 async with self._trying("What gateways have compressed", self.counting_seconds / 2):
                     prefix = self.keyspace.root.decode("utf-8", "replace")
-                    facts = await with_gateways(facts, self.cluster.client(member_id), prefix)
+                    facts = await with_gateways(facts, client, prefix)
                 async with self._trying("Whether brakes are installed", self.counting_seconds / 2):
-                    installed = await has_brake_policy(
-                        self.cluster.client(member_id), self.keyspace
-                    )
+                    installed = await has_brake_policy(client, self.keyspace)
                     facts = replace(facts, brake_policy=installed)
-            facts = replace(facts, protected=await self._is_protected(member_id))
+            facts = replace(facts, protected=await self._is_protected(client))
             written, strays = await asyncio.gather(self._written(facts, member_id), self._strays())
             facts = replace(written, strays=strays)
         if compare_cache is not None and facts.kubernetes and facts.majority:
@@ -123,11 +121,11 @@ class Examination:
         ranked = ((not s.is_learner, s.raft_applied_index, i) for i, _, s in self.survey.answers())
         return best[2] if (best := max(ranked, default=None)) else None
 
-    async def _is_protected(self, member_id: int) -> bool:
+    async def _is_protected(self, client: MemberClient) -> bool | None:
         if self.protected is None:
             with suppress(EtcdError):
-                client = self.cluster.client(member_id)
-                return bool((await client.range(TICKETS_KEY, serializable=True)).count)
+                if (await client.range(TICKETS_KEY, serializable=True)).count:
+                    return None  # Tickets outlive the process that wrote them.
         return bool(self.protected)
 
     async def _strays(self) -> tuple[str, ...]:
@@ -242,7 +240,7 @@ class Examination:
             live=facts.live or 0,
             old=facts.old or 0,
             kubernetes=facts.kubernetes,
-            protected=facts.protected,
+            may_be_protected=facts.protected is not False,
         )
         pace = pace_of(self.report, now, signs)
         full_in, full_by = _deadline(self.report, pace, now.seconds)

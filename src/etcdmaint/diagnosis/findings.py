@@ -163,8 +163,8 @@ class Facts:
     brake_policy: bool | None = None
     """Whether this etcd holds the admission policy for brakes; None where no brake could be set."""
     pace: Pace | None = None
-    protected: bool = False
-    """Whether quota protection was set up."""
+    protected: bool | None = False
+    """Whether quota protection was set up; None if it has run once, and may have ended."""
     connection: str = ""
     """The NAMESPACE/NAME of the EtcdConnection that was given, whose `defrag_policy` is known then."""
     defrag_policy: str = ""

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from etcdmaint.compression.resources import BUILT_IN
 from etcdmaint.diagnosis import _cures
-from etcdmaint.diagnosis._pace import FAR_SECONDS
+from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR
 from etcdmaint.diagnosis.brake import brake_in_rescue, brake_now
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State, Step
 from etcdmaint.diagnosis.fragmentation import (
@@ -44,7 +44,7 @@ _NEVER_PURGED = (
     "customresourcedefinitions.apiextensions.k8s.io",
     "apiservices.apiregistration.k8s.io",
 )
-_IS_IT_A_BURST = Step("Run `diagnose` again in some minutes: this may be a short burst.")
+_IS_IT_A_BURST = Step("This may be a short burst. First run `diagnose` again in some minutes.")
 _PROBE = Step(
     "If members restart by themselves, a liveness probe on /health may kill them: it fails under NOSPACE. "
     "Change the probe to /health?exclude=NOSPACE&serializable=true."
@@ -101,24 +101,21 @@ def full(facts: Facts) -> Iterator[Finding]:
     """NOSPACE is armed, a file is near its quota, or it grows towards it."""
     if (member := facts.fullest) is None:
         return
-    armed = AlarmKind.NOSPACE in facts.alarms
+    armed, pace = AlarmKind.NOSPACE in facts.alarms, facts.pace
     parts, soon, told = account(facts, member), "", f"{member.name} has {member.size_of_quota}."
     if facts.full_in is not None:
         soon = f"full in about {rough_duration(_rounded(facts.full_in))}, {facts.full_by}"
     state, left = State.READ_ONLY if armed else State.AT_RISK, _earliest(facts)
-    seen = (
-        f" {facts.pace.seen}" if facts.pace and facts.pace.history_rate and left < math.inf else ""
-    )
+    seen = f" {pace.seen}" if pace and pace.history_rate and left < math.inf else ""
     if armed:
         summary = f"{facts.armed(AlarmKind.NOSPACE)}: etcd takes no writes. {told}"
     elif member.usage > NEARLY_FULL:
         summary = f"etcd is nearly full. {told}" + (f" It is {soon}." if soon else "") + seen
-        if facts.pace and left == math.inf:
+        if pace and left == math.inf:
             summary += " The present writes do not fill it."
     elif soon:
         summary = f"etcd is {soon}. {told}{seen}"
-        stalled = facts.pace.kept.least == math.inf if facts.pace else facts.never_compacted
-        if left > FAR_SECONDS and facts.full_by != BY_OPERATOR and not stalled:
+        if left > FAR_SECONDS and facts.full_by != BY_OPERATOR and not _history_fills(facts):
             state = State.BUSY
     elif left < math.inf:
         summary = f"history may fill etcd. {told}{seen} A few seconds do not show how much is kept."
@@ -127,7 +124,12 @@ def full(facts: Facts) -> Iterator[Finding]:
     else:
         return
     cause, evidence, steps = _explain(facts, member, parts)
-    pace, much_history = facts.pace, 4 * parts[OLD] > (member.db_size or 0)
+    if pace and seen and not (armed or soon) and pace.full_in(0) > FAR_SECONDS:
+        # The administrator knows the setting that could not be seen. History peaks at a little over twice that.
+        fits = rough_duration(max((pace.room + pace.history) // pace.history_rate // 2.5, 1))
+        text = f"Skip the other steps if your retention or compaction interval is {fits} or less."
+        steps.insert(0, Step(text))
+    much_history = 4 * parts[OLD] > (member.db_size or 0)
     steady = pace and pace.kept.regular and pace.history_rate and left == math.inf
     if steady and much_history and not armed:
         # This history has levelled off at a retention that someone chose.
@@ -146,7 +148,7 @@ def full(facts: Facts) -> Iterator[Finding]:
         pressing = was_history or (left < HISTORY_SECONDS and _history_fills(facts))
         steps += _cures.of_history(facts, pressing=pressing)
     raised = any("--quota-backend-bytes" in each.text for each in steps)
-    if not (armed or raised) and facts.pace and facts.pace.full_in(0) < FAR_SECONDS:
+    if not (armed or raised) and pace and pace.full_in(0) < FAR_SECONDS:
         steps.append(_cures.quota(facts, "If the new keys are needed"))
     yield Finding(state, summary, cause, evidence, tuple(steps))
 
@@ -177,11 +179,8 @@ def _explain(
     if armed and all(has_room(each.db_size, each.quota) for each in facts.measured):
         if any(each.alarms for each in facts.members if each.error):
             return "not known: the member that raised the alarm does not answer.", (), []
-        return (
-            "no member that answers is full now. etcd keeps an alarm until it is disarmed.",
-            (),
-            [],
-        )
+        cause = "no member that answers is full now. etcd keeps an alarm until it is disarmed."
+        return cause, (), []
     if 0 < _quota(member) < quota and (member.db_size or 0) < NEARLY_FULL * quota:
         others = format_size(int(quota)) if quota < math.inf else "none"
         flag = f"--quota-backend-bytes={quota if quota < math.inf else -1}"
@@ -201,14 +200,11 @@ def _explain(
         most = max(spare, key=parts.__getitem__)
     if not armed and left < math.inf and facts.growing and member.usage <= NEARLY_FULL:
         rate = format_size(round(facts.bytes_per_second))
-        return (
-            f"{rate} are written a second ({told}).",
-            facts.growing,
-            [
-                _stop(facts.growing, armed=False) if left < HISTORY_SECONDS else _IS_IT_A_BURST,
-                *(brake_now(facts, facts.growing[0]) if left < HISTORY_SECONDS else ()),
-            ],
-        )
+        leak = facts.pace.full_in(0) if facts.pace else math.inf  # No compaction helps against it.
+        steps = [] if left < HISTORY_SECONDS or leak < HOUR else [_IS_IT_A_BURST]
+        if leak < FAR_SECONDS or not steps:
+            steps += [_stop(facts.growing, armed=False), *brake_now(facts, facts.growing[0])]
+        return f"{rate} are written a second ({told}).", facts.growing, steps
     if armed and most == LIVE and not (quota or facts.file):
         cause = (
             f"live data, or an alarm that has outlived its cause ({told}). Run `diagnose` with the members' "

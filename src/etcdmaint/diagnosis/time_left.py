@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from etcdmaint.diagnosis._pace import USUAL_INTERVAL, Pace, Signs, pace_of
+from etcdmaint.diagnosis._pace import FAR_SECONDS, USUAL_INTERVAL, Pace, Signs, pace_of
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.storage.activity import Activity
 
@@ -32,8 +32,9 @@ def _deadline(
         unless = "nothing is deleted"
         if pace.history_rate > pace.live_rate and pace.full_in(0) > 2 * full_in:
             unless = "it is compacted no sooner" if pace.kept.regular else "nothing compacts it"
-        seconds = full_in
-        source = f"if as much is written as in these {max(watched, 1):.0f} seconds, and {unless}"
+        if pace.full_in(pace.kept.most) > min(full_in / 1.5, FAR_SECONDS):
+            seconds, watched = full_in, max(watched, 1)
+            source = f"if as much is written as in these {watched:.0f} seconds, and {unless}"
     if report.forecast is not None and (seconds is None or seconds > HISTORY_SECONDS):
         moments = (report.forecast.in_use_full_at, report.forecast.file_full_at)
         left = [(each - datetime.now(UTC)).total_seconds() for each in moments if each]

@@ -3,133 +3,184 @@
 A key names a function or a constant that makes steps, and has one entry for each `Step` in it.
 """
 
+from functools import partial
 from typing import NamedTuple
 
 
 class Followed(NamedTuple):
-    """A test carries it out. In tests/etcd/test_advice.py, the harness must have followed these `words`."""
+    """A test carries it out. The harness of tests/etcd/advised.py must have followed these `words`."""
 
     test: str
     words: str = ""
 
 
-def filling(words):
-    return Followed("test_a_filling_cluster_gets_its_deadline_and_a_cure[history]", words)
+def scene(test):
+    return partial(Followed, f"test_{test}")
 
 
 def learner(words, full=False):
     return Followed(f"test_a_learner_that_stays_one_is_shrunk_too[{full}]", words)
 
 
-LOOK = "It asks a person to look at a log, a host or a network, and changes nothing."
-CLIENT = "It asks for a change to a client or to its data, which only their owner can make."
-WARNING = "It says what not to do, or what the next step costs."
-AGAIN = "It asks for another diagnosis, with which every scene ends."
-KUBERNETES = "It needs Kubernetes, which the harness does not start."
-KUBELET = "It needs a kubelet."
-HOSTS = "It needs members on hosts of their own."
-RELEASE = "It needs another release of etcd."
-NEW_MEMBER = "etcdmaint replaces no members: the command depends on the installer."
-BACKUP = "It needs the user's own backups or keys."
-ALTERNATIVE = "It is the alternative to a step that is followed."
+filling = scene("a_filling_cluster_gets_its_deadline_and_a_cure[history]")
+protected = scene("quota_protection_alone_keeps_etcd_writable")
+removed = scene("a_member_that_was_removed_is_brought_back")
+only_member = scene("the_only_member_is_restored_from_its_database_or_an_intact_backup")
+majority = scene("a_lost_majority_is_started_again_and_then_restored")
+anew = scene("a_member_that_was_started_anew_joins_again")
+corrupt = scene("the_alarm_corrupt_is_disarmed_after_the_member_is_replaced")
+address = scene("a_member_that_advertises_a_wrong_address_is_reached_and_corrected")
+down = scene("space_is_given_back_while_a_member_is_down_or_restarts")
+flags = scene("the_flags_of_a_connection_are_corrected")
+releases = scene("releases_are_upgraded_and_a_downgrade_is_cancelled")
+unsafe = scene("a_release_that_can_lose_data_is_rescued_with_consent")
+waiting = scene("what_is_in_progress_is_waited_for")
+leak = scene("a_leak_is_stopped_and_its_keys_are_deleted")
+large = scene("a_large_value_is_made_smaller")
+unreadable = scene("objects_that_cannot_be_read_are_made_readable")
+flood = scene("a_flood_is_braked_and_a_full_etcd_is_rescued_with_a_brake")
+
 API_SERVER = Followed("test_the_cures_for_kubernetes_are_followed_and_not_advised_again")
 EXPIRED = Followed("test_an_expired_certificate_is_not_called_down")
 UNSTARTED = Followed("test_a_second_member_that_never_starts_costs_the_majority")
 DIFFERENT = Followed("test_a_member_with_other_data_is_named_and_removed")
 SMALLER = Followed("test_a_smaller_quota_and_then_an_alarm_that_outlives_its_member")
 HISTORY = Followed("test_history_is_blamed_on_its_bytes_and_not_on_the_latest_writer")
+STOPPED = Followed("test_endpoints_of_two_clusters_and_of_none")
+FRAMES = Followed("test_compressed_values_without_a_gateway_are_written_back")
+
+LOOK = "It asks a person to look at a log, a host or a file, and names no change."
+CLIENT = (
+    "It asks for a change to the code or the settings of a client, and cannot name that change."
+)
+WARNING = "It says what not to do, so there is nothing to carry out."
+AGAIN = "It asks for the same command again, with which every scene ends."
+NETWORK = "It needs a route, a name or a link that fails, and loopback has none."
+MACHINE = "It needs a disk, a CPU or a clock that a test could exchange."
+MOMENT = (
+    "It is printed only if a call meets an election or a transfer in progress, and asks to wait."
+)
 
 STEPS = {
     "_cures.compaction": [API_SERVER, filling("--auto-compaction-retention=")],
-    "_cures.of_history": [AGAIN],
-    "_cures.quota": [LOOK, filling(r"raise --quota-backend-bytes to \d+")],
-    "_cures._protection": [
-        LOOK,
-        API_SERVER,
-        Followed("test_quota_protection_alone_keeps_etcd_writable", "etcdmaint protect"),
+    "_cures.of_history": [filling()],
+    "_cures.quota": [
+        Followed("test_a_quota_that_a_file_does_not_tell_is_doubled", "double their"),
+        Followed(filling().test.replace("history", "new keys"), r"raise --quota-backend-bytes to \d+"),
     ],
-    "_cures.policy": [LOOK, KUBERNETES],
+    "_cures._protection": [LOOK, API_SERVER, protected("Turn on.*If it no longer runs")],
+    "_cures.policy": [
+        LOOK,
+        Followed("test_with_a_policy_it_is_looked_after_and_to_renew_changes_nothing_of_that"),
+    ],
     "_membership.voters": [
         Followed("test_a_learner_is_promoted_where_that_gives_an_odd_number", "member promote")
     ],
-    "_membership.strays": [AGAIN, NEW_MEMBER],
-    "brake.brake_now": [WARNING, KUBERNETES, KUBERNETES],
-    "brake.brake_in_rescue": [KUBERNETES],
+    "_membership.strays": [removed("leave it out"), removed("To bring it back")],
+    "brake.brake_now": [WARNING, flood("helm upgrade"), flood("etcdmaint brake")],
+    "brake.brake_in_rescue": [flood("rescue --brake")],
     "conclusions._failed_checks": ["See TABLES."],
-    "conclusions._uncompacted": [LOOK],
-    "conclusions._busy": [LOOK],
-    "file_findings._KEEP": [WARNING],
-    "file_findings._COMPARE": [BACKUP],
-    "file_findings._RESTORE": [BACKUP],
-    "file_findings._ways_out": [NEW_MEMBER],
-    "file_findings.of_directory": [NEW_MEMBER],
-    "fragmentation._UNSAFE": [WARNING],
+    "conclusions._uncompacted": [
+        Followed("test_an_etcd_that_was_never_compacted_is_compacted", "See who should")
+    ],
+    "conclusions._busy": [leak("etcdmaint top")],
+    "file_findings._KEEP": [only_member("Keep a copy")],
+    "file_findings._COMPARE": [majority("each member's directory")],
+    "file_findings._RESTORE": [only_member("--skip-hash-check")],
+    "file_findings._ways_out": [Followed("test_a_member_with_a_damaged_log_is_replaced", "member remove")],
+    "file_findings.of_directory": [removed("If it is needed")],
+    "fragmentation._UNSAFE": [unsafe("accept that")],
     "fragmentation.fragmented": [Followed("test_free_pages")],
-    "fragmentation._shrink_learners": [learner("etcdutl defrag"), ALTERNATIVE],
-    "gateways.at_risk": [KUBERNETES, LOOK],
-    "gateways.in_use": [LOOK],
-    "gateways.in_file": [BACKUP],
-    "majority.WAYS_OUT": [WARNING, UNSTARTED, ALTERNATIVE, NEW_MEMBER],
-    "majority.serves_nothing": [AGAIN, LOOK, ALTERNATIVE],
-    "members._REJOIN": [NEW_MEMBER],
-    "members._OWN_ADDRESS": [HOSTS],
-    "members._OPEN_FILES": [LOOK],
+    "fragmentation._shrink_learners": [
+        learner("etcdutl defrag"),
+        Followed("test_a_learner_is_promoted_and_then_defragmented", "defrag --member"),
+    ],
+    "gateways.at_risk": [FRAMES, FRAMES],
+    "gateways.in_use": [FRAMES],
+    "gateways.in_file": [FRAMES],
+    "majority.WAYS_OUT": [
+        majority("stop all members"), UNSTARTED, majority("Or restore"), majority("again empty"),
+    ],
+    "majority.serves_nothing": [AGAIN, LOOK, majority("Start each missing member")],
+    "members._REJOIN": [anew("Remove it from the right cluster")],
+    "members._OWN_ADDRESS": [address("its own --advertise-client-urls")],
+    "members._OPEN_FILES": [
+        Followed("test_the_limit_of_open_files_is_raised", "If clients that are already connected")
+    ],
     "members._SLOW_LOGIN": [Followed("test_a_slow_login_gets_the_command_timeout"), LOOK],
     "members._RESTARTS": [LOOK],
     "members._CHANGE_NOTHING": [WARNING],
-    "members.damaged": [DIFFERENT, DIFFERENT, NEW_MEMBER, NEW_MEMBER, BACKUP],
-    "members.not_connected": [AGAIN, Followed("test_endpoints_of_two_clusters_and_of_none"), AGAIN],
-    "members.silent": [EXPIRED, LOOK, ALTERNATIVE, LOOK, WARNING],
-    "members._advice": [NEW_MEMBER, EXPIRED, UNSTARTED],
+    "members.damaged": [
+        DIFFERENT, DIFFERENT, corrupt("add it again empty"), corrupt("one hash"), only_member("another backup"),
+    ],
+    "members.not_connected": [anew("only the endpoints of one"), STOPPED, only_member()],
+    "members.silent": [EXPIRED, NETWORK, down("If it stays down"), NETWORK, waiting("Wait for it")],
+    "members._advice": [removed("Start it with"), EXPIRED, UNSTARTED],
     "overload._finding": ["See TABLES."],
     "space._IS_IT_A_BURST": [AGAIN],
-    "space._PROBE": [KUBELET],
+    "space._PROBE": [down("Change the probe")],
+    "space.full": [Followed("test_a_healthy_cluster_gets_no_deadline_and_no_harm")],
     "space._explain": [SMALLER, "See TABLES."],
     "space._rescue": [
-        KUBELET,
-        WARNING,
-        HOSTS,
+        down("The rescue waits"),
+        down("Leave out --accept-down"),
+        address("Make every member reachable"),
         filling("etcdmaint rescue"),
         learner("Then: etcdmaint rescue", True),
     ],
-    "space._reclaim": [HISTORY, learner("etcdmaint defrag"), HISTORY, LOOK],
+    "space._reclaim": [HISTORY, learner("etcdmaint defrag"), HISTORY, leak("etcdmaint top")],
     "space.compact_now": [HISTORY],
-    "space._stop": [LOOK, CLIENT, CLIENT, CLIENT],
-    "space._deletion": [CLIENT, CLIENT, KUBERNETES],
+    "space._stop": [LOOK, leak("Find out who writes"), CLIENT, flood("Stop scanner")],
+    "space._deletion": [
+        leak("Have the application"),
+        flood("Delete the configmaps"),
+        Followed("test_the_advice_of_diagnose_leads_from_a_full_etcd_to_one_that_works"),
+    ],
     "values._KEEP": [WARNING],
-    "values._SAME_FILE": [BACKUP],
-    "values._REWRITE": [KUBERNETES],
-    "values._SHRINK": [CLIENT],
-    "values._FINDINGS": [BACKUP, BACKUP, KUBERNETES, WARNING, BACKUP, KUBERNETES, WARNING, CLIENT],
-}
+    "values._SAME_FILE": [LOOK],
+    "values._REWRITE": [unreadable("write every object again")],
+    "values._SHRINK": [large("Find what grows")],
+    "values._FINDINGS": [
+        *map(unreadable, ("missing key", "earlier secret", "identity", "snapshot", "intact", "etcdctl del")),
+        "It needs a format that no release writes yet.",
+        large("store less"),
+    ],
+}  # fmt: skip
 
 # Steps that are looked up by a check, a load, a part of the file, or the reason of a refusal.
 TABLES = {
-    LOOK: "Leader RaftLag WalFsync BackendCommit Proposals NoRoute NameNotResolved ConnectTimeout "
-    "NotResponding ConnectionClosed CertificateNotYetValid TLSFailed Unknown LeaderChanges",
-    CLIENT: "WatchLag OpenFiles WATCHES CONNECTIONS READS EVENTS LOGINS LEASES DELETIONS REQUESTS "
-    "RAFT_LOG users",
-    HOSTS: "PeerLatency BadAddress NotEtcd OtherMember OtherCluster WrongMember NoQuorum NoDiskSpace",
-    KUBERNETES: "APIServerCache Paused",
-    RELEASE: "SameRelease KnownDefects DowngradeEnabled",
-    NEW_MEMBER: "NotStarted CorruptAlarm",
-    "It asks for the same command with other flags, or at a later time.": "CertificateNameMismatch "
-    "CertificateUntrusted ClientCertificateRefused TLSRequired TLSNotServed AccessDenied MemberUnreachable "
-    "RPCTimeout ConnectionLost NoLeader LeaderDisagreement TermDisagreement LeaderUnknown MemberBusy "
-    "DefragmentationInFlight SnapshotInProgress RaftSnapshotInProgress MixedClusters ForeignDefragmentation",
+    LOOK: "NotResponding ConnectionClosed TLSFailed Unknown users",
+    CLIENT: "WatchLag WATCHES CONNECTIONS READS EVENTS LOGINS LEASES DELETIONS REQUESTS RAFT_LOG",
+    NETWORK: "Leader PeerLatency NoRoute NameNotResolved ConnectTimeout",
+    MACHINE: "RaftLag WalFsync BackendCommit Proposals LeaderChanges CertificateNotYetValid",
+    MOMENT: "NoLeader LeaderDisagreement TermDisagreement LeaderUnknown RaftSnapshotInProgress",
+    "It is the step of MemberUnreachable, which is followed.": "RPCTimeout ConnectionLost",
+    "It is the step of SnapshotInProgress, which is followed.": "DefragmentationInFlight MemberBusy "
+    "ForeignDefragmentation",
+    flags("https://.*signed.*--cert and.*names.*without --cacert.*root"): "TLSRequired "
+    "CertificateUntrusted ClientCertificateRefused CertificateNameMismatch TLSNotServed AccessDenied",
+    address("Another program.*Another member.*Correct the"): "NotEtcd OtherMember WrongMember BadAddress",
+    anew("Another cluster answers"): "OtherCluster MixedClusters",
+    address("start the members that are down"): "NoQuorum",
+    down("goes on without a member"): "MemberUnreachable",
+    waiting("--wait DURATION.*the new --volume-size"): "SnapshotInProgress NoDiskSpace",
+    releases("latest patch.*Finish.*downgrade cancel"): "KnownDefects SameRelease DowngradeEnabled",
+    corrupt("whose data differs"): "CorruptAlarm",
+    removed(): "NotStarted",
+    API_SERVER: "Paused",
     SMALLER: "SameQuota",
     EXPIRED: "CertificateExpired",
-    Followed("test_endpoints_of_two_clusters_and_of_none"): "ConnectionRefused",
+    STOPPED: "ConnectionRefused",
+    Followed("test_the_limit_of_open_files_is_raised", "or raise the limit"): "OpenFiles",
+    Followed("test_a_restore_under_a_running_api_server"): "APIServerCache",
     Followed("test_leases_are_no_old_revisions"): "leases",
     Followed("test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them"): "not",
-    Followed(
-        "test_the_command_of_diagnose_works_beside_a_member_that_never_started"
-    ): "MemberNotStarted",
-}
+    Followed("test_the_command_of_diagnose_works_beside_a_member_that_never_started"): "MemberNotStarted",
+}  # fmt: skip
 
 # What `rescue` advises by itself, for each `return` of these functions.
 RESCUE = {
-    "_unsafe_advice": [RELEASE],
+    "_unsafe_advice": [unsafe("run this again with")],
     "_alarm_advice": [
         learner("etcdutl defrag", True),
         AGAIN,

@@ -33,15 +33,16 @@ class Stopwatch:
 
 
 def seen(
-    rate, old, *, every=None, ago=0, free=0, uptime=DAY, count=None, kubernetes=False, **facts
-):
+    rate, old, *, every=None, ago=0, free=0, uptime=DAY, count=None, kubernetes=False,
+    put=0, rounds=1000, timed=True, **facts,
+):  # fmt: skip
     """Diagnose 500 MiB of live data and `old` MiB, while `rate` MiB a second replace values."""
     now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
-    size = rate * MIB // 10
-    now.add(KeyValue(b"/a/b", b"x" * int(size), 2, 1, 10**6 + n) for n in range(50))
+    value = bytes(int(rate * MIB // 10))
+    now.add(KeyValue(b"/a/b", value, 2, 1, 10**6 + n) for n in range(50))
     clock.seconds = 5.0
     compacted = 10**6 - int(10 * old / rate) if every else 0
-    history = History(10**6, compacted, 1000 * kubernetes, compacted if kubernetes else None)
+    history = History(10**6, compacted, rounds * kubernetes, compacted if kubernetes else None)
     etcd = member(size=500 + old + free, in_use=500 + old)
     report = ClusterSummary(
         cluster_id=1, members=(etcd,), alarms=(), lock=None, lock_error=None, read_error=None,
@@ -49,11 +50,12 @@ def seen(
     )  # fmt: skip
     count = (uptime // every if every else 0) if count is None else count
     metrics = MemberMetrics(
-        process_start=NOW - uptime, last_compaction=NOW - ago if count else None, compactions=count
-    )
+        process_start=NOW - uptime, last_compaction=NOW - ago if count and timed else None,
+        compactions=count, put_bytes=round(put * MIB),
+    )  # fmt: skip
     signs = Signs(
         before=metrics, after=metrics, at=NOW, live=500 * MIB, old=old * MIB, kubernetes=kubernetes,
-        protected=facts.get("protected", False),
+        may_be_protected=facts.get("protected", False) is not False,
     )  # fmt: skip
     pace = pace_of(report, now, signs)
     full_in, full_by = _deadline(report, pace, 5)
@@ -79,6 +81,29 @@ def test_rounds_that_an_idle_etcd_has_skipped_do_not_lengthen_the_interval():
     assert (found.state, full_in) == (State.WORKS, None)
 
 
+def test_an_etcd_that_does_not_tell_when_it_was_compacted_is_not_taken_for_uncompacted():
+    found, full_in, _ = seen(1, 450, every=300, ago=150, free=150, timed=False)
+    assert (found.state, full_in) == (State.WORKS, None)
+
+
+def test_a_young_etcd_gets_no_deadline_and_is_told_which_retention_is_enough():
+    found, full_in, _ = seen(5, 200, uptime=40)
+    assert (found.state, full_in) == (State.AT_RISK, None)
+    assert found.findings[0].steps[0].text.endswith("compaction interval is 2m3s or less.")
+
+
+def test_a_long_retention_may_not_have_had_its_first_round():
+    assert seen(0.01, 72, uptime=7200)[1] is None
+
+
+@pytest.mark.parametrize(("minutes", "doubt"), [(15, False), (180, True)])
+def test_the_writer_of_a_leak_is_named(minutes, doubt):
+    pace = Pace(1500 * MIB, 25 * MIB / minutes, 0, 0, Kept(600, 600, ""))
+    found = diagnosed(live=15 * MIB, pace=pace, full_in=60.0 * minutes, growing=(EVENTS,))
+    steps = [each.text for each in found.findings[0].steps]
+    assert ("burst" in steps[0], steps[doubt][:16]) == (doubt, "Stop acme-scaler")
+
+
 def test_a_member_that_has_just_restarted_is_not_taken_for_uncompacted():
     found, full_in, _ = seen(10, 300, every=20, free=100, uptime=10)
     assert (found.state, full_in) == (State.WORKS, None)
@@ -94,10 +119,7 @@ def test_a_burst_between_two_compactions_gets_its_time_and_an_interval_that_fits
 def test_no_deadline_is_given_where_it_depends_on_what_the_next_compaction_leaves():
     found, full_in, _ = seen(4, 100, every=300, ago=200)
     assert (found.state, full_in) == (State.AT_RISK, None)
-    assert (
-        "grows by 4.0Mi a second, and it is compacted about every 4m59s"
-        in found.findings[0].summary
-    )
+    assert "4.0Mi a second, and it was compacted every 4m59s on" in found.findings[0].summary
 
 
 @pytest.mark.parametrize("rate", [0.1, 1, 5, 30, 100])
@@ -114,6 +136,12 @@ def test_the_retention_and_the_quota_hold_the_history_of_that_rate(rate):
 def test_quota_protection_is_not_advised_where_it_is_on():
     _, full_in, advice = seen(10, 300, every=300, ago=100, protected=True)
     assert (full_in, "Turn on" in advice, "Check that it runs" in advice) == (None, False, True)
+
+
+def test_quota_protection_that_may_have_ended_is_advised_again():
+    found, _, advice = seen(10, 600, protected=None)
+    assert found.state is State.AT_RISK
+    assert re.search("If it no longer runs, turn it on.*`etcdmaint protect ", advice)
 
 
 @pytest.mark.parametrize("policy", ["", "nightly"])
