@@ -16,7 +16,7 @@ from etcdmaint.storage.footprint import Footprint
 from etcdmaint.storage.storage_statistics import none_for
 from tests.controlplane.etcd import EtcdCluster
 from tests.sampling import soak
-from tests.unit.storage.stores import drawn_store
+from tests.unit.storage.stores import cluster_store, drawn_store, ordinary_store
 
 from .planting import client_of
 
@@ -49,6 +49,15 @@ def defragmented(etcd):
     gateway.post("/v3/kv/compaction", {"revision": revision, "physical": True})
     gateway.post("/v3/maintenance/defragment", {})
     return gateway.status().db_size
+
+
+async def holding(etcd, client, values):
+    """Replace all keys by these, and return the size of the defragmented file."""
+    await client.delete_range(b"/", prefix_end(b"/"))
+    for first in range(0, len(values), 50):
+        puts = [PutOp(key, bytes(size)) for key, size in values[first : first + 50]]
+        await client.txn([], puts)
+    return await asyncio.to_thread(defragmented, etcd)
 
 
 @pytest.mark.parametrize(
@@ -88,11 +97,7 @@ async def test_samples_hold_the_real_size_for_any_mix_and_order_of_sizes(etcd, s
     monkeypatch.setattr(inventory, "READ_WHOLE_BYTES", 0)
     values, prefix = drawn_store(seed), b"/registry/example.com/"
     async with client_of(etcd) as client:
-        await client.delete_range(b"/", prefix_end(b"/"))
-        for first in range(0, len(values), 50):
-            puts = [PutOp(key, bytes(size)) for key, size in values[first : first + 50]]
-            await client.txn([], puts)
-        real = await asyncio.to_thread(defragmented, etcd)
+        real = await holding(etcd, client, values)
         by_operator = await sample_live(client, Keyspace())
         by_diagnose = inventory.Inventory(client, 4 * real, Keyspace(), none_for)
         await by_diagnose.count_live()
@@ -101,6 +106,23 @@ async def test_samples_hold_the_real_size_for_any_mix_and_order_of_sizes(etcd, s
     ranges = by_operator.size, by_operator.below(prefix), of_prefix.size, by_diagnose.live_size
     for least, _, most in ranges:
         assert least <= real <= most + OWN_BYTES, ranges
+
+
+@pytest.mark.parametrize("seed", [0, *soak(1, 2, 3)])
+async def test_an_ordinary_file_at_85_percent_is_known_within_15_percent_of_the_quota(etcd, seed):
+    async with client_of(etcd) as client:
+        real = await holding(etcd, client, ordinary_store(seed))
+        least, _, most = (await sample_live(client, Keyspace())).size
+    assert least <= real <= most <= least + 0.15 * real / 0.85
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(2))
+async def test_a_sample_holds_the_real_size_where_neighbours_are_alike(etcd, seed):
+    async with client_of(etcd) as client:
+        real = await holding(etcd, client, cluster_store(seed))
+        least, _, most = (await sample_live(client, Keyspace())).size
+    assert least <= real <= most
 
 
 async def test_the_operator_counts_leases_and_sees_them_go_without_a_revision(etcd, monkeypatch):

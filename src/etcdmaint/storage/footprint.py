@@ -16,6 +16,7 @@ from array import array
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
+from statistics import fmean
 from typing import Final, NamedTuple
 
 from etcdmaint.etcd.types import KeyValue
@@ -30,11 +31,9 @@ _ASSUMED_FIELD_BYTES: Final = 24
 _WITH_BRANCHES: Final = 1.009
 # A defragmentation commits every 10,000 keys, which ends a page early, and etcd has records of its own.
 _PACKING_ERROR: Final = 0.02
-# The values of a sample are neighbours at a few places, so its error is larger than that of a random one.
-_STANDARD_ERRORS: Final = 3
+# Below and above. A sample that has missed large values is too low, and also seems more even than the store is.
+_STANDARD_ERRORS: Final = (2, 4.5)
 _SHUFFLED_VALUES: Final = 2000
-# So many neighbouring keys are read at each place of a sample.
-_NEIGHBOURS: Final = 12
 # Values are sorted by revision in groups of this many revisions, so that each needs eight bytes.
 _GROUP: Final = 1 << 16
 
@@ -90,21 +89,18 @@ class Footprint:
 
     def add_sample(self, weighted: Sequence[tuple[KeyValue, int]]) -> None:
         """Count the sample of one resource: each value with the number of values that it stands for."""
-        entries = sorted(weighted, key=lambda each: each[0].key)
-        sizes = packed_sizes(entry for entry, _ in entries)
-        self.add_sizes([(size, number) for size, (_, number) in zip(sizes, entries, strict=True)])
+        ordered = sorted(weighted, key=lambda each: each[0].key)
+        self.add_parts([(number, packed_sizes([entry])) for entry, number in ordered if number])
 
-    def add_sizes(self, rows: Sequence[tuple[int, float]]) -> None:
-        """Do what `add_sample` does, given the `packed_sizes` and the numbers in the order of the keys."""
-        mean = _mean(rows)
-        for size, number in rows:
-            self._sampled[size] += number
-            self._variance += ((number - 1) * (file_bytes(size) - mean)) ** 2
-        # Sizes come in blocks of keys. What was not read behind one place may be like the next place.
-        places = [rows[first : first + _NEIGHBOURS] for first in range(0, len(rows), _NEIGHBOURS)]
-        for place, following in pairwise(places):
-            unread = sum(number - 1 for _, number in place)
-            self._variance += (unread * (_mean(place) - _mean(following)) / _STANDARD_ERRORS) ** 2
+    def add_parts(self, parts: Sequence[tuple[int, Sequence[int]]]) -> None:
+        """Count one resource by its parts, in the order of the keys.
+
+        Each has its number of keys, and the `packed_sizes` of some neighbours among them.
+        """
+        for count, sizes in parts:
+            for size in sizes:
+                self._sampled[size] += count / len(sizes)
+        self._variance += _variance([(n, [*map(file_bytes, sizes)]) for n, sizes in parts])
 
     def pack(self) -> Iterator[None]:
         """Do the long part of `estimate` in steps, for a caller that has other work between them."""
@@ -126,10 +122,10 @@ class Footprint:
         read = [self._in_order.bytes + pages.bytes for pages in (self._pages, self._shuffled_pages)]
         sampled = self._sampled_in_orders()
         # The more the order matters, the more may one that was not tried.
-        untried = _PACKING_ERROR * sampled[0] + (max(sampled) - min(sampled)) / 4
-        error = math.hypot(_STANDARD_ERRORS * math.sqrt(self._variance), untried)
-        least = (min(read) + min(sampled)) * (1 - _PACKING_ERROR) - error
-        most = (max(read) + max(sampled)) * (1 + _PACKING_ERROR) + error
+        untried = math.hypot(_PACKING_ERROR * sampled[0], (max(sampled) - min(sampled)) / 4)
+        below, above = (math.hypot(n * self._variance**0.5, untried) for n in _STANDARD_ERRORS)
+        least = min(read) * (1 - _PACKING_ERROR) + min(sampled) - below
+        most = max(read) * (1 + _PACKING_ERROR) + max(sampled) + above
         likely = (sum(read) + sum(sampled[:2])) / 2
         return ByteRange(*(round(_WITH_BRANCHES * max(size, 0)) for size in (least, likely, most)))
 
@@ -152,11 +148,28 @@ class Footprint:
             pages = Packer()
             pages.add_all(order)
             found.append(scale * pages.bytes)
+        if len(orders) > 1:
+            # Each resource may have a pattern of its own.
+            found += (min(found) * (1 - _PACKING_ERROR), max(found) * (1 + _PACKING_ERROR))
         return found
 
 
-def _mean(rows: Sequence[tuple[int, float]]) -> float:
-    return sum(file_bytes(size) * n for size, n in rows) / max(sum(n for _, n in rows), 1)
+def _variance(parts: Sequence[tuple[int, Sequence[int]]]) -> float:
+    """Return the variance of a resource's bytes, if what was read of each part stands for that part.
+
+    A part's mean has the noise of its few values. Neighbours may also be more like each other than like the
+    rest of their part. That shows where parts differ from the next one by more than their noise.
+    """
+    every = [size for _, read in parts for size in read] or [0]
+    noise = max(fmean([size * size for size in every]) - fmean(every) ** 2, 0)
+    steps = [
+        ((fmean(a) - fmean(b)) ** 2 - noise / len(a) - noise / len(b)) / 2
+        for (_, a), (_, b) in pairwise(parts)
+    ]
+    weights = [min(a, b) for (a, _), (b, _) in pairwise(parts)]
+    by_chance = noise * math.sqrt(3 * len(steps)) / len(every)
+    between = max(fmean(steps, weights) - by_chance, 0) if steps else 0
+    return sum(n * max(n - len(read), 0) * (between + noise / len(read)) for n, read in parts)
 
 
 def _are_bunched(sizes: Sequence[int]) -> bool:

@@ -78,9 +78,8 @@ class Inventory:
         self.samples = await sample(self._client, *self._reading)
         self.estimated, footprint = True, Footprint()
         for each in self.samples:
-            weighted = _weighted(each.entries, each.values)
-            self._add(weighted)
-            footprint.add_sample(weighted)
+            self._add(row for part in each.parts for row in _weighted(part.read, part.count))
+            footprint.add_parts([(part.count, part.sizes) for part in each.parts])
         self.live_size = footprint.estimate()
         if 3 * self.live_size.likely > 4 * self._in_use:
             # The sample has met a rare large value, and taken it for many.
@@ -94,7 +93,7 @@ class Inventory:
         live, footprint, left = Usage(*self._reading), Footprint(), list(self.samples)
         reader, clock = RangeReader(self._client, low_memory=True), asyncio.get_running_loop().time
         deadline, cut = clock() + _READ_SECONDS, False
-        unread: list[Weighted] = []
+        unread: Weighted = []
         while left and not cut:
             each, read, last = left.pop(), 0, b""
             chunks = reader.read(*each.span, 0)
@@ -107,12 +106,13 @@ class Inventory:
                             live.add(entry)
             except TimeoutError:
                 later = [entry for entry in each.entries if entry.key > last] or each.entries
-                cut, unread = True, [_weighted(later, each.values - read)]
-        unread += [_weighted(each.entries, each.values) for each in left]
-        for weighted in unread:
-            footprint.add_sample(weighted)
-            for entry, number in weighted:
-                live.add(entry, number)
+                cut, unread = True, _weighted(later, each.values - read)
+                footprint.add_sample(unread)
+        for each in left:
+            unread += (row for part in each.parts for row in _weighted(part.read, part.count))
+            footprint.add_parts([(part.count, part.sizes) for part in each.parts])
+        for entry, number in unread:
+            live.add(entry, number)
         self.live, self.samples, self.estimated = live, left, cut
         self.live_size = footprint.estimate()
 

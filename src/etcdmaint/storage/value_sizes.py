@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections import defaultdict
 from dataclasses import replace
 
 from etcdmaint.clock import Clock
@@ -34,10 +33,8 @@ class ValueSizeSampler:
         now = self._clock.monotonic()
         if self.taken_at < max(since, now - _VALID_SECONDS):
             member, _ = await ask_any(cluster, lambda voter: voter.range(b"\0"))
-            self.live, numbers = await sample_live(member, keyspace), defaultdict[int, float](float)
-            for size, number in self.live:
-                numbers[file_bytes(size)] += number
-            self.latest = ValueSizes.of(numbers.items())
+            self.live = await sample_live(member, keyspace)
+            self.latest = ValueSizes.of((file_bytes(size), number) for size, number in self.live)
             self.taken_at = now
         return self.latest
 

@@ -2,10 +2,13 @@
 
 import random
 from bisect import bisect_left
+from collections import Counter
 
 from etcdmaint.etcd.types import KeyValue, RangeResult
 
 SIZES = (100, 600, 1150, 1170, 1500, 1900, 2100, 3800, 4200, 8000, 16_000)
+# The letters of the names that Kubernetes generates.
+SUFFIX = "bcdfghjklmnpqrstvwxz2456789"
 
 
 def _drawn_resource(chance, resource, total):
@@ -49,13 +52,16 @@ def drawn_store(seed, total=6 << 20):
     return [next(waiting[each]) for each in turns]
 
 
-def ordinary_store(seed):
-    """The usual resources of a cluster, written in a random order, each with sizes around its own."""
+def ordinary_store(seed, scale=1):
+    """The usual resources of a cluster, written in a random order, each with sizes around its own.
+
+    It takes about 25 MB for each `scale`.
+    """
     chance, values = random.Random(seed), []
     usual = {"pods": 7000, "events": 600, "configmaps": 2000, "secrets": 3000, "leases": 500}
     usual |= {"replicasets": 4000, "deployments": 5000, "endpointslices": 1200}
     for resource, size in usual.items():
-        for _ in range(chance.randint(200, 1200)):
+        for _ in range(scale * chance.randint(200, 1200)):
             names = resource.encode(), chance.randrange(40), chance.getrandbits(32)
             key = b"/registry/%s/team-%d/app-%08x" % names
             values.append((key, int(size * chance.lognormvariate(0, 0.4))))
@@ -63,19 +69,64 @@ def ordinary_store(seed):
     return values
 
 
+def cluster_store(seed, workloads=1500):
+    """A cluster of workloads, whose objects are neighbours and alike. Some namespaces have many of them.
+
+    Half of the stores are written workload by workload, the others in a random order.
+    """
+    chance, values = random.Random(seed), {}
+
+    def word(letters, alphabet="abcdefghijklmnopqrstuvwxyz"):
+        return "".join(chance.choices(alphabet, k=letters))
+
+    def add(resource, names, size, spread):
+        size *= chance.lognormvariate(0, spread)
+        for name in names:
+            key = f"/registry/{resource}/{namespace}/{name}".encode()
+            values[key] = int(size * chance.uniform(0.95, 1.05))
+
+    namespaces = [chance.choice(["", "team-", "prod-"]) + word(6) for _ in range(workloads // 15)]
+    for namespace in chance.choices(  # noqa: B007  # `add` reads it
+        namespaces, [1 / (3 + rank) for rank in range(len(namespaces))], k=workloads
+    ):
+        app = word(7)
+        sets = [f"{app}-{word(9, SUFFIX)}" for _ in range(chance.randint(1, 10))]
+        pods = [f"{sets[0]}-{word(5, SUFFIX)}" for _ in range(chance.choice([1, 2, 3, 3, 5, 12]))]
+        events = [f"{pod}.{word(16, '0123456789abcdef')}" for pod in pods for _ in range(3)]
+        add("deployments", [app], 5000, 0.4)
+        add("replicasets", sets, 4000, 0.4)
+        add("pods", pods, 8000, 0.4)
+        add("events", events, 600, 0.15)
+        add("services/specs", [app], 900, 0.2)
+        add("services/endpoints", [app], 800, 0.4)
+        add("endpointslices", [f"{app}-{word(5, SUFFIX)}"], 1300, 0.4)
+        add("serviceaccounts", [app], 300, 0.2)
+        add("configmaps", [f"{app}-config"], 1500, 1)
+        add("secrets", [f"{app}-tls"], 3000, 0.6)
+        if chance.random() < 0.2:
+            releases = [f"sh.helm.release.v1.{app}.v{n}" for n in range(len(sets))]
+            add("secrets", releases, 12_000, 0.6)
+    written = list(values.items())
+    if seed % 2:
+        chance.shuffle(written)
+    return written
+
+
 class Ranges:
-    """Answers ranges as a member does. `requests` counts them."""
+    """Answers ranges as a member does. `load` has the requests, the keys counted and the bytes read."""
 
     def __init__(self, values=()):
-        self.entries = {
-            key: KeyValue(key, bytes(size), 1, revision, revision, 0)
-            for revision, (key, size) in enumerate(values, 2)
-        }
-        self.keys, self.requests = sorted(self.entries), 0
+        self.written = {key: (size, revision) for revision, (key, size) in enumerate(values, 2)}
+        self.keys, self.load = sorted(self.written), Counter()
+
+    def entry(self, key):
+        size, revision = self.written[key]
+        return KeyValue(key, bytes(size), 1, revision, revision, 0)
 
     async def range(self, key, end=None, *, limit=0, count_only=False, **_):
-        self.requests += 1
         first = bisect_left(self.keys, key)
         last = len(self.keys) if end == b"\0" else bisect_left(self.keys, end or key + b"\0")
         keys = [] if count_only else self.keys[first : min(last, first + (limit or last))]
-        return RangeResult(None, tuple(map(self.entries.get, keys)), False, max(last - first, 0))
+        count, read = max(last - first, 0), sum(self.written[each][0] for each in keys)
+        self.load.update(requests=1, counted=count, bytes=read)
+        return RangeResult(None, tuple(map(self.entry, keys)), False, count)

@@ -1,41 +1,109 @@
 """The range of a sample, against all values packed in their order. test_footprint.py has real files."""
 
+from collections import Counter
+
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.storage._live_sample import sample_live
 from etcdmaint.storage.footprint import ByteRange, Footprint
+from etcdmaint.storage.sample import sample
 from tests.sampling import soak
 
-from .stores import Ranges, drawn_store, ordinary_store
+from .stores import Ranges, cluster_store, drawn_store, ordinary_store
 
 REPORTS = b"/registry/example.com/reports/"
 
 
 def packed(store, prefix=b""):
     footprint = Footprint()
-    footprint.add_in_order(each for key, each in store.entries.items() if key.startswith(prefix))
+    footprint.add_in_order(store.entry(key) for key in store.written if key.startswith(prefix))
     return footprint.estimate().likely
 
 
-@pytest.mark.parametrize("seeds", [30, *soak(1000)])
-async def test_the_range_holds_the_size_of_ninety_nine_in_a_hundred_uneven_stores(seeds):
+@pytest.mark.parametrize(
+    ("draw", "seeds"),
+    [
+        (drawn_store, 30),
+        (cluster_store, 2),
+        pytest.param(drawn_store, 1000, marks=pytest.mark.soak),
+        pytest.param(cluster_store, 100, marks=pytest.mark.soak),
+    ],
+)
+async def test_the_range_holds_the_size_of_ninety_nine_in_a_hundred_uneven_stores(draw, seeds):
     """A sample can miss a size altogether, where the names hide it behind every place that is read."""
     missed = []
     for seed in range(seeds):
-        store = Ranges(drawn_store(seed))
+        store = Ranges(draw(seed))
         least, _, most = (await sample_live(store, Keyspace())).size
         if not least <= packed(store) <= most:
             missed.append(seed)
     assert len(missed) <= seeds // 100, missed
 
 
-@pytest.mark.parametrize("seed", range(4))
-async def test_the_range_of_an_ordinary_store_at_three_fifths_of_its_quota_is_15_percent_wide(seed):
+@pytest.mark.parametrize("seed", [*range(4), *soak(*range(4, 30))])
+async def test_the_range_of_an_ordinary_store_at_85_percent_is_15_percent_of_the_quota(seed):
     store = Ranges(ordinary_store(seed))
     least, _, most = (await sample_live(store, Keyspace())).size
-    assert least <= packed(store) <= most
-    assert most - least <= 0.15 * packed(store) / 0.6
+    real = packed(store)
+    assert least <= real <= most
+    assert most - least <= 0.15 * real / 0.85
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("scale", "seeds"), [(8, 20), (70, 4)])
+async def test_a_large_ordinary_store_has_such_a_range_with_90_percent_in_use(scale, seeds):
+    for seed in range(seeds):
+        store = Ranges(ordinary_store(seed, scale))
+        real = packed(store)
+        least, _, most = (await sample_live(store, Keyspace())).size.within(real * 90 // 85)
+        assert least <= real <= most
+        assert most - least <= 0.15 * real / 0.85
+
+
+@pytest.mark.parametrize(
+    ("draw", "seeds", "released"),
+    [
+        (ordinary_store, 4, {"requests": 1641, "counted": 265945, "bytes": 18651694}),
+        pytest.param(
+            cluster_store,
+            40,
+            {"requests": 18176, "counted": 9481040, "bytes": 238912095},
+            marks=pytest.mark.soak,
+        ),
+    ],
+)
+async def test_a_sample_loads_etcd_no_more_than_that_of_772e5193(draw, seeds, released):
+    """`released` is the sum for that release's `sample_sizes`. For one store, either can be the higher."""
+    load = Counter()
+    for seed in range(seeds):
+        store = Ranges(draw(seed))
+        await sample_live(store, Keyspace())
+        load += store.load
+    assert load["requests"] <= released["requests"]
+    assert load["counted"] <= released["counted"]
+    assert load["bytes"] <= 1.05 * released["bytes"]
+
+
+async def test_diagnose_and_the_operator_read_the_same_values_and_only_diagnose_keeps_them():
+    store = Ranges(ordinary_store(0))
+    live = await sample_live(store, Keyspace())
+    for each in await sample(store, Keyspace(), lambda *_: None):
+        parts = live.resources[each.span]
+        assert [part.sizes for part in each.parts] == [part.sizes for part in parts]
+        assert all(entry.value for entry in each.entries)
+        assert not any(entry.value for part in parts for entry in part.read)
+
+
+@pytest.mark.parametrize(
+    "name", [b"%d", b"item-%06d", b"%020d", b"run-2026-%x", b"01J%X", b"\xff%d"]
+)
+async def test_large_values_are_found_behind_small_ones_however_they_are_named(name):
+    keys = sorted(REPORTS + b"scanner/" + name % n for n in range(1000))
+    store = Ranges([(key, 100 if n < 300 else 16_000) for n, key in enumerate(keys)])
+    assert (await sample_live(store, Keyspace())).size.likely == pytest.approx(
+        packed(store), rel=0.2
+    )
 
 
 async def test_a_prefix_is_not_judged_by_the_small_objects_that_sort_first():
