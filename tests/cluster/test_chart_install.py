@@ -80,16 +80,22 @@ def test_the_api_server_takes_every_manifest_as_it_is(
     assert done.returncode == 0, done.stderr
 
 
-@pytest.fixture
-def release(plane: ControlPlane, tmp_path: Path) -> Iterator[str]:
+@contextmanager
+def installed(plane: ControlPlane, folder: Path) -> Iterator[None]:
     """The chart, installed as `x`; uninstalled at the end unless the test did."""
     admin = plane.kubeconfig()
-    helm("install", "x", str(CHART), "--namespace=sys", folder=tmp_path, kubeconfig=admin)
+    helm("install", "x", str(CHART), "--namespace=sys", folder=folder, kubeconfig=admin)
     for crd in CRDS:
         plane.wait_established(crd)
-    yield "x"
+    yield
     gone = ("uninstall", "x", "--namespace=sys", "--no-hooks", "--ignore-not-found")
-    helm(*gone, folder=tmp_path, kubeconfig=admin)
+    helm(*gone, folder=folder, kubeconfig=admin)
+
+
+@pytest.fixture
+def release(plane: ControlPlane, tmp_path: Path) -> Iterator[str]:
+    with installed(plane, tmp_path):
+        yield "x"
 
 
 @pytest.mark.parametrize(("settings", "refused"), [((), 0), (("--set=hostNetwork=true",), 1)])
@@ -140,34 +146,6 @@ def test_what_stays_goes_with_the_commands_of_the_notes(
     assert [each for each in found if "etcd" in each] == []
 
 
-def test_the_connect_job_can_be_added_kept_and_replaced_by_upgrades(plane, tmp_path, release):
-    def job_after(setting):
-        upgrade = ("upgrade", release, str(CHART), "--namespace=sys", "--reuse-values")
-        said = helm(*upgrade, f"--set={setting}", folder=tmp_path, kubeconfig=plane.kubeconfig())
-        (job,) = get(plane, "/apis/batch/v1/namespaces/kube-system/jobs")["items"]
-        assert f"job/{job['metadata']['name']}\n" in said.stdout
-        return job["metadata"]["uid"]
-
-    first = job_after("connect.profile=k3s")
-    assert first == job_after("commonLabels.team=a") != job_after("image.tag=next")
-
-
-@pytest.mark.usefixtures("release")
-def test_an_upgrade_changes_the_crds_too(plane: ControlPlane, tmp_path: Path) -> None:
-    chart = copy_of_the_chart(tmp_path)
-    path = chart / "templates" / "crds" / "etcddefrags.etcd-operator.cozystack.io.yaml"
-    text = path.read_text()
-    path.write_text(text.replace("shortNames: [edf]", "shortNames: [edf, newer]"))
-    assert path.read_text() != text
-    upgrade = ("upgrade", "x", str(chart), "--namespace=sys", "--set=replicaCount=3")
-    helm(*upgrade, folder=tmp_path, kubeconfig=plane.kubeconfig())
-    crd = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcddefrags.etcd-operator"
-    names = plane.api.request("GET", f"{crd}.cozystack.io")["spec"]["names"]
-    assert names["shortNames"] == ["edf", "newer"]
-    deployment = plane.api.request("GET", "/apis/apps/v1/namespaces/sys/deployments/x-etcdmaint")
-    assert deployment["spec"]["replicas"] == 3
-
-
 def may(
     plane: ControlPlane,
     verb: str,
@@ -188,86 +166,6 @@ def wait_may(plane: ControlPlane, *asked: str) -> None:
     wait_until(lambda: may(plane, *asked), " ".join(asked), 60)
 
 
-@pytest.mark.usefixtures("release")
-def test_the_authorizer_lets_the_operator_do_its_work_and_nothing_else(
-    plane: ControlPlane,
-) -> None:
-    cozystack = "etcd-operator.cozystack.io"
-    foreign = f"leases.coordination.k8s.io@aa20b3a9.{cozystack}"
-    for verb, resource, namespace in (
-        ("list", f"etcddefrags.{cozystack}", ""),
-        ("watch", f"etcddefrags.{cozystack}", ""),
-        ("patch", f"etcddefrags.{cozystack}@one", "team-a"),
-        ("patch", f"etcddefrags.{cozystack}/status@one", "team-a"),
-        ("delete", f"etcddefrags.{cozystack}@one", "team-a"),
-        ("create", f"etcddefrags.{cozystack}", "team-a"),
-        ("watch", "etcdconnections.etcdmaint.io", ""),
-        ("patch", "etcdconnections.etcdmaint.io/status@one", "team-a"),
-        ("watch", "storagecompressionconfigurations.etcdmaint.io", ""),
-        ("patch", "storagecompressionconfigurations.etcdmaint.io/status@one", "team-a"),
-        ("list", f"etcdmembers.{cozystack}", "team-a"),
-        ("get", "secrets@tls", "kube-system"),
-        ("get", "namespaces@kube-system", "kube-system"),
-        ("get", "pods@etcd-0", "team-a"),
-        ("create", "events", "team-a"),
-        ("list", foreign, ""),
-        ("get", "leases.coordination.k8s.io@x-etcdmaint", "sys"),
-        ("update", "leases.coordination.k8s.io@x-etcdmaint", "sys"),
-        ("create", "leases.coordination.k8s.io", "sys"),
-    ):
-        wait_may(plane, verb, resource, namespace)
-    for verb, resource, namespace in (
-        ("get", "secrets@tls", "team-a"),
-        ("update", "configmaps@one-storage-compression", "team-a"),
-        ("list", "secrets", "team-a"),
-        ("watch", "secrets", ""),
-        ("create", f"etcddefragpolicies.{cozystack}", "team-a"),
-        ("patch", "etcdconnections.etcdmaint.io@one", "team-a"),
-        ("patch", f"etcdclusters.{cozystack}@one", "team-a"),
-        ("delete", "pods@one", "team-a"),
-        ("list", "leases.coordination.k8s.io", ""),
-        ("update", "leases.coordination.k8s.io@somebodys", "sys"),
-        ("update", foreign, "sys"),
-        ("delete", "leases.coordination.k8s.io@x-etcdmaint", "sys"),
-        ("list", "pods", "team-a"),
-        ("list", "namespaces", ""),
-        ("get", "namespaces@default", "default"),
-        ("list", "configmaps", "team-a"),
-        ("delete", "configmaps@one", "team-a"),
-        ("patch", "storagecompressionconfigurations.etcdmaint.io@one", "team-a"),
-    ):
-        assert not may(plane, verb, resource, namespace), f"{verb} {resource}"
-
-
-@pytest.mark.usefixtures("release")
-def test_a_feature_brings_its_own_rights(plane: ControlPlane, tmp_path: Path) -> None:
-    features = "--set=features.etcdClusters=true,features.storageCompression=true"
-    upgrade = ("upgrade", "x", str(CHART), "--namespace=sys", features)
-    helm(*upgrade, folder=tmp_path, kubeconfig=plane.kubeconfig())
-    wait_may(plane, "get", "secrets@tls", "team-a")
-    wait_may(plane, "update", "configmaps@one-storage-compression", "team-a")
-
-
-@pytest.mark.usefixtures("release")
-def test_the_other_controllers_lease_is_found_in_any_namespace_by_its_name(
-    plane: ControlPlane,
-) -> None:
-    lease = {
-        "apiVersion": "coordination.k8s.io/v1",
-        "kind": "Lease",
-        "metadata": {"name": "aa20b3a9.etcd-operator.cozystack.io"},
-        "spec": {"holderIdentity": "other"},
-    }
-    plane.api.request("POST", "/apis/coordination.k8s.io/v1/namespaces/team-b/leases", lease)
-    account(plane, "x-etcdmaint")
-    wait_may(plane, "list", "leases.coordination.k8s.io@aa20b3a9.etcd-operator.cozystack.io", "")
-    listing = ("get", "leases", "--all-namespaces", "--output=name")
-    by_name = ("--field-selector", "metadata.name=aa20b3a9.etcd-operator.cozystack.io")
-    user = "system:serviceaccount:sys:x-etcdmaint"
-    assert "aa20b3a9" in plane.kubectl(*listing, *by_name, user=user).stdout
-    assert plane.kubectl(*listing, user=user, check=False).returncode != 0
-
-
 def unfinished_run(plane: ControlPlane, name: str) -> str:
     """An EtcdDefrag with our finalizer and somebody else's; its path."""
     body = {
@@ -278,6 +176,133 @@ def unfinished_run(plane: ControlPlane, name: str) -> str:
     }
     plane.api.request("POST", f"{DEFRAGS}/namespaces/team-a/etcddefrags", body)
     return f"{DEFRAGS}/namespaces/team-a/etcddefrags/{name}"
+
+
+class TestOneInstallation:
+    """These share a release. Those that need its defaults come before the upgrades."""
+
+    @pytest.fixture(scope="class", autouse=True)
+    @staticmethod
+    def shared(plane: ControlPlane, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+        with installed(plane, tmp_path_factory.mktemp("helm")):
+            yield
+
+    def test_the_authorizer_lets_the_operator_do_its_work_and_nothing_else(
+        self,
+        plane: ControlPlane,
+    ) -> None:
+        cozystack = "etcd-operator.cozystack.io"
+        foreign = f"leases.coordination.k8s.io@aa20b3a9.{cozystack}"
+        for verb, resource, namespace in (
+            ("list", f"etcddefrags.{cozystack}", ""),
+            ("watch", f"etcddefrags.{cozystack}", ""),
+            ("patch", f"etcddefrags.{cozystack}@one", "team-a"),
+            ("patch", f"etcddefrags.{cozystack}/status@one", "team-a"),
+            ("delete", f"etcddefrags.{cozystack}@one", "team-a"),
+            ("create", f"etcddefrags.{cozystack}", "team-a"),
+            ("watch", "etcdconnections.etcdmaint.io", ""),
+            ("patch", "etcdconnections.etcdmaint.io/status@one", "team-a"),
+            ("watch", "storagecompressionconfigurations.etcdmaint.io", ""),
+            ("patch", "storagecompressionconfigurations.etcdmaint.io/status@one", "team-a"),
+            ("list", f"etcdmembers.{cozystack}", "team-a"),
+            ("get", "secrets@tls", "kube-system"),
+            ("get", "namespaces@kube-system", "kube-system"),
+            ("get", "pods@etcd-0", "team-a"),
+            ("create", "events", "team-a"),
+            ("list", foreign, ""),
+            ("get", "leases.coordination.k8s.io@x-etcdmaint", "sys"),
+            ("update", "leases.coordination.k8s.io@x-etcdmaint", "sys"),
+            ("create", "leases.coordination.k8s.io", "sys"),
+        ):
+            wait_may(plane, verb, resource, namespace)
+        for verb, resource, namespace in (
+            ("get", "secrets@tls", "team-a"),
+            ("update", "configmaps@one-storage-compression", "team-a"),
+            ("list", "secrets", "team-a"),
+            ("watch", "secrets", ""),
+            ("create", f"etcddefragpolicies.{cozystack}", "team-a"),
+            ("patch", "etcdconnections.etcdmaint.io@one", "team-a"),
+            ("patch", f"etcdclusters.{cozystack}@one", "team-a"),
+            ("delete", "pods@one", "team-a"),
+            ("list", "leases.coordination.k8s.io", ""),
+            ("update", "leases.coordination.k8s.io@somebodys", "sys"),
+            ("update", foreign, "sys"),
+            ("delete", "leases.coordination.k8s.io@x-etcdmaint", "sys"),
+            ("list", "pods", "team-a"),
+            ("list", "namespaces", ""),
+            ("get", "namespaces@default", "default"),
+            ("list", "configmaps", "team-a"),
+            ("delete", "configmaps@one", "team-a"),
+            ("patch", "storagecompressionconfigurations.etcdmaint.io@one", "team-a"),
+        ):
+            assert not may(plane, verb, resource, namespace), f"{verb} {resource}"
+
+    def test_the_other_controllers_lease_is_found_in_any_namespace_by_its_name(
+        self,
+        plane: ControlPlane,
+    ) -> None:
+        lease = {
+            "apiVersion": "coordination.k8s.io/v1",
+            "kind": "Lease",
+            "metadata": {"name": "aa20b3a9.etcd-operator.cozystack.io"},
+            "spec": {"holderIdentity": "other"},
+        }
+        plane.api.request("POST", "/apis/coordination.k8s.io/v1/namespaces/team-b/leases", lease)
+        account(plane, "x-etcdmaint")
+        wait_may(
+            plane, "list", "leases.coordination.k8s.io@aa20b3a9.etcd-operator.cozystack.io", ""
+        )
+        listing = ("get", "leases", "--all-namespaces", "--output=name")
+        by_name = ("--field-selector", "metadata.name=aa20b3a9.etcd-operator.cozystack.io")
+        user = "system:serviceaccount:sys:x-etcdmaint"
+        assert "aa20b3a9" in plane.kubectl(*listing, *by_name, user=user).stdout
+        assert plane.kubectl(*listing, user=user, check=False).returncode != 0
+
+    def test_the_runbooks_kubectl_line_frees_an_object(self, plane: ControlPlane) -> None:
+        run = unfinished_run(plane, "by-hand")
+        plane.api.request("DELETE", run)
+        assert get(plane, run) is not None
+        text = (ROOT / "docs" / "runbooks" / "stuck-finalizer.md").read_text()
+        (line,) = re.findall(r"kubectl (patch [^`]*?)\n```", text.replace("\\\n", ""))
+        words = shlex.split(line.replace("NAMESPACE", "team-a").replace(" NAME ", " by-hand "))
+        plane.kubectl(*words)
+        assert get(plane, run) is None
+
+    def test_a_feature_brings_its_own_rights(self, plane: ControlPlane, tmp_path: Path) -> None:
+        features = "--set=features.etcdClusters=true,features.storageCompression=true"
+        upgrade = ("upgrade", "x", str(CHART), "--namespace=sys", features)
+        helm(*upgrade, folder=tmp_path, kubeconfig=plane.kubeconfig())
+        wait_may(plane, "get", "secrets@tls", "team-a")
+        wait_may(plane, "update", "configmaps@one-storage-compression", "team-a")
+
+    def test_the_connect_job_can_be_added_kept_and_replaced_by_upgrades(self, plane, tmp_path):
+        def job_after(setting):
+            upgrade = ("upgrade", "x", str(CHART), "--namespace=sys", "--reuse-values")
+            said = helm(
+                *upgrade, f"--set={setting}", folder=tmp_path, kubeconfig=plane.kubeconfig()
+            )
+            (job,) = get(plane, "/apis/batch/v1/namespaces/kube-system/jobs")["items"]
+            assert f"job/{job['metadata']['name']}\n" in said.stdout
+            return job["metadata"]["uid"]
+
+        first = job_after("connect.profile=k3s")
+        assert first == job_after("commonLabels.team=a") != job_after("image.tag=next")
+
+    def test_an_upgrade_changes_the_crds_too(self, plane: ControlPlane, tmp_path: Path) -> None:
+        chart = copy_of_the_chart(tmp_path)
+        path = chart / "templates" / "crds" / "etcddefrags.etcd-operator.cozystack.io.yaml"
+        text = path.read_text()
+        path.write_text(text.replace("shortNames: [edf]", "shortNames: [edf, newer]"))
+        assert path.read_text() != text
+        upgrade = ("upgrade", "x", str(chart), "--namespace=sys", "--set=replicaCount=3")
+        helm(*upgrade, folder=tmp_path, kubeconfig=plane.kubeconfig())
+        crd = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcddefrags.etcd-operator"
+        names = plane.api.request("GET", f"{crd}.cozystack.io")["spec"]["names"]
+        assert names["shortNames"] == ["edf", "newer"]
+        deployment = plane.api.request(
+            "GET", "/apis/apps/v1/namespaces/sys/deployments/x-etcdmaint"
+        )
+        assert deployment["spec"]["replicas"] == 3
 
 
 def etcdmaint(kubeconfig: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
@@ -408,18 +433,6 @@ def test_where_the_hook_fails_nothing_is_taken_away(plane: ControlPlane, tmp_pat
     assert helm_process.returncode != 0
     assert re.search("x-etcdmaint-uninstall .*failed", output)
     assert get(plane, DEPLOYMENT) is not None
-
-
-@pytest.mark.usefixtures("release")
-def test_the_runbooks_kubectl_line_frees_an_object(plane: ControlPlane) -> None:
-    run = unfinished_run(plane, "by-hand")
-    plane.api.request("DELETE", run)
-    assert get(plane, run) is not None
-    text = (ROOT / "docs" / "runbooks" / "stuck-finalizer.md").read_text()
-    (line,) = re.findall(r"kubectl (patch [^`]*?)\n```", text.replace("\\\n", ""))
-    words = shlex.split(line.replace("NAMESPACE", "team-a").replace(" NAME ", " by-hand "))
-    plane.kubectl(*words)
-    assert get(plane, run) is None
 
 
 def test_without_the_right_it_says_so_in_one_sentence(plane: ControlPlane) -> None:

@@ -22,6 +22,7 @@ from tests.cluster.operators import OperatorProcess, until
 from tests.cluster.test_operator_cozystack import Cozystack
 from tests.cluster.test_policy import ask as ask_policy
 from tests.controlplane.apiserver import ControlPlane
+from tests.controlplane.bulk import FILLING_RATE, BulkWriter
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text
@@ -162,12 +163,11 @@ def test_an_etcdcluster_of_another_operator_is_compacted_by_its_annotation(
 
 def fill_with_history(etcd: EtcdCluster) -> None:
     """Overwrite a few keys until etcd takes no more: nearly all of it is history."""
-    gateway = etcd.leader().gateway
-    value = text(b"x" * 200_000)
 
     def overwrite() -> None:
-        for number in range(1000):
-            gateway.post("/v3/kv/put", {"key": text(b"k%d" % (number % 3)), "value": value})
+        with BulkWriter(etcd.leader().gateway, FILLING_RATE) as writer:
+            for number in range(1000):
+                writer.put([b"k%d" % (number % 3)], b"x" * 200_000)
 
     with pytest.raises(GatewayError, match="database space exceeded"):
         overwrite()

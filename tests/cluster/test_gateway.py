@@ -1,11 +1,13 @@
-"""Unmodified API servers behind a gateway."""
+"""Unmodified API servers behind a gateway: the way in, and the way back."""
 
 from __future__ import annotations
 
 import base64
 import json
 import re
+import signal
 import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
@@ -18,14 +20,14 @@ import yaml
 
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import encode, is_framed
-from etcdmaint.compression.gateway_policy import policy_key
+from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
 from tests.cluster.chart import rendered, wait_bound
 from tests.cluster.objects import condition, connect, install_crds, path_of
 from tests.cluster.operators import OperatorProcess, until
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
-from tests.controlplane.gateway import text
+from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.kubeapi import ApiError
 from tests.etcd.gateways import GatewayProcess, policy, publish
 from tests.nameless import NAMELESS
@@ -250,8 +252,84 @@ def test_a_restored_snapshot_serves_an_api_server_without_gateways(
             assert found["data"]["text"] == f"{TEXT}3"
 
 
+# The real command, which ends at once when it calls this function for the n-th time.
+KILLED_COMMAND = """
+import importlib, os, signal, sys
+from etcdmaint.cli.app import main
+
+module, path, calls = sys.argv.pop(1), sys.argv.pop(1), int(sys.argv.pop(1))
+holder = importlib.import_module(module)
+*owners, name = path.split(".")
+for owner in owners:
+    holder = getattr(holder, owner)
+real = getattr(holder, name)
+
+def fatal(*arguments, **options):
+    global calls
+    calls -= 1
+    if not calls:
+        os.kill(os.getpid(), signal.SIGKILL)
+    return real(*arguments, **options)
+
+setattr(holder, name, fatal)
+main()
+"""
+STEPS = (
+    ("etcdmaint.cli.compression.gateway_object", "GatewayObject.wait", 1),
+    ("etcdmaint.cli.commands.gateway_disable", "rewrite_all", 1),
+    ("etcdmaint.rollout.rewrite", "Rewriter._write", 10),
+    ("etcdmaint.cli.commands.gateway_disable", "compact_until_now", 1),
+)
+
+
+def test_disable_goes_on_wherever_it_was_killed(behind: Behind) -> None:
+    """G23: no frame is left, also in history, no value is lost, and the end is a proof."""
+    names = range(15)
+    behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
+    behind.fill(names)
+    assert all(is_framed(behind.stored(number)) for number in names)
+    door = behind.etcd.leader().gateway
+    framed_at = behind.etcd.leader().status().revision
+    where = ["--connection=default/gateway", f"--kubeconfig={behind.plane.kubeconfig()}"]
+    disable = ["gateway", "disable", "configmaps", "--yes", "--history=1s"]
+    for module, path, calls in STEPS:
+        command = [sys.executable, "-c", KILLED_COMMAND, module, path, str(calls)]
+        done = subprocess.run(
+            [*command, *disable, *where], capture_output=True, text=True, timeout=120
+        )
+        assert done.returncode == -signal.SIGKILL, (path, done.stderr)
+        assert "No value" not in done.stdout
+        assert all(behind.read(number) == f"{TEXT}{number}" for number in names)
+
+    assert "No value in etcd is compressed" in behind.etcdmaint(*disable)
+    assert not any(is_framed(behind.stored(number)) for number in names)
+    assert all(behind.read(number) == f"{TEXT}{number}" for number in names)
+    assert GatewayPolicy.parse(door.get_value(policy_key("/registry")) or b"").compress == ()
+    with pytest.raises(GatewayError, match="compacted"):
+        door.post("/v3/kv/range", {"key": text(b"a"), "revision": framed_at})
+
+
+def test_another_etcd_does_not_answer_for_that_of_the_api_servers(
+    behind: Behind, etcd_cluster_factory: EtcdClusterFactory
+) -> None:
+    """G23: nobody is told to remove flags because an etcd without compressed values was asked."""
+    behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
+    behind.fill(range(1))
+    assert is_framed(behind.stored(0))
+    (other,) = etcd_cluster_factory(size=1).client_urls
+    where = [f"--endpoints={other}", f"--kubeconfig={behind.plane.kubeconfig()}"]
+    command = [*NAMELESS, "etcdmaint", "gateway", "disable", "configmaps", "--yes", "--history=1s"]
+    done = subprocess.run([*command, *where], capture_output=True, text=True, timeout=120)
+    assert done.returncode == 1, done.stdout
+    assert "it is not proven that the API servers store their objects in this etcd" in done.stderr
+    assert "No value" not in done.stdout
+
+
 def test_watches_pages_and_leases_see_nothing_of_it(behind: Behind) -> None:
-    """G7, G31: a WatchList, pages across a compaction, Events that expire, and the API server's own proof."""
+    """G7, G31: a WatchList, pages across a compaction, Events that expire, and the API server's own proof.
+
+    It leaves a compressed Event, so it is the last to use the file's servers.
+    """
     behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
     behind.etcdmaint("gateway", "enable", "events", "--yes", "--history=0.2s")
     behind.fill(range(40))
@@ -326,6 +404,7 @@ def test_what_the_api_server_encrypts_is_refused_and_passes_untouched(
         assert chain.decrypt(behind.stored(1), key).plaintext == plain
 
 
+@pytest.mark.soak
 def test_two_clusters_with_two_prefixes_in_one_etcd_do_not_disturb_each_other(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:

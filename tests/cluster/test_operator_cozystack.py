@@ -256,6 +256,7 @@ def test_a_run_that_another_controller_enters_later_is_left_to_it(
     assert operator.complaints() == []
 
 
+@pytest.mark.soak
 def test_the_lease_of_a_release_without_that_controller_only_delays_a_run(
     plane, namespace, cozystack, start_operator, tmp_path
 ):

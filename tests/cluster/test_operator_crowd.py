@@ -7,6 +7,7 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import ExitStack
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -26,16 +27,18 @@ from tests.cluster.objects import (
     status_of,
 )
 from tests.cluster.operator_proxy import ApiProxy, Write
-from tests.cluster.operators import CROWD, OperatorProcess, grant_everywhere, until
+from tests.cluster.operators import CROWD, OperatorProcess, grant_in, until
 from tests.cluster.turns import filled, first_turn_stalled, in_flight
 from tests.cluster.version_proxy import VersionProxy
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.stalling import hold_snapshot
+from tests.sampling import soak
 
 pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.soak
 def test_two_runs_for_one_etcd_by_two_names_take_turns(
     plane: ControlPlane,
     namespace: str,
@@ -154,43 +157,49 @@ def test_a_person_with_the_command_line_is_told_who_holds_the_cluster(
     assert defragmentations(etcd) == [1, 1, 1]
 
 
-@pytest.fixture
-def own_plane(tmp_path: Path) -> Any:
-    """An API server of the test's own, to be ended and started again."""
-    with ControlPlane(tmp_path / "plane") as running:
-        install_crds(running)
-        running.api.create_namespace("work")
-        grant_everywhere(running, "operator", "default")
-        yield running
-
-
+@pytest.mark.parametrize("restarted", [False, *soak(True)])
 def test_an_api_server_that_is_away_for_30_s_in_mid_sweep_costs_nothing_but_time(
-    own_plane: ControlPlane, tmp_path: Path, etcd_cluster_factory: EtcdClusterFactory
+    restarted: bool,
+    plane: ControlPlane,
+    namespace: str,
+    tmp_path: Path,
+    etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:
-    """D32, D38: the member in flight is finished, no other begins, nothing is repeated or lost."""
+    """D32, D38: the member in flight is finished, no other begins, nothing is repeated or lost.
+
+    A proxy makes it be away. Behind that, an API server of the test's own may be `restarted` meanwhile.
+    """
     etcd = filled(etcd_cluster_factory)
-    connect(own_plane, "work", etcd)
     lease = {"lease_duration": 60.0, "renew_deadline": 45.0, "retry_period": 5.0}
-    with (
-        VersionProxy(own_plane, tmp_path) as proxy,
-        OperatorProcess(tmp_path, own_plane, kubeconfig=proxy.kubeconfig, **lease) as operator,
-    ):
+    with ExitStack() as stack:
+        if restarted:
+            plane = stack.enter_context(ControlPlane(tmp_path / "plane"))
+            install_crds(plane)
+            plane.api.create_namespace(namespace)
+        grant_in(plane, "operator", namespace)
+        connect(plane, namespace, etcd)
+        proxy = stack.enter_context(VersionProxy(plane, tmp_path))
+        where = {"namespaces": [namespace], "lease_namespace": namespace}
+        operator = stack.enter_context(
+            OperatorProcess(tmp_path, plane, kubeconfig=proxy.kubeconfig, **where, **lease)
+        )
         with first_turn_stalled(proxy, etcd) as held:
-            ask(own_plane, "work")
+            ask(plane, namespace)
             in_flight(held)
             proxy.away = True
-            own_plane.server.kill()
             gone_at = time.monotonic()
-        # Behind the proxy it is back earlier: a slow start must not cost the Lease.
-        own_plane.server.start()
+            if restarted:
+                plane.server.kill()
+                # Behind the proxy it is back earlier: a slow start must not cost the Lease.
+                plane.server.start()
         until(lambda: held[0].defrag_count() == 1, "it is finished while the API is away", 25)
         until(lambda: operator.probe("readyz") == 503, "not ready without the API", 25)
-        own_plane.wait_ready()
+        plane.wait_ready()
         until(lambda: time.monotonic() - gone_at >= 30.0, "30 s are over", 40)
         assert sum(defragmentations(etcd)) == 1, "no other member has begun"
         proxy.away = False
-        until(lambda: phase_of(own_plane, "work") in ("Complete", "Failed"), "over")
-        assert phase_of(own_plane, "work") == "Complete", status_of(own_plane, "work")
+        until(lambda: phase_of(plane, namespace) in ("Complete", "Failed"), "over")
+        assert phase_of(plane, namespace) == "Complete", status_of(plane, namespace)
         assert defragmentations(etcd) == [1, 1, 1]
         until(lambda: operator.probe("readyz") == 200, "ready again")
         assert operator.leads()

@@ -202,6 +202,7 @@ def test_a_policy_makes_no_run_that_the_older_crd_would_change(
     assert defragmentations(cozystack.etcd) == [1, 1, 1]
 
 
+@pytest.mark.soak
 def test_a_malformed_object_fails_and_names_its_field(
     older: ControlPlane, place: str, tmp_path: Path
 ) -> None:

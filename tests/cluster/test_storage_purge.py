@@ -424,7 +424,8 @@ def test_who_may_not_delete_is_told_at_once(
     control_plane: ControlPlane, namespace: str, etcdmaint: PatientCommandLine
 ) -> None:
     """As in the operator's Pod, whose account may read, and no more."""
-    create(control_plane, namespace, 300)
+    # More than the refusals after which it ends, and the requests that are under way then.
+    create(control_plane, namespace, 60)
     control_plane.kubectl(
         *(
             "create",
@@ -442,7 +443,7 @@ def test_who_may_not_delete_is_told_at_once(
     # A busy machine gets to print its progress first.
     (error,) = (line for line in said.err.splitlines() if not line.startswith("tried "))
     assert 'User "reader" cannot delete resource "configmaps"' in error
-    assert len(names(control_plane, namespace)) >= 300
+    assert len(names(control_plane, namespace)) >= 60
 
 
 def test_where_etcd_is_out_of_reach_the_api_server_tells_what_it_knows(

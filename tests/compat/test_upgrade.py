@@ -55,8 +55,17 @@ def restore(plane, release, namespace):
     return found
 
 
-@pytest.mark.parametrize("how", ["reuse", "repeat"])
-@pytest.mark.parametrize("release", surface.releases())
+# Reused values differ by release. Repeated ones are the same for all.
+@pytest.mark.parametrize(
+    ("release", "how"),
+    [
+        *((release, "reuse") for release in surface.releases()),
+        *(
+            pytest.param(release, "repeat", marks=() if release == "772e5193" else pytest.mark.soak)
+            for release in surface.releases()
+        ),
+    ],
+)
 def test_an_upgrade_keeps_values_and_objects(plane, helm, release, how):
     helm("install", packed(release), VALUES)
     stored = restore(plane, release, f"{how}-{release}".replace(".", "-"))

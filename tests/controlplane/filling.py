@@ -7,10 +7,10 @@ are in life: keys are written, some are deleted, and a compaction drops the dele
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
 
+from .bulk import BulkWriter
 from .gateway import Gateway, GatewayError, text
 from .processes import wait_until
 
@@ -42,13 +42,12 @@ def fill(
     size = max(1, min(_BATCH_KEYS, _BATCH_BYTES // value_size))
     batches = [keys[at : at + size] for at in range(0, len(keys), size)]
     # Random, so that no layer can compress it; the same for all keys, since nobody looks.
-    value = text(os.urandom(value_size))
+    value = os.urandom(value_size)
 
     def write(batch: list[bytes]) -> None:
-        puts = [{"requestPut": {"key": text(key), "value": value}} for key in batch]
-        _ask(gateway, "/v3/kv/txn", {"success": puts})
+        _ask(lambda: writer.put(batch, value))
 
-    with ThreadPoolExecutor(_WRITERS) as writers:
+    with BulkWriter(gateway) as writer, ThreadPoolExecutor(_WRITERS) as writers:
         for _ in writers.map(write, batches):
             pass
     if dead:
@@ -67,19 +66,20 @@ def _interleaved(live: int, dead: int) -> list[bytes]:
 
 def _delete_prefix(gateway: Gateway, prefix: bytes) -> None:
     end = prefix[:-1] + bytes([prefix[-1] + 1])
-    _ask(gateway, "/v3/kv/deleterange", {"key": text(prefix), "range_end": text(end)})
+    span = {"key": text(prefix), "range_end": text(end)}
+    _ask(lambda: gateway.post("/v3/kv/deleterange", span, timeout=60.0))
 
 
-def _ask(gateway: Gateway, path: str, body: Mapping[str, Any]) -> None:
+def _ask(request: Callable[[], object]) -> None:
     """Ask for what may be done twice; a busy machine has elections that nobody called for."""
 
     def done() -> bool:
         try:
-            gateway.post(path, body, timeout=60.0)
+            request()
         except GatewayError as error:
             if error.code != _UNAVAILABLE:
                 raise
             return False
         return True
 
-    wait_until(done, f"{path} is answered", 60.0, pause=0.1)
+    wait_until(done, "etcd answers", 60.0, pause=0.1)

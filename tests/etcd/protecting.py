@@ -11,7 +11,8 @@ from datetime import datetime
 from functools import partial
 from pathlib import Path
 
-from tests.controlplane.gateway import GatewayError, text
+from tests.controlplane.bulk import FILLING_RATE, BulkWriter
+from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import Server, wait_until
 
 QUOTA = 16 << 20
@@ -37,25 +38,21 @@ def is_full(cluster):
 
 def fill(cluster, key=lambda number: b"/service/batman/k%d" % (number % 3)):
     """Write until etcd refuses; return the number of the last acknowledged write of each key."""
-    gateway, acknowledged = cluster.leader().gateway, {}
-    with contextlib.suppress(GatewayError):
+    writer, acknowledged = BulkWriter(cluster.leader().gateway, FILLING_RATE), {}
+    with writer, contextlib.suppress(GatewayError):
         for number in range(2000):
-            value = b"%06d" % number + b"x" * 60_000
-            gateway.post("/v3/kv/put", {"key": text(key(number)), "value": text(value)})
+            writer.put([key(number)], b"%06d" % number + b"x" * 60_000)
             acknowledged[key(number)] = number
     return acknowledged
 
 
 def fill_densely(cluster, key, size=400):
     """Write small values, which leave few free pages, until etcd refuses; return the acknowledged keys."""
-    gateway, acknowledged = cluster.leader().gateway, set()
-    with contextlib.suppress(GatewayError):
+    writer, acknowledged = BulkWriter(cluster.leader().gateway, FILLING_RATE), set()
+    with writer, contextlib.suppress(GatewayError):
         for batch in range(2000):
             keys = [key(batch, number) for number in range(48_000 // size)]
-            puts = [
-                {"requestPut": {"key": text(each), "value": text(b"x" * size)}} for each in keys
-            ]
-            gateway.post("/v3/kv/txn", {"success": puts})
+            writer.put(keys, b"x" * size)
             acknowledged.update(keys)
     return acknowledged
 

@@ -24,6 +24,7 @@ from etcdmaint.gateway.policy import PolicyFollower, ValueTransformer
 from etcdmaint.gateway.server import HANDSHAKES
 from etcdmaint.storage.gateway_keys import read_from
 from tests.controlplane.certificates import LOOPBACK
+from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
@@ -224,3 +225,31 @@ def test_sigterm_does_not_wait_for_the_connections_to_a_silent_member(
         wait_until(lambda: gateway.metric("process_open_fds") > 200, "all are accepted")
         gateway.server.stop()
         assert gateway.server.log.read_text().count("no connection within") <= HANDSHAKES
+
+
+def test_each_gateway_follows_only_the_policy_below_its_own_prefix(
+    etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
+) -> None:
+    """G31: two clusters share one etcd. `make soak` has their API servers too."""
+    cluster = etcd_cluster_factory(size=1)
+    with (
+        GatewayProcess(tmp_path, cluster) as usual,
+        GatewayProcess(tmp_path, cluster, arguments=["--storage-prefix=/other"]) as other,
+    ):
+        gateways = {"/registry": usual, "/other": other}
+        for compressing in gateways:
+            for prefix, gateway in gateways.items():
+                names = ("configmaps",) if prefix == compressing else ()
+                gateway.follow(publish(cluster, policy(*names), prefix))
+            for prefix, gateway in gateways.items():
+                key = f"{prefix}/configmaps/default/a".encode()
+                stored, read = asyncio.run(written_through(gateway.urls[0], cluster, key))
+                assert (is_framed(stored), read) == (prefix == compressing, VALUE)
+
+
+async def written_through(url: str, cluster: EtcdCluster, key: bytes) -> tuple[bytes, bytes]:
+    """Write VALUE as an API server does. Return what etcd has, and what the gateway gives back."""
+    async with MemberClient(Endpoint.parse(url), Access(), timeout=30.0) as client:
+        await client.txn([], [PutOp(key, VALUE)])
+        (read,) = (await client.range(key)).kvs
+    return cluster.leader().gateway.get_value(key), read.value

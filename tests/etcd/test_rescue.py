@@ -22,6 +22,7 @@ from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import voters_of
 from etcdmaint.etcd.endpoint import Endpoint
+from tests.controlplane.bulk import FILLING_RATE, BulkWriter
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text
@@ -61,14 +62,14 @@ def rescue(etcdmaint, monkeypatch):
 
 def fill(cluster: EtcdCluster, key: Callable[[int], bytes]) -> None:
     """Write until etcd takes no more."""
-    gateway = cluster.leader().gateway
     # Small ones fit into freed pages: of large ones a tenth of the file may stay free, and the rest
     # would not fill the quota.
-    value = text(b"x" * 20_000)
+    value = b"x" * 20_000
 
     def write() -> None:
-        for number in range(1000):
-            gateway.post("/v3/kv/put", {"key": text(key(number)), "value": value})
+        with BulkWriter(cluster.leader().gateway, FILLING_RATE) as writer:
+            for number in range(1000):
+                writer.put([key(number)], value)
 
     with pytest.raises(GatewayError, match="database space exceeded"):
         write()

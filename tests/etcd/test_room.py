@@ -9,6 +9,7 @@ from etcdmaint.compression import frame
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.health import room
 from etcdmaint.storage.value_sizes import ValueSizeSampler
+from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import connect
@@ -69,8 +70,9 @@ async def test_a_few_large_values_do_not_stand_for_many_small_ones(etcd_cluster_
 async def test_the_wal_is_as_large_as_the_rule_says(etcd_cluster_factory, version):
     cluster = etcd_cluster_factory(size=1, version=version)
     (member,) = cluster.members
-    for _ in range(160):
-        member.gateway.put(b"key", b"x" * 500_000)
+    with BulkWriter(member.gateway) as writer:
+        for _ in range(160):
+            writer.put([b"key"], b"x" * 500_000)
     async with await connect(cluster) as client:
         status, metrics = await client.client(member.id).status(), await client.metrics(member.id)
     expected = pytest.approx(room.wal_size(status, metrics), rel=0.02)

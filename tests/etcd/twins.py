@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 from etcdmaint.storage.usage import file_bytes
+from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.gateway import UNANSWERED, GatewayError, text
 from tests.controlplane.processes import wait_until
@@ -243,9 +244,9 @@ def _load(scene, cluster, rate, total):
     member, outcome, done = cluster.members[0], Outcome(), threading.Event()
     batch = max(1, 20_000 // scene.written_size)
     size = batch * file_bytes(scene.written_size + 12)
-    value, writes = text(b"z" * scene.written_size), math.ceil(total / size)
-    puts = [{"requestPut": {"key": text(b"/app/hot/%d" % n), "value": value}} for n in range(batch)]
-    with ThreadPoolExecutor(3) as pool:
+    value, writes = b"z" * scene.written_size, math.ceil(total / size)
+    keys = [b"/app/hot/%d" % n for n in range(batch)]
+    with BulkWriter(member.gateway) as writer, ThreadPoolExecutor(3) as pool:
         helpers = [pool.submit(_follow_history, member, outcome, done)]
         if scene.regular:
             helpers.append(pool.submit(_compact_regularly, member, scene.regular, done))
@@ -254,8 +255,7 @@ def _load(scene, cluster, rate, total):
                 helpers.append(pool.submit(_read_snapshot, cluster, scene, done))
             began = time.monotonic()
             try:
-                answer = member.gateway.post("/v3/kv/txn", {"success": puts})
-                outcome.last_written = int(answer["header"]["revision"])
+                outcome.last_written = writer.put(keys, value, timeout=10.0)
                 outcome.written_at.append((outcome.last_written, began))
             except UNANSWERED as error:
                 outcome.refused += isinstance(error, GatewayError) and "space" in error.message
