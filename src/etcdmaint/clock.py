@@ -8,8 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Awaitable, Coroutine
 from datetime import UTC, datetime
-from typing import Protocol
+from typing import Any, Protocol, TypeVar
+
+_T = TypeVar("_T")
 
 
 class Clock(Protocol):
@@ -50,3 +53,16 @@ async def wait_for_event(clock: Clock, seconds: float, event: asyncio.Event) -> 
         slept.cancel()
         came.cancel()
     return event.is_set()
+
+
+async def _accompanied(work: Awaitable[_T], companion: Coroutine[Any, Any, object]) -> _T:
+    """Wait for the work while the companion runs. The first error of either is raised, and not a group."""
+    try:
+        async with asyncio.TaskGroup() as group:
+            task = group.create_task(companion)
+            try:
+                return await work
+            finally:
+                task.cancel()
+    except BaseExceptionGroup as errors:
+        raise errors.exceptions[0] from None

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable
 
-from etcdmaint.clock import Clock
+from etcdmaint.clock import Clock, _accompanied
 
 # Seconds.
 _TICK = 1.0
@@ -24,12 +23,7 @@ class Stopwatch:
         """Wait for the call, and raise what it raises."""
         began = self._ticked = self._clock.monotonic()
         try:
-            async with asyncio.TaskGroup() as group:
-                ticking = group.create_task(self._keep_ticking())
-                await call
-                ticking.cancel()
-        except BaseExceptionGroup as errors:
-            raise errors.exceptions[0] from None
+            await _accompanied(call, self._keep_ticking())
         finally:
             self._tick()
             self.seconds = self._ticked - began if self._longest_gap < _STANDSTILL else 0.0

@@ -6,11 +6,10 @@ from outside it asks of the Protocols in `run`.
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import math
 
-from etcdmaint.clock import wait_for_event
+from etcdmaint.clock import _accompanied, wait_for_event
 from etcdmaint.defrag.admission import Admission, Queued, RunQueue
 from etcdmaint.defrag.cluster_view import ClusterView, Connect
 from etcdmaint.defrag.record import Ending, RunGone, RunOver, RunResult, RunState
@@ -73,7 +72,8 @@ class Sweep:
         self._view.start()
         admission = Admission(self._lock, self._queue)
         try:
-            ending = await self._take_steps_under_lock(Steps(self._lock, admission))
+            steps = Steps(self._lock, admission)
+            ending = await _accompanied(self._take_steps(steps), self._lock.keep())
         except StopRequested:
             await self._lock.release()
             ending = Ending.STOPPED
@@ -84,19 +84,6 @@ class Sweep:
             admission.leave()
             await self._view.close()
         return RunResult(self._record.durable, ending)
-
-    async def _take_steps_under_lock(self, steps: Steps) -> Ending:
-        """Take the steps, and keep the lock alive meanwhile; a fault in that ends the run."""
-        try:
-            async with asyncio.TaskGroup() as group:
-                keeper = group.create_task(self._lock.keep())
-                try:
-                    return await self._take_steps(steps)
-                finally:
-                    keeper.cancel()
-        except BaseExceptionGroup as errors:
-            # What has ended the run, as it is.
-            raise errors.exceptions[0] from None
 
     async def _take_steps(self, steps: Steps) -> Ending:
         """Step after step. What defers one is waited for, here and nowhere else."""

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Sequence
 from contextlib import suppress
 from typing import Protocol
 
-from etcdmaint.clock import wait_for_event
+from etcdmaint.clock import _accompanied, wait_for_event
 from etcdmaint.defrag.cluster_view import ClusterConnection
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.run import RunDependencies
@@ -116,10 +116,4 @@ class HistoryCut:
                     await self._tickets.renew(client)
             raise RunOver(Ending.STOPPED, StopRequested.reason, "stopped while etcd compacts")
 
-        try:
-            async with asyncio.TaskGroup() as group:
-                renewing = group.create_task(renew())
-                await work
-                renewing.cancel()
-        except BaseExceptionGroup as errors:
-            raise errors.exceptions[0] from None
+        await _accompanied(work, renew())

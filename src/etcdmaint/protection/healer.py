@@ -16,7 +16,6 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.defrag._presence import Presence
-from etcdmaint.defrag.alarms import _LEFT_OUT
 from etcdmaint.defrag.cluster_view import Connect
 from etcdmaint.defrag.lock import blocked_by, read_lock, shown
 from etcdmaint.defrag.record import Ending
@@ -38,7 +37,7 @@ from etcdmaint.protection.incidents import RESCUED
 from etcdmaint.protection.late_brake import LateBrake
 from etcdmaint.protection.live_data import LiveData, too_large
 from etcdmaint.protection.obstacles import LiveSize
-from etcdmaint.protection.rescue import Rescue, Rescued
+from etcdmaint.protection.rescue import Rescue, Rescued, _left_out
 from etcdmaint.quantities import format_size
 
 _LONGEST_BACKOFF = 900.0
@@ -240,6 +239,6 @@ def _done(rescued: Rescued) -> str:
     if members := sum(run.state.defragmented for run in rescued.sweeps):
         reclaimed = format_size(sum(run.state.reclaimed_bytes for run in rescued.sweeps))
         steps.append(f"defragmented {members} member{'s' * (members > 1)} ({reclaimed} reclaimed)")
-    left_out = (f"{note}." for note in rescued.sweeps[-1].state.notes if _LEFT_OUT in note)
+    left_out = (f"{note}." for note in _left_out(rescued.sweeps))
     done = f"{RESCUED}: {', '.join([*steps, 'disarmed NOSPACE'])}."
     return " ".join(filter(None, (done, *left_out, rescued.braked)))

@@ -8,7 +8,7 @@ and it does so by itself while members come and go.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from fractions import Fraction
@@ -100,7 +100,7 @@ class Rescued:
     @property
     def disarmed(self) -> bool:
         """Whether this rescue disarmed the alarm. A fast writer may have raised it again since."""
-        return any(DISARMED in run.state.alarm_notes for run in self.sweeps)
+        return _disarmed(self.sweeps)
 
 
 @dataclass(slots=True)
@@ -232,7 +232,7 @@ class Rescue:
             except (RunOver, EtcdError) as failure:
                 lasting = isinstance(failure, RunOver) and failure.ending not in _PASSING
                 full = any("NOSPACE" in "".join(each.errors) for each in presence.seen.values())
-                if lasting or self.harms or not (full or self._disarmed):
+                if lasting or self.harms or not (full or _disarmed(self._sweeps)):
                     raise
                 with suppress(EtcdError):
                     await connection.connect(await self.deps.environment.look())
@@ -263,13 +263,9 @@ class Rescue:
             for row in run.state.rows
         )
 
-    @property
-    def _disarmed(self) -> bool:
-        return any(DISARMED in run.state.alarm_notes for run in self._sweeps)
-
     async def _is_full(self, connection: ClusterConnection) -> bool:
         """Whether NOSPACE is armed, and not by writes that this rescue has let in."""
-        return bool(await self._armed(connection)) and not self._disarmed
+        return bool(await self._armed(connection)) and not _disarmed(self._sweeps)
 
     async def _heal(self, connection: ClusterConnection, keep: float) -> Rescued:
         if not self._cut.revision and await self._is_full(connection):
@@ -292,7 +288,7 @@ class Rescue:
                 return self._ended(Ending.FAILED, last.reason, last.message)
             notes = self._sweeps[-1].state.alarm_notes if self._sweeps else ""
             told = notes or f"NOSPACE is still armed for {', '.join(still)}"
-            if self._disarmed:
+            if _disarmed(self._sweeps):
                 return self._ended(Ending.ALARM_LEFT, "AlarmArmed", told)
             raise RunOver(Ending.ALARM_LEFT, "AlarmArmed", told)
         client = connection.client()
@@ -306,8 +302,7 @@ class Rescue:
             again = "NOSPACE was disarmed, but a client has filled etcd again"
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", again)
         healed = "NOSPACE is disarmed, etcd takes writes again"
-        left_out = (n for run in self._sweeps[-1:] for n in run.state.notes if _LEFT_OUT in n)
-        return self._ended(Ending.DONE, "Complete", ". ".join((healed, *left_out)))
+        return self._ended(Ending.DONE, "Complete", ". ".join((healed, *_left_out(self._sweeps))))
 
     async def _defragment(self, connection: ClusterConnection) -> None:
         """Defragment the members that have compacted, and have not had their turn since."""
@@ -397,7 +392,7 @@ class Rescue:
         uid = f"{self.deps.request.uid}-{number}"
         result = await self._run(break_lock=break_lock, uid=uid, **changes)
         self._sweeps.append(result)
-        if self.brake and not self._braked and DISARMED in result.state.alarm_notes:
+        if self.brake and not self._braked and _disarmed([result]):
             self._braked = await self.brake.set()
             self.reporter.say(self._braked)
         if result.ending not in (Ending.DONE, Ending.ALARM_LEFT) and not only_skipped(result.state):
@@ -447,6 +442,15 @@ class Rescue:
             tuple(self._unsafe),
             self._braked,
         )
+
+
+def _disarmed(sweeps: Sequence[RunResult]) -> bool:
+    return any(DISARMED in run.state.alarm_notes for run in sweeps)
+
+
+def _left_out(sweeps: Sequence[RunResult]) -> list[str]:
+    """Return the notes of the last sweep on members that were down."""
+    return [note for run in sweeps[-1:] for note in run.state.notes if _LEFT_OUT in note]
 
 
 def _heals_without_compaction(row: MemberRow, volume: int) -> bool:
