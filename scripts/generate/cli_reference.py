@@ -13,6 +13,7 @@ from etcdmaint.cli.app import Commands, etcdmaint
 from etcdmaint.cli.exits import MEANINGS
 from etcdmaint.cli.help import EXAMPLES
 from etcdmaint.cli.source.connection import CONNECTION_OPTIONS
+from scripts.generate._page import write_or_check
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "command-line.md"
 
@@ -219,17 +220,5 @@ def _meaning(option: click.Option) -> str:
     return f"{text} Variable: `{option.envvar}`." if isinstance(option.envvar, str) else text
 
 
-def main() -> int:
-    """0 when the page is as it should be, or was written."""
-    if "--check" not in sys.argv[1:]:
-        PAGE.parent.mkdir(parents=True, exist_ok=True)
-        PAGE.write_text(page(), encoding="utf-8")
-        return 0
-    if PAGE.read_text(encoding="utf-8") == page():
-        return 0
-    print(f"{PAGE.name} is not what the commands say; run `make docs`")
-    return 1
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(write_or_check(PAGE, page()))

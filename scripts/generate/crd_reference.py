@@ -10,6 +10,8 @@ from typing import Any
 
 import yaml
 
+from scripts.generate._page import write_or_check
+
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "reference" / "custom-resources.md"
 # The description of such a field has its range already.
@@ -158,7 +160,4 @@ def _rules(node: dict[str, Any], path: str) -> Iterator[tuple[str, str]]:
 
 
 if __name__ == "__main__":
-    if "--check" not in sys.argv[1:]:
-        PAGE.write_text(render())
-    elif PAGE.read_text() != render():
-        sys.exit(f"{PAGE.relative_to(ROOT)} is not what the CRDs say: run `make docs`")
+    sys.exit(write_or_check(PAGE, render()))

@@ -9,6 +9,7 @@ from typing import Any
 
 from etcdmaint.observability import gateway, metrics
 from etcdmaint.observability.metrics import StateGauge
+from scripts.generate._page import write_or_check
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "metrics.md"
 
@@ -70,17 +71,5 @@ def _row(metric: Any) -> str:
     return f"| `{name}` | {family.type} | {labels} | {meaning} |\n"
 
 
-def main() -> int:
-    """0 when the page is as it should be, or was written."""
-    if "--check" not in sys.argv[1:]:
-        PAGE.parent.mkdir(parents=True, exist_ok=True)
-        PAGE.write_text(page(), encoding="utf-8")
-        return 0
-    if PAGE.read_text(encoding="utf-8") == page():
-        return 0
-    print(f"{PAGE.name} is not what observability/metrics.py says; run `make docs`")
-    return 1
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(write_or_check(PAGE, page()))

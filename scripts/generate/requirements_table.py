@@ -14,6 +14,8 @@ from pathlib import Path
 
 import yaml
 
+from scripts.generate._page import write_or_check
+
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "reference" / "requirements.md"
 SENTENCES = Path(__file__).with_name("requirement_sentences.yaml")
@@ -84,15 +86,5 @@ def render() -> str:
     return "\n".join(lines) + "\n"
 
 
-def main() -> int:
-    """Write the page; with --check, only say whether it is current."""
-    page = render()
-    if "--check" in sys.argv:
-        return 0 if PAGE.exists() and PAGE.read_text("utf-8") == page else 1
-    PAGE.parent.mkdir(parents=True, exist_ok=True)
-    PAGE.write_text(page, "utf-8")
-    return 0
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(write_or_check(PAGE, render()))

@@ -1,0 +1,17 @@
+"""The command that the generators of a page share."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+
+def write_or_check(path: Path, text: str) -> int:
+    """Write the page; with --check, only say whether it is current. Return the exit code."""
+    if "--check" not in sys.argv[1:]:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text, "utf-8")
+    elif not path.exists() or path.read_text("utf-8") != text:
+        print(f"{path.name} is out of date; run `make docs`")
+        return 1
+    return 0
