@@ -151,7 +151,7 @@ spec:
 
 
 def collect(builds: Sequence[Build], registry: Registry, project: str, target: Path) -> Path:
-    """Make the folder with the release's files anew. Returns the chart's path."""
+    """Make the folder with the release's files anew, but for their checksums. Returns the chart's path."""
     target.mkdir(parents=True, exist_ok=True)
     earlier = list(target.iterdir())
     ours = re.compile(r"etcdmaint-\d.*|etcdmaint\.yaml|SHA256SUMS")
@@ -173,7 +173,6 @@ def collect(builds: Sequence[Build], registry: Registry, project: str, target: P
     chart = target / builds[0].file(".tgz").name
     write_chart(builds[0].file(".tgz"), chart, registry, project)
     (target / "etcdmaint.yaml").write_text(krew_manifest(builds, project))
-    release.write_checksums(target)
     return chart
 
 
@@ -197,6 +196,8 @@ def push(options: argparse.Namespace) -> None:
             done = subprocess.run(command, capture_output=True, text=True, check=False)
             if done.returncode:
                 raise registry.refusal(done.stderr)
+    # Last: `attach` takes no files without them, so none that the registry has refused.
+    release.write_checksums(options.files)
     print(f"chart: oci://{registry}/charts/etcdmaint, version {image.version()}")
     print(f"files: {options.files}")
 

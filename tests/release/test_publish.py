@@ -136,7 +136,9 @@ def test_the_commands_of_the_release_workflow_publish_everything(tmp_path, user,
             assert each["files"][0]["from"].replace("*", each["bin"]) in members.getnames()
 
 
-def test_publishing_needs_a_login_can_be_repeated_and_replaces_no_version(tmp_path, user, host):
+def test_publishing_needs_a_login_can_be_repeated_and_replaces_no_version(
+    tmp_path, user, tools, host
+):
     first = small_build(tmp_path / "first", "amd64")
     command = ("publish", f"REGISTRY={host}/again", f"PROJECT={PROJECT}", f"FILES={tmp_path}/out")
     refused = make(user, *command, f"BUILDS={first}")
@@ -162,6 +164,8 @@ def test_publishing_needs_a_login_can_be_repeated_and_replaces_no_version(tmp_pa
     release.write_checksums(first)
     assert "exists with another chart" in make(user, *command, f"BUILDS={first}").stderr
     assert [output(user, "crane", "digest", name).strip() for name in names] == digests
+    gh.install(tools)
+    assert "run `make publish` first" in make(user, "publish-files", *command[1:]).stderr
 
 
 def test_a_registry_that_fails_is_not_taken_to_lack_the_version(tmp_path):
