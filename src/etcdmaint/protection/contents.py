@@ -37,6 +37,10 @@ class Contents:
         """The last sample, however old."""
         return self._sampler.latest
 
+    def history_in(self, in_use: int) -> int:
+        """Return how much of these bytes the last sample does not explain."""
+        return in_use - self._sampler.live.size.likely
+
     async def values(
         self, cluster: ClusterClient, target: Target, time_left: float, since: float = -math.inf
     ) -> ValueSizes:

@@ -59,7 +59,7 @@ class Growth:
     """The recent past of one cluster, as its fullest member reports it.
 
     `rate` is in bytes a second, and `written` is its sum since the first sample. The caller sets
-    `compaction_seconds`.
+    `compaction_seconds`. `scattered` are the free bytes that the writes cannot use.
     """
 
     def __init__(self) -> None:
@@ -68,8 +68,9 @@ class Growth:
         self._last: MemberStatus | None = None
         self._at = self._revision_rate = 0.0
         self._used = self._quota = 0
-        # Free bytes that the writes cannot use, and those at the last sample if the file had grown then.
-        self._scattered = 0
+        self._is_first = False
+        self.scattered = 0
+        # The free bytes at the last sample, if the file had grown then.
         self._free_while_growing: int | None = None
 
     def add(
@@ -88,6 +89,7 @@ class Growth:
         """
         last, seconds = self._last, max(at - self._at, 0.001)
         self._last, self._at, self._quota = status, at, quota or 0
+        self._is_first = last is None
         revision = status.header.revision
         if last is not None and last.header.member_id == status.header.member_id:
             if revision < last.header.revision:
@@ -106,7 +108,7 @@ class Growth:
             if not (status.errors and last.errors):
                 self._average(max(0, grown) / seconds, revisions / seconds, seconds)
         else:
-            self._scattered = 0
+            self.scattered = 0
             self._note_free_pages(status, grew=False)
             self.written += self.rate * seconds
             self._samples = [each for each in self._samples if each.revision <= revision]
@@ -125,10 +127,10 @@ class Growth:
         free = max(0, status.db_size - status.db_size_in_use)
         if grew and self._free_while_growing is not None:
             # One sample may span a compaction, which freed its pages after the file had grown.
-            self._scattered = min(free, self._free_while_growing)
-        self._scattered = min(self._scattered, free)
+            self.scattered = min(free, self._free_while_growing)
+        self.scattered = min(self.scattered, free)
         self._free_while_growing = free if grew else None
-        self._used = status.db_size_in_use + (free if grew else self._scattered)
+        self._used = status.db_size_in_use + (free if grew else self.scattered)
 
     @property
     def lead(self) -> float:
@@ -146,6 +148,8 @@ class Growth:
 
     def pause(self, longest: float) -> float:
         """Seconds until the next sample."""
+        if self._is_first and 2 * self._used > self._quota > 0:
+            return min(longest, _REACTION)  # the rate is not known yet
         return min(longest, max(_SHORTEST_PAUSE, (self.time_left - self.lead) / _SAMPLES_TO_QUOTA))
 
     def age_of(self, revision: int) -> float:
@@ -203,12 +207,13 @@ class Growth:
         *,
         bulk: int = 0,
         snapshots_seen: bool = True,
+        gains_little: bool = False,
     ) -> int:
         """Return how many of the `wanted` revisions to compact at once, so that the copies fit.
 
         Each revision changes `per_revision` keys, and any one of them may have deleted `bulk` more. Where no
         step keeps up and etcd is about to be full, the whole compaction is the safer choice. Without
-        `snapshots_seen`, one may be being read now.
+        `snapshots_seen`, one may be being read now. A compaction that `gains_little` takes no risk.
         """
         free, pressing = self._quota - self._after(1), self.is_pressing(retention)
 
@@ -220,6 +225,8 @@ class Growth:
         # A snapshot can begin at any moment, so a step that fits beside one comes first.
         careful, plain = fitting(0.5, snapshot=True), fitting(0.9, snapshot=False)
         enough = min(wanted, max(1, math.ceil(2 * self._revision_rate * self.lead)))
+        if gains_little:
+            return careful
         if pressing and (self.time_left < 3 * self.lead or plain < enough):
             return wanted
         return careful if careful >= enough or not (snapshots_seen or pressing) else plain

@@ -11,6 +11,7 @@ import contextlib
 import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
@@ -21,6 +22,7 @@ from etcdmaint.compaction.election import (
     wait_for_compaction,
 )
 from etcdmaint.compaction.manual import read_compacted, read_history
+from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdError, NoDiskSpace
 from etcdmaint.etcd.client import MemberClient
@@ -30,7 +32,9 @@ from etcdmaint.health.room import ValueSizes, copied_by_compaction, disk_when_fu
 from etcdmaint.protection.backend import Backends
 from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.early_compaction import EarlyCompactor
+from etcdmaint.protection.flood_watch import read_changes
 from etcdmaint.protection.growth import Growth, Retention
+from etcdmaint.protection.late_brake import latest_source
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.quantities import format_size, rough_duration
 from etcdmaint.target import Target
@@ -72,6 +76,8 @@ class Prevention:
         self._compacting = False
         self._stepping_until = -math.inf
         self._told: set[str] = set()
+        # The last sample of the contents, and the bytes of history when it was taken.
+        self._sampled, self._history = self.contents.latest, math.inf
 
     @property
     def urgent(self) -> bool:
@@ -98,6 +104,9 @@ class Prevention:
         )
         if self.urgent and not was_urgent:
             await self._backends.read(cluster, [self._followed])
+        if self.contents.latest is not self._sampled:
+            self._sampled = self.contents.latest
+            self._history = self.contents.history_in(status.db_size_in_use)
         keys = self._backends.keys or self.contents.latest.count
         self.growth.compaction_seconds = self._backends.compaction_seconds(status, keys)
         return status
@@ -145,7 +154,8 @@ class Prevention:
         self._check_disk(target, growth.frees(cut, compacted))
         per_revision, bulk = self._deletions(values, compacted, head)
         compacted = max(compacted, 1)
-        revision = compacted + growth.step(
+        step = partial(
+            growth.step,
             retention,
             cut.revision - compacted,
             values,
@@ -153,6 +163,9 @@ class Prevention:
             bulk=bulk,
             snapshots_seen=self._backends.visible,
         )
+        whole, careful = step(), step(gains_little=True)
+        is_flooded = whole > careful and await self._is_flooded(member, target)
+        revision = compacted + (careful if is_flooded else whole)
         if revision == compacted:
             return self._held_back("the pages that a compaction copies would not fit")
         kept = growth.age_of(revision)
@@ -162,6 +175,19 @@ class Prevention:
         told = f"compacted early to revision {revision}, and kept {rough_duration(kept)} of history"
         self._deps.recorder.event(Severity.NORMAL, "Compacted", told)
         return kept
+
+    async def _is_flooded(self, member: MemberClient, target: Target) -> bool:
+        """Whether new objects fill etcd, beside less history than there is room.
+
+        A compaction then frees little, and copies the new objects, because the history lies between them.
+        """
+        sizes = self._sampler.sizes[self._followed]
+        if self._history < (sizes.quota or 0) - sizes.db_size_in_use:
+            with contextlib.suppress(EtcdError, TimeoutError):
+                async with asyncio.timeout(self.growth.time_left / 4):
+                    entries, _ = await read_changes(member)
+                return bool(latest_source(entries, Keyspace(target.kubernetes_prefix.encode())))
+        return False
 
     def _held_back(self, reason: str) -> float | None:
         """Log each reason once, until the quota is far away again. No history was dropped."""

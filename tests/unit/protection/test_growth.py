@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdmaint.etcd.types import Header, MemberStatus
-from etcdmaint.health.room import ValueSizes
+from etcdmaint.health.room import ValueSizes, copied_by_compaction
 from etcdmaint.protection.growth import Growth, Retention
 
 QUOTA = 1 << 30
@@ -181,6 +181,8 @@ def test_a_step_is_smaller_where_its_copies_do_not_fit_unless_etcd_fills_first(
         growth.add(at, status(1000 + 20 * at, (share + at / fills_in) * QUOTA), QUOTA)
     values = ValueSizes.of([(size, 0.6 * QUOTA / size)])
     assert growth.step(DEFAULT, 10_000, values, 1) == pytest.approx(step, rel=0.02)
+    careful = growth.step(DEFAULT, 10_000, values, 1, gains_little=True)
+    assert copied_by_compaction(values, careful, snapshot=True) <= (1 - share) * QUOTA / 2
 
 
 def test_no_step_is_small_enough_if_one_revision_may_have_deleted_too_much():

@@ -1,7 +1,11 @@
-"""What early compaction logs while it cannot act. No etcd is asked on this path."""
+"""Why early compaction holds back. No etcd is asked."""
 
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
+import pytest
+
+from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.etcd.types import KeyValue
 from etcdmaint.protection.growth import Retention
 from etcdmaint.protection.prevention import Prevention
 
@@ -18,3 +22,21 @@ async def test_a_reason_is_logged_once_until_the_quota_is_far_away_again():
         logged.append(deps.recorder.event.call_count)
     assert logged == [0, 1, 1, 1, 1, 2]
     assert "older than what must be kept" in deps.recorder.event.call_args.args[2]
+
+
+@pytest.mark.parametrize(
+    ("history", "version", "flooded"), [(0.02, 1, True), (0.3, 1, False), (0.02, 5, False)]
+)
+async def test_only_new_objects_beside_little_history_forbid_a_risk(
+    monkeypatch, history, version, flooded
+):
+    written = [
+        KeyValue(b"/registry/secrets/a/%d" % n, b"x" * 9000, version, 1, 1, 0) for n in range(9)
+    ]
+    monkeypatch.setattr(
+        "etcdmaint.protection.prevention.read_changes", AsyncMock(return_value=(written, 9))
+    )
+    sizes = MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)
+    prevention = Prevention(Mock(), Mock(sizes={0: sizes}))
+    prevention._history = history * QUOTA
+    assert await prevention._is_flooded(Mock(), Mock(kubernetes_prefix="/registry")) is flooded
