@@ -532,8 +532,8 @@ spec:
                         type: string
                       state:
                         description: >-
-                          Lifted means that a person has deleted it, and Withdrawn that it did not slow the flood.
-                          After either, the operator does not brake this resource again in this incident.
+                          Lifted means that a person has deleted it, and the operator does not brake this resource again in
+                          this incident. Withdrawn means that the flood went on, or etcd filled, under this user's brake.
                         type: string
                         enum: [InForce, Lifted, Withdrawn]
                 conditions:

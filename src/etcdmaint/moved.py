@@ -160,6 +160,11 @@ NAMES = {
         "etcdmaint.rollout.observation": "NOT_ASKED NOT_READ",
         "etcdmaint.rollout.report": "is_warning",
     },
+    "etcdmaint.protection.braking": {
+        "etcdmaint.protection._earlier_braking": (
+            "BRAKE_FROM RENEW_FROM LEAST_SHARE can_test_user given_up is_due scope_of"
+        )
+    },
 }
 """For a module that remains: the names that have left it, by their present module."""
 

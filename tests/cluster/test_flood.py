@@ -48,8 +48,9 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
                 "compact", "--physical", str(scene.etcd.members[0].status().revision)
             )
             scene.etcd.etcdctl("defrag")
+            scene.fill_quickly(0.8)
             with (
-                repeating(lambda: scanner.create(REPORTS, size=16_000), 25),
+                repeating(lambda: scanner.create(REPORTS, size=16_000), 6),
                 repeating(lambda: shop.create(REPORTS, "shop"), 2),
             ):
                 scene.wait_protected("Braked")
@@ -60,7 +61,7 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
                 "namespace": "scanner",
                 "manager": "scanner",
             }
-            assert 0.7 < scene.in_use() < 0.88
+            assert 0.83 < scene.in_use() < 0.94
             assert set(shop.answers) == {200, 201}
             assert 'etcdmaint_brake_end_timestamp_seconds{automatic="true"' in operator.metrics()
 
@@ -72,7 +73,8 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
             until(renewed, "the brake is renewed")
             assert operator.complaints() == []
         scene.plane.api.request("DELETE", BRAKES)
-        with scene.operator(), repeating(lambda: scanner.create(REPORTS, size=16_000), 8):
+        scene.etcd.etcdctl("defrag")
+        with scene.operator(), repeating(lambda: scanner.create(REPORTS, size=16_000), 4):
             until(
                 lambda: "A person has lifted" in scene.protected().get("message", ""),
                 "the flood is told of",

@@ -7,9 +7,10 @@ polling it samples them. A writer that is slow may never be seen. No body of a r
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import AsyncExitStack
+from collections.abc import AsyncIterator, Collection, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Final
 
 from etcdmaint.api.brake import BrakeScope
@@ -22,9 +23,9 @@ _DUMP: Final = "/debug/api_priority_and_fairness/dump_requests?includeRequestDet
 # A dump holds a lock that every request needs.
 _POLL_SECONDS: Final = 0.05
 _REMEMBERED_SECONDS: Final = 300.0
-# A user is named only with this share of at least so many requests.
+# A user is the only candidate with this share of at least so many requests.
 _LEAST_REQUESTS, _LEAST_SHARE = 10, 0.8
-_MOST_REQUESTS: Final = 40
+_MOST_REQUESTS: Final = 400
 
 
 class Creators:
@@ -33,40 +34,74 @@ class Creators:
     def __init__(self, scope: BrakeScope, clock: Clock) -> None:
         self.scope = scope
         self._clock = clock
-        self._seen: dict[tuple[str, str], float] = {}
-        """When each request was seen, by its user and the time of its arrival."""
+        self._seen: dict[tuple[str, str], tuple[float, dict[str, str]]] = {}
+        """When each request was seen, and its row, by its user and the time of its arrival."""
+
+    def _users(self, **cells: str) -> Counter[str]:
+        since = self._clock.monotonic() - _REMEMBERED_SECONDS
+        rows = (row for at, row in self._seen.values() if at >= since)
+        return Counter(row["UserName"] for row in rows if cells.items() <= row.items())
 
     @property
     def user(self) -> str:
         """The user who has sent nearly all recent requests, or "" if there is none or too few were seen."""
-        since = self._clock.monotonic() - _REMEMBERED_SECONDS
-        users = Counter(user for (user, _), at in self._seen.items() if at >= since)
-        if users.total() < _LEAST_REQUESTS:
-            return ""
-        ((user, requests),) = users.most_common(1)
-        return user if requests >= _LEAST_SHARE * users.total() else ""
+        users = self._users()
+        least = _LEAST_SHARE * users.total() if users.total() >= _LEAST_REQUESTS else math.inf
+        return next((user for user, requests in users.items() if requests >= least), "")
+
+    def note_nothing_stored(self, since: float) -> None:
+        """Mark the requests that were seen from this time on."""
+        for at, row in self._seen.values():
+            row |= {"Idle": "yes"} if at >= since else {}
+
+    @property
+    def idle(self) -> Collection[str]:
+        """The users who were seen while nothing was stored."""
+        return self._users(Idle="yes")
+
+    def candidates(self, namespace: str, without: Collection[str]) -> tuple[str, ...]:
+        """Return who was seen twice, and has a quarter of the requests of those that are left; likeliest first.
+
+        Most patches create nothing, so they come last. So do other namespaces, which the writer may have left.
+        """
+        found = list[str]()
+        for where in ({"Namespace": namespace}, {}) if namespace else ({},):
+            for verb in ({"Verb": "create"}, {}):
+                users = self._users(**where, **verb)
+                least = max(2, sum(n for user, n in users.items() if user not in without) / 4)
+                found += (u for u, n in users.most_common() if n >= least and u not in without)
+        return tuple(dict.fromkeys(found))
 
     async def observe(self, api: KubeApi, seconds: float) -> None:
         """Poll for at most so many seconds. Raises KubeError.
 
         Every API server must answer: the flood may go through one, and an innocent client through another.
         """
-        addresses = await published_addresses(api)
         began = self._clock.monotonic()
-        async with AsyncExitStack() as stack:
-            servers = [api.at(address) for address in addresses] if len(addresses) > 1 else []
-            for server in servers:
-                stack.push_async_callback(server.close)
+        async with _api_servers(api) as servers:
             while (now := self._clock.monotonic()) < began + seconds:
-                dumps = await asyncio.gather(*(server.text(_DUMP) for server in servers or [api]))
-                for dump in dumps:
+                for dump in await asyncio.gather(*(server.text(_DUMP) for server in servers)):
                     # Each poll counts a user once, so a few requests that hang weigh little.
-                    for request in dict(creations_in(dump, self.scope)).items():
-                        self._seen.setdefault(request, now)
+                    rows = {row["UserName"]: row for row in _requests_in(dump, self.scope)}
+                    for user, row in rows.items():
+                        self._seen.setdefault((user, row["ArriveTime"]), (now, row))
                 self._seen = dict(list(self._seen.items())[-_MOST_REQUESTS:])
-                if self.user and sum(at >= began for at in self._seen.values()) >= _LEAST_REQUESTS:
+                if (
+                    self.user
+                    and sum(at >= began for at, _ in self._seen.values()) >= _LEAST_REQUESTS
+                ):
                     return
                 await self._clock.sleep(_POLL_SECONDS)
+
+
+@asynccontextmanager
+async def _api_servers(api: KubeApi) -> AsyncIterator[list[KubeApi]]:
+    addresses = await published_addresses(api)
+    async with AsyncExitStack() as stack:
+        servers = [api.at(address) for address in addresses] if len(addresses) > 1 else []
+        for server in servers:
+            stack.push_async_callback(server.close)
+        yield servers or [api]
 
 
 def creations_in(dump: str, scope: BrakeScope) -> Iterator[tuple[str, str]]:
@@ -74,6 +109,10 @@ def creations_in(dump: str, scope: BrakeScope) -> Iterator[tuple[str, str]]:
 
     Server-side apply creates by a patch.
     """
+    return ((row["UserName"], row["ArriveTime"]) for row in _requests_in(dump, scope))
+
+
+def _requests_in(dump: str, scope: BrakeScope) -> Iterator[dict[str, str]]:
     header, *rows = ([cell.strip() for cell in line.split(",")] for line in dump.split("\n"))
     for cells in (row for row in rows if len(row) == len(header)):
         request = dict(zip(header, cells, strict=True))
@@ -84,4 +123,4 @@ def creations_in(dump: str, scope: BrakeScope) -> Iterator[tuple[str, str]]:
             and named(*(stored_as(*resource) or resource)) == scope.resource
             and scope.namespace in ("", request["Namespace"])
         ):
-            yield request["UserName"], request["ArriveTime"]
+            yield request

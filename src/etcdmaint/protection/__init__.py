@@ -7,6 +7,6 @@
 - What are the steps of a rescue? `rescue`. `defrag.alarms` has the rule for disarming NOSPACE.
 - When does a rescue run without a person? `healer`, unless `obstacles` or `live_data` find that it cannot help.
 - What is a flood of objects? `flood`, fed by `flood_watch`.
-- When is it braked, and how narrowly? `braking`, and `late_brake` at the end of a rescue.
+- When is it braked, and how narrowly? `_brake_decision`. `late_brake` has the room that a rescue then needs.
 - What is recorded? `incidents`.
 """

@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from statistics import fmean
 from typing import Final, NamedTuple
 
-from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.brake import WRITTEN_BY_EVERYONE, BrakeScope
+from etcdmaint.health._filling import seconds_until_full
 from etcdmaint.quantities import format_size, rough_duration
 
 # Shares of the quota.
@@ -29,7 +30,6 @@ _SHORTEST_SILENCE_SECONDS: Final = 60.0
 _FEWEST_CHANGES, _MOST_CHANGES = 20, 1000
 _MOST_WRITERS: Final = 500
 _MOST_COUNTS: Final = 20
-_DOMINANT: Final = 2 / 3
 
 
 class Change(NamedTuple):
@@ -82,11 +82,13 @@ class Flood:
     quota: int
     added: float = 0.0
     added_anywhere: float = 0.0
+    largest: int = 0
+    """Of its latest objects."""
 
     @property
     def seconds_left(self) -> float:
         """How long it takes live data to reach the quota. The file gets there earlier."""
-        return max(0, self.quota - self.live) / self.rate
+        return seconds_until_full(self.quota - self.live, live_rate=self.rate)
 
     def describe(self) -> str:
         """Return the sentences for a condition, an Event or a log, with what helps."""
@@ -96,8 +98,9 @@ class Flood:
             remedy = f"Stop the writer, or run `{source.scope.command}`."
         return (
             f"New {source} are filling etcd, by {format_size(round(60 * self.rate))} a minute. "
-            f"Live data takes about {100 * self.live // self.quota} % of the quota, and reaches it within "
-            f"{rough_duration(max(1, self.seconds_left))} at this pace. Compaction does not help. {remedy}"
+            f"Live data takes about {100 * self.live // self.quota} % of the quota at most, and reaches it "
+            f"within {rough_duration(max(1, self.seconds_left))} at this pace. Compaction does not help. "
+            f"{remedy}"
         )
 
 
@@ -119,21 +122,26 @@ def with_deleted_sizes(changes: Sequence[Change], earlier: Iterable[Change] = ()
 
 
 def source_of(resource: str, changes: Sequence[Change], *, is_object: bool = True) -> Source:
-    """Name the namespace that has gained most bytes by these changes, and the writer that has most of those."""
-    namespace = _dominant((each.namespace, each.size) for each in changes)
-    inside = [each for each in changes if namespace in ("", each.namespace)]
-    writer = _dominant((each.writer, each.size) for each in inside)
+    """Name the writer that has gained most bytes by these changes, and the namespace that has most of those.
+
+    A third is enough where that spares the guess of a user, so that two floods are told apart.
+    """
+    writer = _largest(((each.writer, each.size) for each in changes), 1 / 3)
+    own = [each for each in changes if writer in ("", each.writer)]
+    share = 2 / 3 if writer or resource in WRITTEN_BY_EVERYONE else 1 / 3
+    namespace = _largest(((each.namespace, each.size) for each in own), share)
+    inside = [each for each in own if namespace in ("", each.namespace)]
     sizes = sorted((each.size for each in inside if each.size > 0), reverse=True)
     even = 2 * sum(sizes[: math.ceil(len(sizes) / 5)]) < sum(sizes)
     return Source(resource, namespace, writer, is_object, even)
 
 
-def _dominant(sizes: Iterable[tuple[str, int]]) -> str:
+def _largest(sizes: Iterable[tuple[str, int]], share: float) -> str:
     sums = Counter[str]()
     for name, size in sizes:
         sums[name] += size
     gained = (+sums).total()
-    return next((name for name, size in sums.items() if size > _DOMINANT * gained), "")
+    return next((name for name, size in sums.most_common(1) if size > share * gained), "")
 
 
 class Inflow:
@@ -163,6 +171,12 @@ class Inflow:
         """The bytes by which it seems to have grown since the last count."""
         return self.grown - self._floor
 
+    @property
+    def packed(self) -> float:
+        """What all its objects take if they are packed like the latest. It must have a rate."""
+        sizes = [each.size for each in self._recent if each.size > 0]
+        return (self._objects or 0) * fmean(sizes) + self.uncounted if sizes else math.inf
+
     def flood(self, at: float, live: int) -> Flood:
         """Describe it as a flood. It must have a rate."""
         source = source_of(self.resource, self._recent, is_object=self._is_object)
@@ -171,14 +185,17 @@ class Inflow:
         gains = {
             where: size for (where, writer), size in self._gains.items() if writer == source.writer
         }
-        anywhere = sum(gains.values())
-        added = anywhere
-        if source.namespace:
-            inside = (size for (where, _), size in self._gains.items() if where == source.namespace)
-            added = gains.get(source.namespace, 0) if source.writer else sum(inside)
-        elif not source.writer:
-            added = anywhere = self._gains.total()
-        return Flood(source, self.rate(at), live, self._quota, scale * added, scale * anywhere)
+        anywhere = sum(gains.values()) if source.writer else self.gained(source.namespace)
+        added = gains.get(source.namespace, 0) if source.writer and source.namespace else anywhere
+        largest = max(each.size for each in self._recent)
+        return Flood(
+            source, self.rate(at), live, self._quota, scale * added, scale * anywhere, largest
+        )
+
+    def gained(self, namespace: str) -> int:
+        """Return the bytes that a namespace, or all for "", seems to have gained since the first look."""
+        gains = self._gains.items()
+        return sum(size for (where, _), size in gains if not namespace or where in ("", namespace))
 
     def add(self, at: float, changes: Sequence[Change], scale: float) -> None:
         """Take in changes, each of which stands for `scale` of them."""
@@ -202,9 +219,10 @@ class Inflow:
         elif self.uncounted <= -STEP * self._quota:
             self.forget()
 
-    def forget(self) -> None:
-        """Begin anew to prove that it grows."""
+    def forget(self, at: float | None = None) -> None:
+        """Begin anew to prove that it grows: from the next count, or from what is known `at` this time."""
         self._counts.clear()
+        self._counts += [] if at is None else [(at, self.grown)]
         self._recent.clear()
         self._floor = self._stepped = self.grown
 

@@ -9,23 +9,28 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Iterable, Mapping
-from contextlib import aclosing
-from dataclasses import dataclass, field, replace
+from contextlib import aclosing, suppress
+from dataclasses import dataclass, field
+from itertools import cycle, islice
 from typing import Final
 
+from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.conditions import Condition
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.manual import read_history
 from etcdmaint.compression.resources import Keyspace, named, shown, subtree
 from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.etcd.types import KeyValue, MemberStatus, prefix_end
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection.flood import STEP, Change, Flood, Inflow
+from etcdmaint.storage.estimate import Packer
+from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.groups import By, Grouper
-from etcdmaint.storage.latest_changes import latest_changes
-from etcdmaint.storage.usage import size_of
+from etcdmaint.storage.latest_changes import MOST_REVISIONS, latest_changes
+from etcdmaint.storage.usage import file_bytes
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 
 FLOODED: Final = NotProtected.LIVE_DATA_GROWS
@@ -66,9 +71,22 @@ def changes_by_prefix(
         group = grouper.group(entry)
         # An owner is Kind/name, and External Secrets puts the name of a Secret behind its own.
         writer = "" if "/" in group.by or not entry.version else group.by[:128]
-        size = size_of(entry) if entry.version else 0
+        size = len(entry.key) + len(entry.value) if entry.version else 0
         changes[prefix].changes.append(Change(group.namespace, writer, size, hash(entry.key)))
+    for each in changes.values():
+        each.changes = _as_packed(each.changes)
     return changes
+
+
+def _as_packed(changes: list[Change]) -> list[Change]:
+    """Given the bytes that were stored, return what each takes in the file in this order."""
+    repeated, pages = (
+        list(islice(cycle(c.size for c in changes if c.size), MOST_REVISIONS)),
+        Packer(),
+    )
+    pages.add_all(repeated)
+    scale = pages.bytes / max(sum(map(file_bytes, repeated)), 1)
+    return [c._replace(size=round(scale * file_bytes(c.size))) if c.size else c for c in changes]
 
 
 async def read_changes(member: MemberClient, after: int = 0) -> tuple[list[KeyValue], int]:
@@ -88,22 +106,26 @@ def fullest(sizes: Mapping[int, MemberSizes]) -> tuple[int, int, int]:
 
 
 class FloodWatch:
-    """Keeps the `flood` of one store, or None. Its methods raise EtcdError and TimeoutError."""
+    """Keeps the `floods` of one store by resource, the fastest first. It raises EtcdError and TimeoutError."""
 
     def __init__(self, clock: Clock) -> None:
         self.flood: Flood | None = None
+        self.is_close = False
+        """Set by a caller who steps more often than the sizes are sampled."""
+        self.file_grew_at = -math.inf
+        self._file = math.inf
         self._clock = clock
-        self._store: tuple[int, bytes, int] | None = None
+        self._store = 0, b"", 0
         self._reset()
 
     def _reset(self) -> None:
-        self.flood = None
-        self._inflows: dict[bytes, Inflow] = {}
-        self._fastest: Inflow | None = None
+        self._inflows: dict[str, Inflow] = {}
         self._sampler = ValueSizeSampler(self._clock)
         self._grown_at_sample: dict[str, float] = {}
         self._revision = self._lowest = self._in_use = 0
         self._read_at = self._rest_until = -math.inf
+        self._beside_floods, self._too_high = math.inf, 0.0
+        self._find_floods()
 
     @property
     def condition(self) -> Condition | None:
@@ -111,9 +133,33 @@ class FloodWatch:
         return Condition(False, FLOODED, self.flood.describe()) if self.flood else None
 
     @property
+    def live(self) -> ByteRange:
+        """The last sample, and the growth since. Without a sample, all that is in use."""
+        sampled, before = self._sampler.live.size, self._grown_at_sample
+        grown = sum(each.grown - before.get(name, 0) for name, each in self._inflows.items())
+        least, likely, most = (round(n + grown) if sampled.most else self._in_use for n in sampled)
+        # What else has come into use during a flood is history.
+        most = max(likely, round(min(most - self._too_high, self._beside_floods + self._grown)))
+        return ByteRange(least, likely, most).within(self._in_use)
+
+    @property
+    def _grown(self) -> float:
+        return sum(each.grown for each in self._inflows.values())
+
+    @property
     def is_growing(self) -> bool:
         """Whether the flood has grown just now. It is told for a while after it has paused."""
-        return self._fastest is not None and self._fastest.is_growing(self._clock.monotonic())
+        return self.flood is not None and self.grows(self.flood.source.resource)
+
+    def grows(self, resource: str) -> bool:
+        """Whether the flood of this resource has grown just now."""
+        now = self._clock.monotonic()
+        return resource in self.floods and self._inflows[resource].is_growing(now)
+
+    def gained(self, scope: BrakeScope) -> int:
+        """Return the bytes that were seen added to the resource and namespace of a scope."""
+        inflow = self._inflows.get(scope.resource)
+        return inflow.gained(scope.namespace) if inflow else 0
 
     @property
     def pause(self) -> float:
@@ -122,50 +168,60 @@ class FloodWatch:
             return math.inf
         return min(_FLOOD_READ_SECONDS, max(0.5, STEP * self.flood.quota / self.flood.rate))
 
-    def forget(self) -> None:
-        """Begin anew to gather proof, because a brake has changed what is written."""
-        for inflow in self._inflows.values():
-            inflow.forget()
-        self.flood = self._fastest = None
-        self._revision, self._read_at = 0, -math.inf
+    def forget(self, resource: str = "") -> None:
+        """Begin anew to gather proof of one resource, or of all, because a brake has changed the writes."""
+        for inflow in (each for each in self._inflows.values() if resource in ("", each.resource)):
+            inflow.forget(self._clock.monotonic())
+        self._find_floods()
 
     async def step(
-        self, cluster: ClusterClient, keyspace: Keyspace, sizes: Mapping[int, MemberSizes]
+        self,
+        cluster: ClusterClient,
+        keyspace: Keyspace,
+        sizes: Mapping[int, MemberSizes],
+        *,
+        at_once: bool = False,
     ) -> None:
-        """Look at what was written, if that is due by these latest sizes of the members."""
-        member_id, in_use, quota = fullest(sizes)
+        """Look at what was written: `at_once`, or if that is due by these latest sizes of the members."""
+        member_id, _, quota = fullest(sizes)
         if not quota:
-            self.flood = None
-            return
+            return self.forget()
+        member = cluster.client(member_id)
+        size: MemberSizes | MemberStatus = sizes[member_id]
+        with suppress(EtcdError):  # a member does not answer while it is defragmented
+            size = await member.status(timeout=_FRESH_SECONDS) if self.is_close else size
+        if size.db_size > self._file:
+            self.file_grew_at = self._clock.monotonic()
+        self._file, in_use = size.db_size, size.db_size_in_use
         store = cluster.cluster_id, keyspace.root, quota
         if store != self._store or (in_use < _WATCH_FROM * quota and self._in_use):
             self._store = store
             self._reset()
         if in_use < _WATCH_FROM * quota:
-            return
+            return None
         self._in_use, self._lowest = in_use, min(self._lowest, in_use)
-        waited = self._clock.monotonic() - self._read_at
-        if in_use - self._lowest < STEP * quota and waited < min(_QUIET_READ_SECONDS, self.pause):
-            return
-        self._lowest, self._read_at = in_use, self._clock.monotonic()
-        async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
-            member = cluster.client(member_id)
-            await self._read(member, keyspace, quota)
-            for inflow in self._inflows.values():
-                now = self._clock.monotonic()
-                if now >= self._rest_until and inflow.needs_count(now):
-                    await self._count(member, inflow)
-            await self._judge(cluster, keyspace, quota)
+        is_old = self._clock.monotonic() - self._read_at >= min(_QUIET_READ_SECONDS, self.pause)
+        if at_once or is_old or in_use - self._lowest >= STEP * quota:
+            self._lowest, self._read_at = in_use, self._clock.monotonic()
+            async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
+                await self._read(member, keyspace, quota)
+                for inflow in self._inflows.values():
+                    now = self._clock.monotonic()
+                    if now >= self._rest_until and inflow.needs_count(now):
+                        await self._count(member, inflow)
+            earlier = self._beside_floods if self._growing() else math.inf
+            self._beside_floods = min(earlier, in_use - self._grown)
+            if in_use >= _TELL_FROM * quota and self._growing():
+                await self.measure(cluster, keyspace, within=math.inf)
+        return self._find_floods()
 
     async def confirm(self, cluster: ClusterClient, keyspace: Keyspace, member_id: int) -> None:
-        """Replace what is estimated of the flood by a count and a new sample."""
-        if self.flood is None or self._fastest is None:
-            return
-        quota = self.flood.quota
+        """Replace what is estimated of the floods by counts and a new sample."""
         async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
-            if self._fastest.uncounted >= STEP * quota:
-                await self._count(cluster.client(member_id), self._fastest)
-            await self._judge(cluster, keyspace, quota, within=_FRESH_SECONDS)
+            for inflow in (self._inflows[resource] for resource in self.floods):
+                if inflow.uncounted >= STEP * self._store[2]:
+                    await self._count(cluster.client(member_id), inflow)
+        await self.measure(cluster, keyspace, within=_FRESH_SECONDS)
 
     async def measure(self, cluster: ClusterClient, keyspace: Keyspace, *, within: float) -> int:
         """Return the most live bytes, by a sample that is at most so many seconds old and the growth since."""
@@ -173,13 +229,23 @@ class FloodWatch:
         async with asyncio.timeout(_STEP_TIMEOUT_SECONDS):
             await self._sampler.read(cluster, keyspace, since=self._clock.monotonic() - within)
         if self._sampler.taken_at != before:
-            self._grown_at_sample = {each.resource: each.grown for each in self._inflows.values()}
+            self._grown_at_sample = {name: each.grown for name, each in self._inflows.items()}
+            # A sample cannot know the order of the writes, which decides how they are packed. This watch does.
+            ranges = ((self._sampler.live.below(i.prefix), i.packed) for i in self._growing())
+            self._too_high = sum(max(0, r.most - max(packed, r.likely)) for r, packed in ranges)
+        self._find_floods()
+        return self.live.most
+
+    def _growing(self) -> list[Inflow]:
         now = self._clock.monotonic()
         growing = (each for each in self._inflows.values() if each.rate(now))
-        grown = sum(each.grown - self._grown_at_sample.get(each.resource, 0.0) for each in growing)
-        live = round(min(self._sampler.live.size.most + grown, self._in_use))
-        self.flood = self.flood and replace(self.flood, live=live)
-        return live
+        return sorted(growing, key=lambda each: (not each.is_growing(now), -each.rate(now)))
+
+    def _find_floods(self) -> None:
+        now, live = self._clock.monotonic(), self.live.most
+        growing = self._growing() if live >= _TELL_FROM * self._store[2] else []
+        self.floods = {each.resource: each.flood(now, live) for each in growing}
+        self.flood = next(iter(self.floods.values()), None)
 
     async def _read(self, member: MemberClient, keyspace: Keyspace, quota: int) -> None:
         entries, head = await read_changes(member, self._revision)
@@ -190,15 +256,12 @@ class FloodWatch:
         scale = (head - self._revision) / seen if self._revision and seen else 1.0
         self._revision, now = head, self._clock.monotonic()
         for prefix, changes in changes_by_prefix(entries, keyspace).items():
-            if prefix not in self._inflows:
+            name = changes.resource
+            if name not in self._inflows:
                 if len(self._inflows) >= _MOST_RESOURCES:
-                    del self._inflows[
-                        min(self._inflows, key=lambda each: self._inflows[each].grown)
-                    ]
-                self._inflows[prefix] = Inflow(
-                    changes.resource, prefix, quota, is_object=changes.is_object
-                )
-            self._inflows[prefix].add(now, changes.changes, scale)
+                    del self._inflows[min(self._inflows.values(), key=lambda i: i.grown).resource]
+                self._inflows[name] = Inflow(name, prefix, quota, is_object=changes.is_object)
+            self._inflows[name].add(now, changes.changes, scale)
 
     async def _count(self, member: MemberClient, inflow: Inflow) -> None:
         began, prefix = self._clock.monotonic(), inflow.prefix
@@ -207,17 +270,3 @@ class FloodWatch:
         )
         inflow.count(began, answer.count)
         self._rest_until = began + _REST * (self._clock.monotonic() - began)
-
-    async def _judge(
-        self, cluster: ClusterClient, keyspace: Keyspace, quota: int, within: float = math.inf
-    ) -> None:
-        now = self._clock.monotonic()
-        growing = (each for each in self._inflows.values() if each.rate(now))
-        inflow = self._fastest = max(
-            growing, key=lambda each: (each.is_growing(now), each.rate(now)), default=None
-        )
-        if inflow is None or self._in_use < _TELL_FROM * quota:
-            self.flood = None
-            return
-        live = await self.measure(cluster, keyspace, within=within)
-        self.flood = inflow.flood(now, live) if live >= _TELL_FROM * quota else None

@@ -171,6 +171,11 @@ class Protector:
         return self._prevention.urgent
 
     @property
+    def stranded(self) -> int:
+        """The free bytes of the fullest member beside which its file grows."""
+        return self._prevention.growth.scattered
+
+    @property
     def pause(self) -> float:
         """The seconds in which the sizes may change by enough to look at them again."""
         return self._prevention.growth.pause(IDLE_PAUSE)

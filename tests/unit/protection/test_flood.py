@@ -63,9 +63,7 @@ def test_growth_that_takes_a_week_is_left_to_the_forecast():
     ("live", "hours_to_fill_the_quota", "due"),
     [(0.74, 0.01, False), (0.75, 1, True), (0.76, 48, False), (0.79, 48, True)],
 )
-def test_a_flood_is_braked_from_three_quarters_on_and_a_slow_one_later(
-    live, hours_to_fill_the_quota, due
-):
+def test_the_earlier_rule_for_the_time_of_a_brake_still_answers(live, hours_to_fill_the_quota, due):
     rate = QUOTA / (3600 * hours_to_fill_the_quota)
     assert braking.is_due(Flood(Source(REPORTS), rate, int(live * QUOTA), QUOTA)) is due
 
@@ -86,7 +84,8 @@ def spread(writer, namespaces=("a", "b", "c")):
         (REPORTS, spread("trivy"), BrakeScope(REPORTS, manager="trivy"), False),
         (REPORTS, spread("", ["a"]), BrakeScope(REPORTS, "a"), False),
         (REPORTS, spread(""), BrakeScope(REPORTS), True),
-        (REPORTS, spread("one") + spread("other"), BrakeScope(REPORTS), True),
+        (REPORTS, spread("one") + spread("other"), BrakeScope(REPORTS, manager="one"), False),
+        (REPORTS, spread("a") + spread("b") + spread("c"), BrakeScope(REPORTS), True),
         (REPORTS, spread("kubectl-create"), BrakeScope(REPORTS), True),
         (REPORTS, spread("Go-http-client"), BrakeScope(REPORTS), True),
         ("secrets", spread("trivy", ["a"]), BrakeScope("secrets", "a"), True),
@@ -114,7 +113,7 @@ def half_a_percent(namespace, writer, first_key=0):
     return [Change(namespace, writer, QUOTA // 2000, first_key + number) for number in range(10)]
 
 
-def test_only_a_writer_that_has_added_a_tenth_of_the_quota_is_braked():
+def test_a_writer_is_credited_only_with_what_it_has_added():
     assert scope_after([half_a_percent("scanner", "trivy")] * 21) == NARROW
     assert scope_after([half_a_percent("scanner", "trivy")] * 18) is None
     after_another = [half_a_percent("shop", "rollout")] * 40 + [
@@ -123,7 +122,7 @@ def test_only_a_writer_that_has_added_a_tenth_of_the_quota_is_braked():
     assert scope_after(after_another) is None
 
 
-def test_a_writer_that_goes_through_the_namespaces_is_braked_in_all():
+def test_a_writer_that_goes_through_the_namespaces_is_credited_with_all():
     steps = [half_a_percent(f"team-{step // 8}", "trivy") for step in range(32)]
     assert scope_after(steps) == BrakeScope(REPORTS, manager="trivy")
 

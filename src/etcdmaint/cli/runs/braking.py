@@ -156,8 +156,6 @@ async def prepare_late_brake(
         step += (
             f". etcd has filled up under the brake {earlier[0].name}, so it needs the usual room"
         )
-    elif 10 * size.bytes < status.db_size_in_use:
-        step += ". They are less than a tenth of what is in use, so etcd needs the usual room"
     elif quota > 0:
         limit = disarm_limit(size, metrics, quota, SystemClock().now().timestamp())
         if limit == HEADROOM_LIMIT:

@@ -1,14 +1,17 @@
 """Sets, renews and gives up the automatic brakes for the etcd of one EtcdConnection.
 
-`protection/braking.py` decides. The admission policy says which resources are listed, and enforces that too.
+`protection/_brake_decision.py` decides. The admission policy lists the resources, and enforces that too.
 `status.brakes` remembers across replicas and restarts which brakes a person has lifted.
 """
 
 from __future__ import annotations
 
+import asyncio
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
 from dataclasses import replace
+from itertools import chain
 from typing import Final
 
 from etcdmaint.api.brake import Brake, BrakeScope
@@ -29,17 +32,16 @@ from etcdmaint.kube.brakes import (
     set_brake,
 )
 from etcdmaint.kube.client import Json, KubeError, read_exactly
-from etcdmaint.kube.creators import Creators
+from etcdmaint.kube.creators import Creators, _api_servers
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability.protection import mark_brake
 from etcdmaint.protection import braking
-from etcdmaint.protection.flood import Source
+from etcdmaint.protection._trial import TRIAL_REASON, TRIAL_SECONDS
+from etcdmaint.protection.flood import _PROOF, Source
 
 log = logging.getLogger(__name__)
 
 _CONFIRM_SECONDS: Final = 3.0
-# A brake whose objects have shrunk below this share of the quota is not renewed.
-_LEAST_RENEWED_SHARE: Final = 0.02
 
 
 class AutomaticBrakes:
@@ -53,13 +55,20 @@ class AutomaticBrakes:
         self._deps = deps
         self._ref = ref
         self._obj: Json = {}
-        self._creators: Creators | None = None
+        self._creators: dict[BrakeScope, Creators] = {}
+        self.ruled_out: list[BrakeScope] = []
+        """The first brakes under which this process has seen the flood go on."""
 
     @property
     def in_force(self) -> list[Brake]:
-        """The brakes that have not ended, also those of people."""
-        now = self._deps.api.server_now()
-        return [brake for brake in self.brakes if now < brake.until]
+        """The brakes that have not ended, also those of people. One that is being withdrawn is left out."""
+        now, gone = self._deps.api.server_now(), self.scopes(BrakeState.WITHDRAWN)
+        held = (brake for brake in self.brakes if now < brake.until)
+        return [brake for brake in held if not (brake.automatic and brake.scope in gone)]
+
+    def scopes(self, state: BrakeState) -> list[BrakeScope]:
+        """Return those that are recorded in this state."""
+        return [record.scope for record in self.records if record.state is state]
 
     async def read(
         self, member: MemberClient, keyspace: Keyspace, *, recorded: bool = False
@@ -115,27 +124,45 @@ class AutomaticBrakes:
             return f"No brake applies in namespace {source.namespace}."
         if source.resource not in self.policy.automatic:
             return "The operator sets no brake, because the chart value brake.resources does not list them."
-        if record := braking.given_up(self.records, source.resource):
-            why = (
-                "A person has lifted"
-                if record.state is BrakeState.LIFTED
-                else "The flood went on under"
-            )
-            return f"{why} the brake on {record.scope}, so no other is set in this incident."
+        for scope in (s for s in self.scopes(BrakeState.LIFTED) if s.resource == source.resource):
+            return f"A person has lifted the brake on {scope}, so no other is set in this incident."
         return ""
 
-    async def with_user(self, scope: BrakeScope, seconds: float) -> BrakeScope | None:
-        """Add the user to a scope that needs one; None while that is not known.
+    async def _observed(self, scope: BrakeScope, seconds: float) -> Creators:
+        creators = self._creators.setdefault(scope, Creators(scope, self._deps.clock))
+        await creators.observe(self._deps.api, seconds)
+        return creators
 
-        It looks for at most so many seconds, and remembers what it has seen.
+    async def users(
+        self, scope: BrakeScope, seconds: float, has_stored: Callable[[], Awaitable[bool]]
+    ) -> tuple[str, ...]:
+        """Look for so many seconds at most, and return who may be creating the objects of a scope.
+
+        A user comes last who was seen while nobody `has_stored` any, or whose longer brake was withdrawn.
         """
-        if not scope.lacks_user:
-            return scope
-        if self._creators is None or self._creators.scope != scope:
-            self._creators = Creators(scope, self._deps.clock)
-        await self._creators.observe(self._deps.api, seconds)
-        user = self._creators.user
-        return replace(scope, user=user) if user else None
+        began = self._deps.clock.monotonic()
+        creators = await self._observed(BrakeScope(scope.resource), seconds)
+        if not await has_stored():
+            creators.note_nothing_stored(began)
+        wrong = (s for s in self.ruled_out if s.resource == scope.resource)
+        without = {each.user for each in wrong if each.namespace in ("", scope.namespace)}
+        last = {each.user for each in self.scopes(BrakeState.WITHDRAWN)}.union(creators.idle)
+        lists = (creators.candidates(scope.namespace, s) for s in (without | last, without))
+        return tuple(dict.fromkeys(chain(*lists)))
+
+    async def with_user(self, scope: BrakeScope, seconds: float) -> BrakeScope | None:
+        """Add the user who has nearly all requests to a scope that needs one; None while that is not known."""
+        user = (await self._observed(scope, seconds)).user if scope.lacks_user else scope.user
+        return None if scope.lacks_user and not user else replace(scope, user=user)
+
+    async def is_enforced(self, brake: Brake) -> bool:
+        """Whether every API server enforces a brake now."""
+        try:
+            async with asyncio.timeout(_CONFIRM_SECONDS), _api_servers(self._deps.api) as servers:
+                asked = (is_in_force(each, brake, self._deps.clock, 0) for each in servers)
+                return all(await asyncio.gather(*asked))
+        except (KubeError, TimeoutError):
+            return False
 
     async def check(self, scope: BrakeScope) -> None:
         """Raise KubeError if the API server would not admit such a brake."""
@@ -144,69 +171,76 @@ class AutomaticBrakes:
         brake = braking.automatic_brake(scope, api.server_now(), self.policy.seconds)
         await set_brake(api, brake, dry_run=True)
 
-    async def set(self, scope: BrakeScope, *, after_rescue: bool = False) -> str:
+    async def set(
+        self, scope: BrakeScope, *, after_rescue: bool = False, trial: bool = False
+    ) -> str:
         """Set a brake, record it and confirm it. Return the sentences that tell of it."""
         assert self.policy is not None
         api, clock = self._deps.api, self._deps.clock
-        brake = braking.automatic_brake(
-            scope, api.server_now(), self.policy.seconds, after_rescue=after_rescue
-        )
+        seconds = TRIAL_SECONDS if trial else self.policy.seconds
+        brake = braking.automatic_brake(scope, api.server_now(), seconds, after_rescue=after_rescue)
+        brake = replace(brake, reason=TRIAL_REASON) if trial else brake
         await (set_after_rescue(api, brake, clock) if after_rescue else set_brake(api, brake))
         mark_brake(scope, clock.now(), *self._ref.key)
         self.brakes.append(brake)
-        self._creators = None
         try:
             await self.store((*self.records, BrakeRecord.of(scope, BrakeState.IN_FORCE)))
         except KubeError as error:
             log.debug("cannot record a brake yet", extra={"error": str(error)})
         confirmed = await is_in_force(api, brake, clock, _CONFIRM_SECONDS)
         doubt = "" if confirmed else " The API server does not enforce it yet."
+        doubt += f" It ends after {seconds} seconds. {TRIAL_REASON}" if trial else ""
         message = f"EtcdBrake {brake.name} denies new {scope}.{doubt}"
         self._deps.events.post(
             self._ref, Severity.WARNING, "Braked", f"{message} Nothing is deleted."
         )
         return message
 
-    async def maintain(
-        self, share_of: Callable[[BrakeScope], Awaitable[float]], *, needed: bool, calm: list[str]
-    ) -> None:
-        """Record what has become of the brakes, renew those that are `needed`, and delete ended ones.
-
-        `share_of` tells how much of the quota the objects of a scope take.
-        """
-        if self.policy is None:
-            # Without the policy all brakes are void, and no person has lifted them.
-            await self.store(())
-            return
-        api, listed, before = self._deps.api, self.policy.automatic, self.records
-        review = braking.review(
-            before,
+    def review(self, *, needed: bool, calm: Collection[str] = ()) -> braking.Review:
+        """Compare the records with the automatic brakes that exist."""
+        assert self.policy is not None
+        return braking.review(
+            self.records,
             [brake for brake in self.brakes if brake.automatic],
-            api.server_now(),
+            self._deps.api.server_now(),
             seconds=self.policy.seconds,
-            listed=listed,
+            listed=self.policy.automatic,
             needed=needed,
             calm=calm,
         )
-        await self.store(review.records)
-        for record in review.records:
-            if record.state is BrakeState.LIFTED and record not in before:
-                message = (
-                    f"The brake on {record.scope} was lifted. It is not set again in this incident."
-                )
-                self._deps.events.post(self._ref, Severity.NORMAL, "BrakeLifted", message)
-        for brake in review.renew:
-            if await share_of(brake.scope) >= _LEAST_RENEWED_SHARE:
-                await self._renew(brake, self.policy.seconds)
-        # With an empty list, the operator has no right to delete.
-        for brake in review.delete if listed else ():
-            await lift_brake(api, brake.name)
-            self.brakes.remove(brake)
 
-    async def _renew(self, old: Brake, seconds: int) -> None:
-        api = self._deps.api
+    async def maintain(
+        self, share_of: Callable[[BrakeScope], Awaitable[float]], *, needed: bool, calm: list[str]
+    ) -> None:
+        """Do `tidy`, and renew the brakes that are `needed` and whose scope has a `share_of` the quota."""
+        for brake in await self.tidy(needed=needed, calm=calm):
+            if await share_of(brake.scope) >= _PROOF:
+                await self.renew(brake.scope)
+
+    async def tidy(self, *, needed: bool, calm: list[str]) -> list[Brake]:
+        """Record what has become of the brakes, and delete ended ones. Return those that may be renewed now."""
+        if self.policy is None:
+            # Without the policy all brakes are void, and no person has lifted them.
+            await self.store(())
+            return []
+        before, review = self.scopes(BrakeState.LIFTED), self.review(needed=needed, calm=calm)
+        await self.store(review.records)
+        self.ruled_out = [s for s in self.ruled_out if s in self.scopes(BrakeState.WITHDRAWN)]
+        for scope in (s for s in self.scopes(BrakeState.LIFTED) if s not in before):
+            message = f"The brake on {scope} was lifted. It is not set again in this incident."
+            self._deps.events.post(self._ref, Severity.NORMAL, "BrakeLifted", message)
+        # With an empty list, the operator has no right to delete.
+        for brake in review.delete if self.policy.automatic else ():
+            await lift_brake(self._deps.api, brake.name)
+            self.brakes.remove(brake)
+        return [brake for brake in review.renew if brake.reason != TRIAL_REASON]
+
+    async def renew(self, scope: BrakeScope) -> None:
+        """Replace the automatic brake of a scope with one that lasts longer."""
+        assert self.policy is not None
+        api, old = self._deps.api, next(b for b in self.brakes if b.automatic and b.scope == scope)
         new = braking.automatic_brake(
-            old.scope, api.server_now(), seconds, after_rescue=old.after_rescue
+            scope, api.server_now(), self.policy.seconds, after_rescue=old.after_rescue
         )
         await set_brake(api, new)
         self.brakes.remove(old)
@@ -215,11 +249,12 @@ class AutomaticBrakes:
         else:
             await lift_brake(api, new.name)  # a person has lifted the old one just now
 
-    async def withdraw(self, scope: BrakeScope) -> None:
-        """Give up a brake that does not slow the flood: it can only be refusing an innocent client."""
-        await self.store((*self.records, BrakeRecord.of(scope, BrakeState.WITHDRAWN)))
-        message = f"The brake on {scope} is withdrawn, because the flood goes on as before."
+    async def withdraw(self, scope: BrakeScope, why: str = "The flood goes on.") -> None:
+        """Give up a brake on a user, who may be innocent. `tidy` deletes it once the record can be stored."""
+        message = f"The brake on {scope} is withdrawn. {why}"
         self._deps.events.post(self._ref, Severity.WARNING, "BrakeWithdrawn", message)
+        with suppress(KubeError):
+            await self.store((*self.records, BrakeRecord.of(scope, BrakeState.WITHDRAWN)))
 
     async def store(self, records: tuple[BrakeRecord, ...]) -> None:
         """Keep these records, the last of each scope, and write them to the status if they differ."""

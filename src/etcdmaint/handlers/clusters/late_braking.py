@@ -1,19 +1,21 @@
 """Finds the brake with which the operator's rescue ends, if a listed resource has filled etcd.
 
 Under NOSPACE no growth can be counted, and no replica may lead. So any replica judges by the latest revisions,
-and by how much of the quota the resource takes.
+and by what is stored. It asks the same decision as the leader.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
+import math
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
 from etcdmaint.api.brake import BrakeScope
+from etcdmaint.api.protection import BrakeState
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import EtcdmaintError, KubeError
@@ -21,8 +23,8 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.protection import braking
-from etcdmaint.protection.flood import Source
+from etcdmaint.protection._brake_decision import Action, Observation, decide
+from etcdmaint.protection.flood import Flood, Source
 from etcdmaint.protection.flood_watch import fullest, read_changes
 from etcdmaint.protection.late_brake import (
     NOT_BRAKED,
@@ -84,7 +86,7 @@ class LateBraking:
             async with asyncio.timeout(_ANSWER_SECONDS):
                 await outage.brakes.read(cluster.client(member_id), keyspace)
             async with asyncio.timeout(_SEARCH_SECONDS):
-                return await self._find(outage, cluster, member_id, keyspace, quota)
+                return await self._find(outage, cluster, keyspace, sizes)
         except (EtcdmaintError, TimeoutError) as error:
             if outage.brakes.is_installed:
                 self._tell(
@@ -96,18 +98,13 @@ class LateBraking:
         self,
         outage: _Outage,
         cluster: ClusterClient,
-        member_id: int,
         keyspace: Keyspace,
-        quota: int,
+        sizes: Mapping[int, MemberSizes],
     ) -> LateBrake | None:
-        brakes, api = outage.brakes, self._deps.api
+        brakes, (member_id, in_use, quota) = outage.brakes, fullest(sizes)
         if not (brakes.policy and brakes.policy.automatic):
             return None
-        automatic = [brake for brake in brakes.brakes if brake.automatic]
-        review = braking.review(
-            brakes.records, automatic, api.server_now(), seconds=0, listed=(), needed=True
-        )
-        brakes.records = review.records
+        brakes.records = brakes.review(needed=True).records
         if outage.source is None:
             outage.source = latest_source(
                 (await read_changes(cluster.client(member_id)))[0], keyspace
@@ -119,16 +116,21 @@ class LateBraking:
         if any(each.after_rescue for each in brakes.in_force):
             raise _NoLateBrake("etcd has filled up under the brake of an earlier rescue")
         size = await read_flood_size(cluster, member_id, keyspace, source.scope)
-        if size.bytes < braking.LEAST_SHARE * quota:
-            raise _NoLateBrake(f"{source.scope} take less than a tenth of the quota")
         await outage.sampler.read(cluster, keyspace)
-        if outage.sampler.live.size.most < braking.BRAKE_FROM * quota:
-            raise _NoLateBrake("history has filled etcd, and not live data")
-        scope = braking.without_common_manager(source.scope)
-        if outage.scope is None and (source.even or not scope.lacks_user):
-            outage.scope = await brakes.with_user(scope, _FIND_USER_SECONDS)
-        if outage.scope is None:
-            raise _NoLateBrake(f"no single user is seen creating {source.resource}")
+        live = outage.sampler.live.size.within(in_use)
+        flood = Flood(source, math.inf, live.most, quota, size.bytes)
+        seen = Observation(quota, live, flood=flood, is_growing=True, is_full=True)
+        decision = decide(seen)
+        if decision.action is Action.FIND_USER and decision.scope:
+            # This guess cannot be tried first, so it needs nearly all requests, and objects of like size.
+            if outage.scope is None and source.even:
+                outage.scope = await brakes.with_user(decision.scope, _FIND_USER_SECONDS)
+            doubted = *brakes.scopes(BrakeState.WITHDRAWN), *brakes.scopes(BrakeState.IN_FORCE)
+            users = {outage.scope.user} - {each.user for each in doubted} if outage.scope else ()
+            decision = decide(replace(seen, users=tuple(users)))
+        if decision.action is not Action.SET or decision.scope is None:
+            raise _NoLateBrake(decision.reason)
+        outage.scope = decision.scope
         await brakes.check(outage.scope)
         metrics = await cluster.metrics(member_id, timeout=_ANSWER_SECONDS)
         limit = disarm_limit(size, metrics, quota, self._deps.clock.now().timestamp())

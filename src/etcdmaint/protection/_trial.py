@@ -1,0 +1,69 @@
+"""Tests a brake on a user, because stored objects do not name their user. Pure.
+
+The first brake is short, and ends by itself. A flood can also stop by chance, so the user counts as its writer
+only if it stops under that brake and comes back after it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Final
+
+from etcdmaint.protection.flood import Flood
+
+TRIAL_SECONDS: Final = 20
+TRIAL_REASON: Final = "etcdmaint tests whether this user fills etcd."
+_WINDOW: Final = TRIAL_SECONDS / 2
+
+
+class Result(Enum):
+    """What the flood has done since a brake was set."""
+
+    RUNNING = auto()
+    WENT_ON = auto()
+    STOPPED = auto()
+    CAME_BACK = auto()
+
+
+def _window(flood: Flood) -> float:
+    """Return the seconds within which this flood shows, if it goes on."""
+    return max(_WINDOW, 2 * flood.largest / flood.rate)
+
+
+def can_try(flood: Flood) -> bool:
+    """Whether a wrong guess would show within a trial."""
+    return _window(flood) <= _WINDOW
+
+
+@dataclass(slots=True)
+class Trial:
+    """Follows the bytes that a scope has gained. They were `gained` at the monotonic time `at`."""
+
+    flood: Flood
+    at: float
+    gained: float
+    is_first: bool = False
+    """Whether nothing has spoken for this user yet."""
+    result: Result = Result.RUNNING
+    _braked: bool = True
+    _enforced: bool = False
+
+    def has_grown(self, now: float, gained: float) -> bool:
+        """Whether a third of the flood has been stored meanwhile, or after a brake as much in any time."""
+        seconds = max(_window(self.flood), now - self.at if self._braked else 0)
+        return gained - self.gained >= self.flood.rate * seconds / 3
+
+    def look(self, now: float, gained: float, *, braked: bool, enforced: bool) -> None:
+        """Take in a look. Growth counts against a brake only between two looks at which it was `enforced`."""
+        self._braked = braked
+        if self.has_grown(now, gained):
+            if braked:
+                self.result = Result.WENT_ON if enforced and self._enforced else Result.RUNNING
+            elif self.result is Result.STOPPED:
+                self.result = Result.CAME_BACK
+        elif braked and now - self.at >= _window(self.flood):
+            self.result = Result.STOPPED
+        else:
+            return
+        self.at, self.gained, self._enforced = now, gained, enforced
