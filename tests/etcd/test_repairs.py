@@ -17,7 +17,7 @@ from etcdmaint.compression.gateway_policy import GatewayRecord, markers_prefix, 
 from etcdmaint.health import configuration, versions
 from tests.controlplane import build
 from tests.controlplane.certificates import CertificateAuthority
-from tests.controlplane.gateway import GatewayError
+from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.processes import wait_until
 from tests.controlplane.stalling import hold_snapshot
 from tests.controlplane.tls import ClusterTls
@@ -43,9 +43,9 @@ def at(*members):
     return ["--endpoints=" + ",".join(each.client_url for each in members)]
 
 
-def fill(scene, key=lambda _: b"/mill/state"):
+def fill(scene, key=lambda _: b"/mill/state", size=30_000):
     with pytest.raises(GatewayError, match="space exceeded"):
-        all(scene.first.gateway.put(key(n), b"x" * 30_000) for n in count())
+        all(scene.first.gateway.put(key(n), b"x" * size) for n in count())
 
 
 def save(scene, path, member=None):
@@ -107,6 +107,10 @@ def test_a_member_with_a_damaged_log_is_replaced(start):
 def test_the_only_member_is_restored_from_its_database_or_an_intact_backup(start, tmp_path):
     scene = start()
     intact, cut = save(scene, tmp_path / "intact"), tmp_path / "cut"
+    scene.first.stop()
+    assert scene.diagnose(*SOON) == "UNKNOWN"
+    scene.step("If a member does not start, give its data directory")
+    scene.first.start()
     damage_log(scene, scene.first)
     scene.step("Keep a copy of this directory")
     kept = shutil.copy(scene.first.db_file, tmp_path / "kept")
@@ -367,7 +371,8 @@ def test_a_leak_is_stopped_and_its_keys_are_deleted(start, monkeypatch):
 
 def test_a_quota_that_a_file_does_not_tell_is_doubled(start, tmp_path):
     scene = start(quota=4, arguments=EACH_WRITE)
-    fill(scene, lambda n: b"/mill/orders/%d" % n)
+    # Large values would leave so many free pages that a rescue is enough.
+    fill(scene, lambda n: b"/mill/orders/%d" % n, 3000)
     scene.diagnose(at=[f"--file={save(scene, tmp_path / 'db')}"])
     scene.step("double their --quota-backend-bytes")
     scene.restart(scene.first, f"--quota-backend-bytes={8 * MIB}")
@@ -385,6 +390,18 @@ def test_an_etcd_that_was_never_compacted_is_compacted(start, monkeypatch):
     scene.follow()
     scene.assert_works()
     assert "never been compacted" not in scene.text
+
+
+def test_a_busy_writer_is_looked_at(start, monkeypatch):
+    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 2.0)
+    scene = start(quota=2048)
+    puts = [{"request_put": {"key": text(b"/mill/%d" % n)}} for n in range(100)]
+    scene.write(lambda gateway, _: gateway.post("/v3/kv/txn", {"success": puts}), 5)
+    scene.diagnose()
+    scene.findings = [each for each in scene.findings if "by one writer" in each["summary"]]
+    scene.step("See who writes what")
+    scene.load.close()
+    scene.assert_works()
 
 
 def test_a_large_value_is_made_smaller(start):

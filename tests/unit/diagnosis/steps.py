@@ -49,13 +49,13 @@ HISTORY = Followed("test_history_is_blamed_on_its_bytes_and_not_on_the_latest_wr
 STOPPED = Followed("test_endpoints_of_two_clusters_and_of_none")
 FRAMES = Followed("test_compressed_values_without_a_gateway_are_written_back")
 
-LOOK = "It asks a person to look at a log, a host or a file, and names no change."
+LOOK = "It asks a person to look at a log, a host, a network or a file, and names no change."
 CLIENT = (
     "It asks for a change to the code or the settings of a client, and cannot name that change."
 )
 WARNING = "It says what not to do, so there is nothing to carry out."
 AGAIN = "It asks for the same command again, with which every scene ends."
-NETWORK = "It needs a route, a name or a link that fails, and loopback has none."
+NETWORK = "It needs members that are far apart."
 MACHINE = "It needs a disk, a CPU or a clock that a test could exchange."
 MOMENT = (
     "It is printed only if a call meets an election or a transfer in progress, and asks to wait."
@@ -83,7 +83,7 @@ STEPS = {
     "conclusions._uncompacted": [
         Followed("test_an_etcd_that_was_never_compacted_is_compacted", "See who should")
     ],
-    "conclusions._busy": [leak("etcdmaint top")],
+    "conclusions._busy": [Followed("test_a_busy_writer_is_looked_at", "etcdmaint top")],
     "file_findings._KEEP": [only_member("Keep a copy")],
     "file_findings._COMPARE": [majority("each member's directory")],
     "file_findings._RESTORE": [only_member("--skip-hash-check")],
@@ -113,8 +113,8 @@ STEPS = {
     "members.damaged": [
         DIFFERENT, DIFFERENT, corrupt("add it again empty"), corrupt("one hash"), only_member("another backup"),
     ],
-    "members.not_connected": [anew("only the endpoints of one"), STOPPED, only_member()],
-    "members.silent": [EXPIRED, NETWORK, down("If it stays down"), NETWORK, waiting("Wait for it")],
+    "members.not_connected": [anew("only the endpoints of one"), STOPPED, only_member("does not start")],
+    "members.silent": [EXPIRED, LOOK, down("If it stays down"), LOOK, waiting("Wait for it")],
     "members._advice": [removed("Start it with"), EXPIRED, UNSTARTED],
     "overload._finding": ["See TABLES."],
     "space._IS_IT_A_BURST": [AGAIN],
@@ -149,9 +149,10 @@ STEPS = {
 
 # Steps that are looked up by a check, a load, a part of the file, or the reason of a refusal.
 TABLES = {
-    LOOK: "NotResponding ConnectionClosed TLSFailed Unknown users",
+    LOOK: "Leader NoRoute NameNotResolved ConnectTimeout NotResponding "
+    "ConnectionClosed TLSFailed Unknown users",
     CLIENT: "WatchLag WATCHES CONNECTIONS READS EVENTS LOGINS LEASES DELETIONS REQUESTS RAFT_LOG",
-    NETWORK: "Leader PeerLatency NoRoute NameNotResolved ConnectTimeout",
+    NETWORK: "PeerLatency",
     MACHINE: "RaftLag WalFsync BackendCommit Proposals LeaderChanges CertificateNotYetValid",
     MOMENT: "NoLeader LeaderDisagreement TermDisagreement LeaderUnknown RaftSnapshotInProgress",
     "It is the step of MemberUnreachable, which is followed.": "RPCTimeout ConnectionLost",
