@@ -31,6 +31,9 @@ COUNTED: Final = 300_000
 _FOLDERS: Final = 50
 _NO_END: Final = b"\0"
 _LETTERS: Final = b"0123456789abcdefghijklmnopqrstuvwxyz"
+_TEXT: Final = range(ord(" "), ord("~") + 1)
+# After so many guesses with nothing behind them, the names are not spelt as expected.
+_MISSES: Final = 2
 _DECIMAL, _HEX = re.compile(rb"\d+\b"), re.compile(rb"[\da-f]{4,}\b")
 _END_OF_WORD: Final = re.compile(rb"[-.:/]|0{4,}")
 
@@ -57,16 +60,23 @@ class Part:
     def middle(self) -> bytes:
         """Guess a key that halves what was not read."""
         last = self.read[-1].key
+        lowest, shared = (len(common_prefix(last, key)) for key in (self.end, self.read[0].key))
+        if self.misses >= _MISSES and shared - lowest > 1:
+            # All names may begin alike for long.
+            guess = prefix_end(last[: (lowest + shared) // 2 + 1])
+            if last < guess and (guess < self.end or self.end == _NO_END):
+                return guess
         chance = random.Random(last)  # noqa: S311  # the same guess each time
-        for at in range(len(common_prefix(last, self.end)), len(last)):
+        for at in range(lowest, len(last)):
             base = 10 if _DECIMAL.match(last, at) else 16 if _HEX.match(last, at) else None
             letters = _LETTERS.upper() if last[at : at + 4].isupper() else _LETTERS
+            letters = letters if last[at] in _TEXT else bytes(range(256))
             # Sizes may change at round numbers, so parts should not all begin there.
             rest = last[at + 1 :] if base == 10 else b""
             rest = re.sub(rb"\d", lambda _: b"%d" % chance.randrange(10), rest)
             names = (last[:at] + bytes([each]) + rest for each in letters[:base])
             if later := [n for n in names if last < n and (n < self.end or self.end == _NO_END)]:
-                if self.misses % 2 and (word := _END_OF_WORD.search(last, at)):
+                if self.misses % 2 and (word := _END_OF_WORD.search(last, at, shared)):
                     # Nothing was behind the last guess: perhaps all names have this word.
                     return prefix_end(last[: word.end()])
                 return median_low(later)
@@ -204,6 +214,7 @@ async def _ranges(client: MemberClient, keyspace: Keyspace) -> AsyncIterator[Spa
                 elif start == key:
                     start = stem(key)
             inside = [root for root in roots if root > key and root.startswith(start)]
+            inside += [prefix] if prefix != _NO_END and prefix.startswith(start) else []
             start, position = max(start, position), min(inside, default=prefix_end(start))
             yield start, position
             if position == _NO_END:

@@ -106,6 +106,27 @@ async def test_large_values_are_found_behind_small_ones_however_they_are_named(n
     )
 
 
+NAMES = {
+    "binary counters": lambda n: n.to_bytes(8),
+    "nanoseconds": lambda n: b"%d" % (1766779331 * 10**9 + n * 10**7),
+    "Cyrillic": lambda n: "".join(chr(0x430 + int(digit)) for digit in f"{n * 7919:08d}").encode(),
+    "a long stem": lambda n: b"nightlyintegrationtestresultsforpaymentservice%x" % (n * 7919),
+}
+
+
+@pytest.mark.parametrize("kind", NAMES)
+async def test_the_range_holds_where_names_are_not_spelt_as_expected(kind):
+    keys = sorted(b"/log/" + NAMES[kind](n) for n in range(3000))
+    store = Ranges([(key, 100 if n < 900 else 16_000) for n, key in enumerate(keys)])
+    least, _, most = (await sample_live(store, Keyspace())).size
+    assert least <= packed(store) <= most < 2 * packed(store)
+
+
+async def test_a_key_that_names_the_root_makes_no_resource_count_twice():
+    store = Ranges([(b"/registry/", 100), (b"/registry/pods/a/b", 100)])
+    assert (await sample_live(store, Keyspace())).count == 2
+
+
 async def test_a_prefix_is_not_judged_by_the_small_objects_that_sort_first():
     small = [(REPORTS + b"scanner/app-%d" % n, 100) for n in range(40)]
     large = [(REPORTS + b"scanner/scan-%04d" % n, 16_000) for n in range(400)]
