@@ -60,11 +60,12 @@ def compaction(facts: Facts) -> Step:
     at = f" That is for {format_size(round(rate))} of history a second{mean}." if rate else ""
     at += " Clients that are further behind must list again."
     # The present setting is never certain: a full or idle etcd skips compactions, and a mean outlives a change.
-    lead = "Keep history short. Unless they have this or less already,"
+    guard = "have this or less already (0 means never),"
+    lead = f"Keep history short. Unless they {guard}"
     if facts.kubernetes:
         return Step(f"{lead} start the API servers with --etcd-compaction-interval={interval}.{at}")
     if facts.live is None:
-        lead = "Unless kube-apiserver compacts this etcd,"
+        lead = f"Unless kube-apiserver compacts this etcd, or the members {guard}"
     return Step(
         f"{lead} restart the members one at a time with --auto-compaction-mode=periodic and "
         f"--auto-compaction-retention={interval}.{at}"

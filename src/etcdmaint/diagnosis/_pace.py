@@ -45,7 +45,8 @@ class Watch(Activity):
         """Count these changes."""
         super().add(entries := list(entries))
         for entry in (each for each in entries if each.version < 2):
-            folder = tuple(entry.key.split(b"/")[:-1][:3])
+            depth = 2 if entry.key.startswith(self.keyspace.root) else 1  # Deeper ones may be IDs.
+            folder = tuple(entry.key.lstrip(b"/").split(b"/")[:-1][:depth])
             (self._created if entry.version else self._deleted)[folder] += 1
             self._sizes[folder] += entry.version * (len(entry.key) + len(entry.value))
             self._leased[folder] += bool(entry.lease)
@@ -141,10 +142,10 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     # Without writes of keys, no compaction gives the growth back.
     live_rate = written
     if size:
-        grown = now.grown
+        grown, factor = float(now.grown), now.scale * pages / size
         if isinstance(now, Watch):
-            grown = now.lasting(leased=written * HOUR > room)
-        live_rate = now.scale * max(grown, 0) * pages / size
+            grown = now.lasting(leased=factor * now.lasting(leased=True) * HOUR > room)
+        live_rate = factor * max(grown, 0)
     rate = max(round(written - live_rate, 3), 0)
     enough = now.counted >= _ENOUGH_WRITES or max(size, written * now.seconds) >= _ENOUGH_BYTES
     if not enough and written * HOUR < room:
@@ -163,11 +164,14 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     put, start = signs.before.put_bytes or 0, signs.before.process_start
     uptime = max(signs.at - start, 1) if start else math.inf
     # The mean of a member that has just started is not its usual load.
-    known = put > 0 and (kept.regular or uptime > _USUAL_HISTORY)
-    burst = known and held < _USUAL_HISTORY and now.scale * size > 3 * put / uptime
+    known = put > 0 and start and (kept.regular or uptime > _USUAL_HISTORY)
+    surge = now.scale * size * uptime / put if known else 1.0
+    lasting, hourly = held > _USUAL_HISTORY, uptime > 0.9 * HOUR * (signs.before.compactions or 0)
+    if kept.regular and lasting and hourly:  # What is kept for hours was written at the usual rate.
+        kept = replace(kept, most=max(kept.most, held * surge))
     if not (report.history and report.history.compacted_revision):
         put = min(put, signs.old)
-    return Pace(room, live_rate, rate, history, kept, put / uptime, burst)
+    return Pace(room, live_rate, rate, history, kept, put / uptime, surge > 3 and not lasting)
 
 
 def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float) -> Kept:
@@ -181,16 +185,17 @@ def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float)
     # A compactor's interval is longer than writes have waited for it. etcd's own skips rounds without writes.
     waited = idle if signs.kubernetes else min(idle, held)
     # History at most doubles until the next compaction, unless the writes have just begun.
-    least, most = 2 * waited, 2 * max(idle, held, 0 if unused else USUAL_INTERVAL)
+    most = 2 * max(idle, held, 0 if unused else USUAL_INTERVAL)
+    least, elected = waited + min(waited, HOUR), history and history.key_version
     if never := not last and history and not history.compacted_revision:
-        # The first round drops nothing. Until it has come, as long again passes before any history is dropped.
-        least = idle if history and history.key_version else idle + max(idle, held)
+        # The first round drops nothing, and the second follows after as long again, or after an hour.
+        least = idle if elected else max(idle, held) + min(idle, HOUR)
         seen = "nothing has compacted it yet"
     # A retention of hours also passes before the first compaction after a start.
     if waited > _STALLED_SECONDS and (last or signs.kubernetes):
         return Kept(math.inf, math.inf, seen)
     if never or last:
-        due = signs.kubernetes and since and idle < 3 * USUAL_INTERVAL
+        due = signs.kubernetes and since and idle < (3 if elected else 1.5) * USUAL_INTERVAL
         most = _USUAL_HISTORY if due else math.inf
     return Kept(min(least, most), most, seen)
 
@@ -213,6 +218,8 @@ def _regular(report: ClusterSummary, signs: Signs, held: float, unused: float) -
     elif unused and idle + unused < 2 * left:
         # The file has been through a whole round at this rate.
         longest = min(longest, max(idle + unused, left))
+    if not elected and left > HOUR and idle < _STALLED_SECONDS:
+        longest = min(longest, HOUR)  # etcd waits for one retention, and then compacts hourly.
     # The mean is only a bound: an idle etcd skips rounds, and an API server may have got a shorter interval.
     shortest = min(longest, max(left, idle if elected else min(idle, held)))
     least = max(left, shortest if elected else 0) + shortest
@@ -221,7 +228,10 @@ def _regular(report: ClusterSummary, signs: Signs, held: float, unused: float) -
         if 2 * shortest > longest
         else "was compacted every {} on average"
     )
-    return Kept(least, max(left, longest) + longest, f"it {how.format(_about(longest))}", True)
+    # In revision mode a round leaves next to nothing, and the file holds just one interval.
+    single = not elected and 4 * abs(left) < longest > 4 * abs(idle + unused - longest)
+    most = max(left, 0 if single and unused else longest) + longest
+    return Kept(least, most, f"it {how.format(_about(longest))}", True)
 
 
 def _about(seconds: float) -> str:

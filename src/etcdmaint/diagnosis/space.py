@@ -44,7 +44,7 @@ _NEVER_PURGED = (
     "customresourcedefinitions.apiextensions.k8s.io",
     "apiservices.apiregistration.k8s.io",
 )
-_IS_IT_A_BURST = Step("This may be a short burst. First run `diagnose` again in some minutes.")
+_IS_IT_A_BURST = Step("This may be a short burst. Run `diagnose` again to see whether it lasts.")
 _PROBE = Step(
     "If members restart by themselves, a liveness probe on /health may kill them: it fails under NOSPACE. "
     "Change the probe to /health?exclude=NOSPACE&serializable=true."
@@ -125,9 +125,10 @@ def full(facts: Facts) -> Iterator[Finding]:
         return
     cause, evidence, steps = _explain(facts, member, parts)
     if pace and seen and not (armed or soon) and pace.full_in(0) > FAR_SECONDS:
-        # The administrator knows the setting that could not be seen. History peaks at a little over twice that.
-        fits = rough_duration(max((pace.room + pace.history) // pace.history_rate // 2.5, 1))
-        text = f"Skip the other steps if your retention or compaction interval is {fits} or less."
+        # The administrator knows the setting. History peaks at twice that, or for etcd's own at an hour more.
+        holds = (pace.room + pace.history) // pace.history_rate
+        fits = rough_duration(max(holds // 2.5, 1 if facts.kubernetes else holds - 1.5 * HOUR, 1))
+        text = f"Skip the other steps if your retention or interval is {fits} or less, and not 0."
         steps.insert(0, Step(text))
     much_history = 4 * parts[OLD] > (member.db_size or 0)
     steady = pace and pace.kept.regular and pace.history_rate and left == math.inf
@@ -201,8 +202,9 @@ def _explain(
     if not armed and left < math.inf and facts.growing and member.usage <= NEARLY_FULL:
         rate = format_size(round(facts.bytes_per_second))
         leak = facts.pace.full_in(0) if facts.pace else math.inf  # No compaction helps against it.
-        steps = [] if left < HISTORY_SECONDS or leak < HOUR else [_IS_IT_A_BURST]
-        if leak < FAR_SECONDS or not steps:
+        doubt = left >= HISTORY_SECONDS or (facts.pace and facts.pace.burst)
+        steps = [_IS_IT_A_BURST] if doubt and leak >= HOUR else []
+        if leak < FAR_SECONDS or left < HISTORY_SECONDS:
             steps += [_stop(facts.growing, armed=False), *brake_now(facts, facts.growing[0])]
         return f"{rate} are written a second ({told}).", facts.growing, steps
     if armed and most == LIVE and not (quota or facts.file):

@@ -89,7 +89,7 @@ def test_an_etcd_that_does_not_tell_when_it_was_compacted_is_not_taken_for_uncom
 def test_a_young_etcd_gets_no_deadline_and_is_told_which_retention_is_enough():
     found, full_in, _ = seen(5, 200, uptime=40)
     assert (found.state, full_in) == (State.AT_RISK, None)
-    assert found.findings[0].steps[0].text.endswith("compaction interval is 2m3s or less.")
+    assert found.findings[0].steps[0].text.endswith("interval is 2m3s or less, and not 0.")
 
 
 def test_a_long_retention_may_not_have_had_its_first_round():
@@ -209,6 +209,48 @@ def test_new_keys_alone_leave_no_history():
         assert pace.live_rate > 0 == pace.history_rate
 
 
+def watched(entries):
+    """Return the pace of these writes, in five seconds, with 1 GiB of room."""
+    report = ClusterSummary(
+        cluster_id=1, members=(member(size=1024, in_use=1024),), alarms=(), lock=None, lock_error=None,
+        read_error=None, history=None, compacted_at=None, compaction="",
+    )  # fmt: skip
+    now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
+    now.add(
+        KeyValue(key, bytes(size), version, n, n, lease)
+        for n, (key, size, version, lease) in enumerate(entries, 1)
+    )
+    clock.seconds = 5.0
+    return pace_of(report, now, Signs())
+
+
+@pytest.mark.parametrize("key", [b"/jobs/%d/result", b"/app/jobs/%d/result", b"app/jobs/%d/result"])
+def test_a_leak_with_a_folder_for_each_key_is_live_data(key):
+    pace = watched((key % n, 10_000, 1, 0) for n in range(250))
+    assert pace.live_rate > 0 == pace.history_rate
+
+
+def test_folders_that_replace_each_other_are_no_leak():
+    new = [(b"/m/1201/%d" % n, 10_000, 1, 0) for n in range(250)]
+    assert watched(new + [(b"/m/1151/%d" % n, 0, 0, 0) for n in range(250)]).live_rate == 0
+
+
+@pytest.mark.parametrize(("size", "fills"), [(800, False), (20_000, True)])
+def test_events_count_only_if_they_alone_fill_etcd_before_they_expire(size, fills):
+    churn = [(b"/registry/pods/a/b", 10_000, 2, 0)] * 450
+    events = [(b"/registry/events/a/%d" % n, size, 1, 7) for n in range(250)]
+    assert (watched(churn + events).live_rate > 0) is fills
+
+
+def test_an_api_server_that_has_held_no_round_is_not_expected_to_compact():
+    assert seen(1.2, 1056, uptime=880, kubernetes=True, rounds=0)[0].state is State.AT_RISK
+    assert seen(1.2, 600, uptime=500, kubernetes=True, rounds=1)[0].state is State.WORKS
+
+
+def test_a_shorter_retention_is_kept_also_where_the_keys_were_not_counted():
+    assert "this or less already" in _cures.compaction(Facts(members=(member(),))).text
+
+
 def test_a_long_retention_that_fits_is_kept():
     found, _, advice = seen(1200 / DAY, 1200, every=3600, ago=1800, uptime=9 * DAY)
     assert "The present writes do not fill it" in found.findings[0].summary
@@ -219,7 +261,7 @@ def test_a_long_retention_that_fits_is_kept():
 @pytest.mark.parametrize("kubernetes", [False, True])
 def test_a_shorter_setting_is_kept_where_a_full_etcd_has_stopped_compacting(kubernetes):
     _, _, advice = seen(0.1, 1540, every=30, ago=4200, kubernetes=kubernetes, alarms=FULL)
-    assert re.search(r"Unless they have this or less already, [^.]*=5m\.", advice)
+    assert re.search(r"Unless they have this or less already \(0 means never\), [^.]*=5m\.", advice)
     assert ("change the variable" in advice) is not kubernetes
 
 

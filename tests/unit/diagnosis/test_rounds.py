@@ -5,6 +5,7 @@ the same shapes with shorter ones.
 """
 
 import math
+import re
 from itertools import accumulate
 
 import pytest
@@ -113,5 +114,44 @@ def test_a_burst_gets_quota_protection_and_no_setting_that_outlasts_it(shape):
         found, _, advice = seen(**moment)
         assert "far more than usual" in found.findings[0].summary
         assert "Turn on quota protection" in advice
+        if "nearly full" not in found.findings[0].summary:
+            assert advice.index("may be a short burst") < advice.index("Stop ")
         assert "--etcd-compaction-interval" not in advice
         assert ("retention=5m. " in advice) is not moment["kubernetes"]
+
+
+def rounds(rate, keep, first, every, seconds):
+    """Like `life`, for a compactor that begins at `first`, and `every` so often leaves `keep` seconds."""
+    written = [0, *accumulate(10 * rate(now) for now in range(0, seconds, 10))]
+    dropped = count = last = file = 0
+    for now in range(10, seconds, 10):
+        if now >= first and not (now - first) % every:
+            dropped, count, last = written[(now - keep) // 10], count + 1, now
+        if (old := written[now // 10] - dropped) >= ROOM:
+            return
+        file = max(file, old)
+        yield {
+            "rate": rate(now), "old": round(old), "free": int(file - old) + 1, "uptime": now, "count": count,
+            "every": count and now / count, "ago": now - last, "put": written[now // 10],
+        }  # fmt: skip
+
+
+def test_a_retention_of_hours_that_fits_gets_no_deadline_and_loses_no_history():
+    for moment in looks(list(rounds(always(0.034), 8 * HOUR, 8 * HOUR, HOUR, 16 * HOUR))):
+        _, full_in, advice = seen(**moment)
+        assert full_in is None, moment
+        if moment["count"]:
+            assert "Drop all history" not in advice, moment
+        elif advice:
+            assert int(re.match(r"Skip the other steps .* is (\d+)h", advice)[1]) >= 8, moment
+
+
+def test_a_retention_of_hours_is_at_risk_when_the_load_has_risen():
+    moments = list(rounds(then(0.01, 0.12, 100 * HOUR), 8 * HOUR, 8 * HOUR, HOUR, 110 * HOUR))
+    assert moments[-1]["uptime"] < 104 * HOUR
+    assert {seen(**each)[0].state for each in looks(moments)} == {State.AT_RISK}
+
+
+def test_a_compactor_that_leaves_next_to_nothing_is_no_risk():
+    for moment in looks(list(rounds(always(3.5), 10, 5 * MINUTE, 5 * MINUTE, 2 * HOUR))[70:]):
+        assert seen(**moment)[0].state is State.WORKS, moment
