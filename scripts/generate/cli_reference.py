@@ -120,7 +120,8 @@ def page() -> str:
     flags = "".join(_row(flag) for flag in CONNECTION_OPTIONS if not flag.hidden)
     found = dict(_commands(etcdmaint, ""))
     shared = _shared_rows(found.values())
-    commands = "".join(_command(path, command, shared) for path, command in found.items())
+    first_in: dict[str, str] = {}
+    commands = "".join(_command(*each, shared, first_in) for each in found.items())
     return (
         f"{_HEAD}{codes}\n{_CONNECTION}{_COLUMNS}{flags}\n{_SHARED}{_COLUMNS}{''.join(shared)}\n"
         f"{commands}{_COMPLETION}{_JSON}"
@@ -157,7 +158,10 @@ def _commands(command: click.Command, path: str) -> Iterator[tuple[str, click.Co
             yield from _commands(child, path)
 
 
-def _command(path: str, command: click.Command, shared: Collection[str]) -> str:
+def _command(
+    path: str, command: click.Command, shared: Collection[str], first_in: dict[str, str]
+) -> str:
+    """`first_in` has the command under which each row that is not `shared` was first listed."""
     options = _own_options(command)
     arguments = [each for each in command.params if isinstance(each, click.Argument)]
     words = " ".join(each.make_metavar(click.Context(command)) for each in arguments)
@@ -168,8 +172,14 @@ def _command(path: str, command: click.Command, shared: Collection[str]) -> str:
         text.append(f"```sh\n{''.join(lines)}```\n")
     if command.epilog:
         text.append(_codes(command.epilog))
-    if own := [row for row in map(_row, options) if row not in shared]:
-        text.append(_COLUMNS + "".join(own))
+    by_command: dict[str, list[click.Option]] = {}
+    for each in (each for each in options if _row(each) not in shared):
+        by_command.setdefault(first_in.setdefault(_row(each), path), []).append(each)
+    if own := by_command.pop(path, None):
+        text.append(_COLUMNS + "".join(map(_row, own)))
+    for first, same in by_command.items():
+        names = ", ".join(f"`{each.opts[-1]}`" for each in same)
+        text.append(f"As in [`{first}`](#{first.replace(' ', '-')}): {names}.\n")
     also = [f"`{each.opts[-1]}`" for each in options if _row(each) in shared]
     also[:1] = [f"[{name}](#flags-of-several-commands)" for name in also[:1]]
     if CONNECTION_OPTIONS[1] in command.params:

@@ -29,9 +29,8 @@ def test_the_page_has_every_flag_and_every_exit_code() -> None:
 def test_the_section_of_each_command_names_all_its_flags() -> None:
     script = runpy.run_path(str(ROOT / "scripts" / "generate" / "cli_reference.py"))
     page = script["PAGE"].read_text(encoding="utf-8")
-    shared = page.partition("\n## Flags of several commands\n")[2].partition("\n## ")[0]
     for path, command in script["_commands"](script["etcdmaint"], ""):
         section = page.partition(f"\n## {path}\n")[2].partition("\n## ")[0]
         for option in script["_own_options"](command):
             assert f"`{option.opts[-1]}`" in section, (path, option.name)
-            assert script["_row"](option) in section + shared, (path, option.name)
+            assert script["_row"](option) in page, (path, option.name)
