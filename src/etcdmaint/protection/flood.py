@@ -98,7 +98,7 @@ class Flood:
             remedy = f"Stop the writer, or run `{source.scope.command}`."
         return (
             f"New {source} are filling etcd, by {format_size(round(60 * self.rate))} a minute. "
-            f"Live data takes about {100 * self.live // self.quota} % of the quota at most, and reaches it "
+            f"Live data takes about {100 * self.live // self.quota} % of the quota at most. It fills the quota "
             f"within {rough_duration(max(1, self.seconds_left))} at this pace. Compaction does not help. "
             f"{remedy}"
         )

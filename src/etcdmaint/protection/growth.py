@@ -59,11 +59,12 @@ class Growth:
     """The recent past of one cluster, as its fullest member reports it.
 
     `rate` is in bytes a second, and `written` is its sum since the first sample. The caller sets
-    `compaction_seconds`. `scattered` are the free bytes that the writes cannot use.
+    `compaction_seconds`, and the `new_share` of the writes that stays live. `scattered` are the free bytes
+    that the writes cannot use.
     """
 
     def __init__(self) -> None:
-        self.rate = self.written = self.compaction_seconds = 0.0
+        self.rate = self.written = self.compaction_seconds = self.new_share = 0.0
         self._samples: list[GrowthSample] = []
         self._last: MemberStatus | None = None
         self._at = self._revision_rate = 0.0
@@ -241,13 +242,15 @@ class Growth:
             return False
         gone = self._written_at(compacted)
         for_history = self._quota - self._used + self.written - gone
+        # New objects that lie between the history are copied when it goes. So waiting for it costs more room.
+        copied = min(self.new_share, 1 - self.new_share)
         if retention.keep + 2 * self.lead <= seconds_that_fit(
-            HEADROOM_LIMIT * for_history, self.rate
+            HEADROOM_LIMIT * for_history, (1 + 2 * copied) * self.rate
         ):
             return False
-        peak = self._after(1)
+        peak = self._after(1) + copied * (self.written - gone)
         if cut is not None:
-            peak = max(peak, self._after(2) - (cut.written - gone))
+            peak = max(peak, self._after(2) - (1 - self.new_share) * (cut.written - gone))
         return peak > HEADROOM_LIMIT * self._quota
 
     def _cut(

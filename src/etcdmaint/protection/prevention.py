@@ -11,7 +11,6 @@ import contextlib
 import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from functools import partial
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
@@ -34,7 +33,7 @@ from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.early_compaction import EarlyCompactor
 from etcdmaint.protection.flood_watch import read_changes
 from etcdmaint.protection.growth import Growth, Retention
-from etcdmaint.protection.late_brake import latest_source
+from etcdmaint.protection.late_brake import _new_share
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.quantities import format_size, rough_duration
 from etcdmaint.target import Target
@@ -44,6 +43,9 @@ _URGENT_WITHIN = 300.0
 _LONGEST_PAUSE = 2.0  # between two samples while a compaction runs
 _ANNOUNCED_AHEAD = 5.0  # a winner of the election sends its compaction within this time
 _LONGEST_UNSEEN_SNAPSHOT = 600.0
+_SHARE_KEEPS = 15.0
+# With this share of new objects among the writes, a compaction copies more than twice what it frees.
+_MOSTLY_NEW = 2 / 3
 # The share of the quota that must stay in use after a compaction to show that something holds the pages.
 _HELD_SHARE = 0.01
 _TOO_YOUNG = "too little history is known to be older than what must be kept"
@@ -74,7 +76,7 @@ class Prevention:
         self._followed = 0
         self._start: _Start | None = None
         self._compacting = False
-        self._stepping_until = -math.inf
+        self._stepping_until = self._share_read_at = -math.inf
         self._told: set[str] = set()
         # The last sample of the contents, and the bytes of history when it was taken.
         self._sampled, self._history = self.contents.latest, math.inf
@@ -129,7 +131,10 @@ class Prevention:
         if not growth.is_due:
             if not self.urgent:
                 self._told.clear()
+                growth.new_share = 0.0
             return None
+        if self.urgent:
+            await self._read_new_share(member, target)
         if growth.plan(retention, 0) is None:
             return self._held_back(_TOO_YOUNG)
         # Read before the wait: whoever holds a round meanwhile then wins, and this one is not held.
@@ -154,18 +159,15 @@ class Prevention:
         self._check_disk(target, growth.frees(cut, compacted))
         per_revision, bulk = self._deletions(values, compacted, head)
         compacted = max(compacted, 1)
-        step = partial(
-            growth.step,
+        revision = compacted + growth.step(
             retention,
             cut.revision - compacted,
             values,
             per_revision,
             bulk=bulk,
             snapshots_seen=self._backends.visible,
+            gains_little=self._gains_little,
         )
-        whole, careful = step(), step(gains_little=True)
-        is_flooded = whole > careful and await self._is_flooded(member, target)
-        revision = compacted + (careful if is_flooded else whole)
         if revision == compacted:
             return self._held_back("the pages that a compaction copies would not fit")
         kept = growth.age_of(revision)
@@ -176,18 +178,23 @@ class Prevention:
         self._deps.recorder.event(Severity.NORMAL, "Compacted", told)
         return kept
 
-    async def _is_flooded(self, member: MemberClient, target: Target) -> bool:
-        """Whether new objects fill etcd, beside less history than there is room.
-
-        A compaction then frees little, and copies the new objects, because the history lies between them.
-        """
-        sizes = self._sampler.sizes[self._followed]
-        if self._history < (sizes.quota or 0) - sizes.db_size_in_use:
+    async def _read_new_share(self, member: MemberClient, target: Target) -> None:
+        """Learn now and then how much of the latest writes is new objects."""
+        now = self._clock.monotonic()
+        if now >= self._share_read_at + _SHARE_KEEPS:
+            self._share_read_at = now
             with contextlib.suppress(EtcdError, TimeoutError):
-                async with asyncio.timeout(self.growth.time_left / 4):
+                async with asyncio.timeout(min(self.growth.time_left / 4, self._timeout)):
                     entries, _ = await read_changes(member)
-                return bool(latest_source(entries, Keyspace(target.kubernetes_prefix.encode())))
-        return False
+                keyspace = Keyspace(target.kubernetes_prefix.encode())
+                self.growth.new_share = _new_share(entries, keyspace)
+
+    @property
+    def _gains_little(self) -> bool:
+        """Whether new objects fill etcd, beside less history than there is room."""
+        sizes = self._sampler.sizes[self._followed]
+        room = (sizes.quota or 0) - sizes.db_size_in_use
+        return self.growth.new_share > _MOSTLY_NEW and self._history < room
 
     def _held_back(self, reason: str) -> float | None:
         """Log each reason once, until the quota is far away again. No history was dropped."""

@@ -190,3 +190,13 @@ def test_no_step_is_small_enough_if_one_revision_may_have_deleted_too_much():
     growth.add(0, status(100, 0.85 * QUOTA), QUOTA)
     values = ValueSizes.of([(100_000, 0.4 * QUOTA / 100_000)])
     assert [growth.step(DEFAULT, 50, values, 1, bulk=each) for each in (0, 4000)] == [50, 0]
+
+
+@pytest.mark.parametrize(("new_share", "is_cut"), [(0, False), (0.5, True), (1, False)])
+def test_history_between_new_objects_is_cut_while_their_copies_still_fit(new_share, is_cut):
+    """A writer creates each object and updates it at once, as Helm does. It began a minute ago."""
+    growth = Growth()
+    growth.new_share = new_share
+    for at in range(61):
+        growth.add(at, status(1000 + 25 * at, (0.587 + 0.0041 * at) * QUOTA), QUOTA)
+    assert (growth.plan(Retention(75, 10), 1000) is not None) is is_cut

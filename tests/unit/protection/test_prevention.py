@@ -12,6 +12,10 @@ from etcdmaint.protection.prevention import Prevention
 from .test_growth import QUOTA, status
 
 
+def dependencies():
+    return Mock(clock=Mock(monotonic=lambda: 0.0), timing=Mock(rpc_timeout=60))
+
+
 async def test_a_reason_is_logged_once_until_the_quota_is_far_away_again():
     deps = Mock()
     prevention = Prevention(deps, Mock(sizes={}))
@@ -25,18 +29,20 @@ async def test_a_reason_is_logged_once_until_the_quota_is_far_away_again():
 
 
 @pytest.mark.parametrize(
-    ("history", "version", "flooded"), [(0.02, 1, True), (0.3, 1, False), (0.02, 5, False)]
+    ("history", "versions", "share", "little"),
+    [(0.02, [1], 1, True), (0.3, [1], 1, False), (0.02, [5], 0, False), (0.02, [1, 2], 0.5, False)],
 )
 async def test_only_new_objects_beside_little_history_forbid_a_risk(
-    monkeypatch, history, version, flooded
+    monkeypatch, history, versions, share, little
 ):
-    written = [
-        KeyValue(b"/registry/secrets/a/%d" % n, b"x" * 9000, version, 1, 1, 0) for n in range(9)
-    ]
+    keys = [b"/registry/secrets/a/%d" % number for number in range(9)]
+    written = [KeyValue(key, b"x" * 9000, version, 1, 1, 0) for key in keys for version in versions]
     monkeypatch.setattr(
         "etcdmaint.protection.prevention.read_changes", AsyncMock(return_value=(written, 9))
     )
     sizes = MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)
-    prevention = Prevention(Mock(), Mock(sizes={0: sizes}))
+    prevention = Prevention(dependencies(), Mock(sizes={0: sizes}))
     prevention._history = history * QUOTA
-    assert await prevention._is_flooded(Mock(), Mock(kubernetes_prefix="/registry")) is flooded
+    await prevention._read_new_share(Mock(), Mock(kubernetes_prefix="/registry"))
+    assert prevention.growth.new_share == pytest.approx(share, abs=0.02)
+    assert prevention._gains_little is little

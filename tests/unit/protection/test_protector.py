@@ -66,6 +66,7 @@ async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(m
     monkeypatch.setattr(early_compaction, "compact_early", compact)
     monkeypatch.setattr(prevention, "read_compacted", AsyncMock(return_value=0))
     monkeypatch.setattr(prevention, "read_key", AsyncMock(return_value=(None, 100)))
+    monkeypatch.setattr(prevention, "read_changes", read := AsyncMock(return_value=([], 100)))
     monkeypatch.setattr(prevention.Contents, "values", AsyncMock(return_value=ValueSizes()))
     clock = FakeClock(stepped=True)
     deps = protector.rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
@@ -77,7 +78,7 @@ async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(m
         await clock.advance(1)
     assert reasons == ["Protected"] + 15 * ["PermissionDenied"]
     assert urgent == [False] + 15 * [True]
-    assert (find_cause.await_count, compact.await_count) == (1, 2)
+    assert (find_cause.await_count, read.await_count, compact.await_count) == (1, 1, 2)
 
 
 @pytest.mark.parametrize("at_seed", [RPCTimeout("silent"), NotEtcd("nginx"), "another cluster"])

@@ -243,7 +243,7 @@ async def _set(
         f"EtcdBrake {new.name} denies new {scope} until {new.ends}.",
         f"To lift it earlier: {lifting}",
     ]
-    if scope.lacks_user:
+    if scope.lacks_user and not scope.manager:
         messages.append(
             f"This denies every client that creates {scope.resource} there. --user narrows a brake."
         )

@@ -20,6 +20,7 @@ from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.room import _FILE_RESERVE
 from etcdmaint.protection._brake_decision import INCIDENT, Action, Decision, Observation, decide
 from etcdmaint.protection._trial import TRIAL_REASON, Result, Trial
+from etcdmaint.protection.flood import STEP, Flood
 from etcdmaint.protection.flood_watch import FloodWatch, fullest
 from etcdmaint.protection.late_brake import read_flood_size
 from etcdmaint.protection.protector import Protector
@@ -154,10 +155,11 @@ class BrakingStep:
             if brake or trial.result is not Result.RUNNING:
                 it.trials[scope] = trial
 
-    def _stranded(self, *, is_flooded: bool) -> int:
+    def _stranded(self, flood: Flood | None) -> int:
         """Return the free bytes that count as taken."""
         it, sizes = self.it, self.protector.sampler.sizes.get(self.member_id)
-        if is_flooded and it.watch.file_grew_at < it.flooding_since and not it.ending:
+        unchanged = self.deps.clock.monotonic() - it.watch.file_grew_at - SHORT_SECONDS
+        if flood and unchanged * flood.rate > STEP * self.quota and not it.ending:
             return 0  # the flood uses them
         # Of an earlier leader's brake, only what is stored is known.
         unseen = sum(size for scope, size in it.ending.items() if not it.braked.get(scope))
@@ -171,7 +173,7 @@ class BrakingStep:
         return Observation(
             self.quota,
             it.watch.live,
-            self._stranded(is_flooded=flood is not None),
+            self._stranded(flood),
             flood,
             is_growing=it.watch.grows(resource),
             is_full=is_full,
@@ -239,6 +241,8 @@ class BrakingStep:
         it, watch, flood = self.it, self.it.watch, self.it.watch.floods[scope.resource]
         self.tell()
         await it.brakes.set(scope, trial=trial)
+        if not trial:
+            it.told_at.pop(scope.resource, None)  # the next flood is news
         # The pause of a trial has lowered the rate.
         tried = it.trials.pop(scope, None)
         it.braked[scope] = tried.flood.rate if tried else flood.rate
