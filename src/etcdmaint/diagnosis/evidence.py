@@ -148,8 +148,9 @@ def _stored(each: ResourceSample, live: int) -> Evidence:
 
     # What is true of half of the sample only is not said of all.
     mostly = each.group if each.share > 0.5 else each.group._replace(by="")
-    inside = each.in_group * 2 > each.values
-    size = each.bytes * each.in_group // each.values if inside else each.bytes
+    in_group = each.group_bytes or each.bytes * each.in_group // each.values
+    inside = in_group * 2 > each.bytes
+    size = in_group if inside else each.bytes
     return Evidence(
         resource=mostly.resource,
         namespace=mostly.namespace if inside else "",

@@ -5,7 +5,7 @@ Who cannot wait for a scan is told so: sizes are estimates.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
@@ -27,7 +27,8 @@ _ENTRIES: Final = 1000
 class ResourceSample:
     """A resource: the number of its `values`, and about how many `bytes` of etcd's file they take.
 
-    `group` has the namespace of most, which has `in_group` of them, and who is behind most: `share` of them.
+    `group` has the namespace with most bytes, which has `in_group` values, and who is behind most bytes:
+    `share` of them.
     """
 
     group: Group
@@ -39,6 +40,8 @@ class ResourceSample:
     """What was read; each stands for the same number of values."""
     span: Span = field(default=(b"", b""), repr=False, compare=False)
     parts: Sequence[Part] = field(default=(), repr=False, compare=False)
+    group_bytes: int | None = field(default=None, compare=False)
+    """What the values in that namespace take. None if they are like the others."""
 
 
 async def sample(
@@ -64,25 +67,27 @@ async def sample_sizes(client: MemberClient, keyspace: Keyspace) -> dict[int, fl
 async def _sampled(
     client: MemberClient, grouper: Grouper, span: Span, parts: list[Part]
 ) -> ResourceSample:
-    count, passed, size = sum(part.count for part in parts), 0.0, 0.0
-    read, groups = list[KeyValue](), list[Group]()
+    count, passed, read = sum(part.count for part in parts), 0.0, list[KeyValue]()
+    # One operator may write in many namespaces, and many in one.
+    values, namespaces, writers = (defaultdict[str, float](float) for _ in range(3))
     for part in parts:
         for entry, packed in zip(part.read, part.sizes, strict=True):
-            passed += part.weight
-            size += part.weight * file_bytes(packed)
-            times = round(min(count, _ENTRIES) * passed / count) - len(read)
-            read += [entry] * times
-            groups += [grouper.group(entry)] * times
-    # One operator may write in many namespaces, and many in one.
-    ((namespace, inside),) = Counter(group.namespace for group in groups).most_common(1)
-    ((by, number),) = Counter(group.by for group in groups).most_common(1)
-    in_group = count
+            group, passed = grouper.group(entry), passed + part.weight
+            read += [entry] * (round(min(count, _ENTRIES) * passed / count) - len(read))
+            values[group.namespace] += part.weight
+            namespaces[group.namespace] += part.weight * file_bytes(packed)
+            writers[group.by] += part.weight * file_bytes(packed)
+    namespace, by = (max(sizes, key=sizes.__getitem__) for sizes in (namespaces, writers))
+    in_group, size = count, sum(writers.values())
     if namespace:
         # Of very many keys, few places were looked at.
-        most = inside > len(read) // 2 and count <= COUNTED
+        most = 2 * values[namespace] > count and count <= COUNTED
         in_group = await _in_namespace(client, span, count, namespace, most)
-    group, share = Group(groups[0].resource, namespace, by), number / len(read)
-    return ResourceSample(group, share, count, in_group, round(size), tuple(read), span, parts)
+    inside = round(min(size, in_group * namespaces[namespace] / values[namespace]))
+    group, share = Group(group.resource, namespace, by), writers[by] / size
+    return ResourceSample(
+        group, share, count, in_group, round(size), tuple(read), span, parts, inside
+    )
 
 
 async def _in_namespace(

@@ -127,6 +127,25 @@ async def test_a_key_that_names_the_root_makes_no_resource_count_twice():
     assert (await sample_live(store, Keyspace())).count == 2
 
 
+async def test_the_namespace_and_the_writer_are_those_of_most_bytes_and_not_of_most_objects():
+    many = [(REPORTS + b"certs/key-%04d" % n, 500) for n in range(3000)]
+    large = [(REPORTS + b"releases/v%04d" % n, 100_000) for n in range(800)]
+    store, entry = Ranges([*many, *large]), Ranges.entry
+
+    def written(key):
+        size, manager = len(entry(store, key).value), key.split(b"/")[4]
+        head = (
+            b'{"apiVersion":"v1","kind":"R","metadata":{"managedFields":[{"manager":"%s"}]},"a":"'
+            % manager
+        )
+        return entry(store, key)._replace(value=head + b"x" * size + b'"}')
+
+    store.entry = written
+    (found,) = await sample(store, Keyspace(), lambda *_: None)
+    assert (found.group.namespace, found.group.by, found.in_group) == ("releases", "releases", 800)
+    assert found.group_bytes == pytest.approx(800 * 100_000, rel=0.05)
+
+
 async def test_a_prefix_is_not_judged_by_the_small_objects_that_sort_first():
     small = [(REPORTS + b"scanner/app-%d" % n, 100) for n in range(40)]
     large = [(REPORTS + b"scanner/scan-%04d" % n, 16_000) for n in range(400)]
