@@ -264,7 +264,7 @@ tests:
       exp_annotations:
         summary: The client certificate for etcd a/etcd ends in 13d 0h 0m 0s.
         description: >-
-          After that the operator cannot reach this etcd. `etcdmaint connect` on a control-plane host renews it.
+          After that the operator cannot reach this etcd. `etcdmaint connect --renew` on a control-plane host renews it.
         runbook: docs/runbooks/ClientCertificateEnds.md
 
 - name: Leadership passes from one replica to the other, and then nobody has it

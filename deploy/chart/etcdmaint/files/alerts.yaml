@@ -268,7 +268,7 @@ groups:
         The client certificate for etcd {{ $labels.namespace }}/{{ $labels.name }} ends in
         {{ $value | humanizeDuration }}.
       description: >-
-        After that the operator cannot reach this etcd. `etcdmaint connect` on a control-plane host renews it.
+        After that the operator cannot reach this etcd. `etcdmaint connect --renew` on a control-plane host renews it.
       runbook: docs/runbooks/ClientCertificateEnds.md
   - alert: EtcdmaintDoesNotLead
     # A full etcd behind the Kubernetes API looks like this: the operator cannot renew its Lease.

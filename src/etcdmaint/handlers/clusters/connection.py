@@ -113,8 +113,8 @@ def _certificate(expires: datetime, secret: str, now: datetime) -> Condition:
         "Expired" if expired else "ExpiresSoon",
         f"The client certificate in Secret {secret} {'expired' if expired else 'expires'} on {when}. "
         f"{'Since' if expired else 'From'} then etcd refuses this operator's connections, and no EtcdDefrag "
-        "of this cluster can run. To renew it, run `etcdmaint connect --profile kubeadm` on a control-plane "
-        "host, or replace tls.crt and tls.key in the Secret.",
+        "of this cluster can run, and no rescue. To renew it, run `etcdmaint connect --profile kubeadm "
+        "--renew` on a control-plane host, or replace tls.crt and tls.key in the Secret.",
     )
 
 

@@ -273,4 +273,4 @@ def test_thirty_days_before_the_end_the_condition_says_what_will_happen_and_what
     if status == "True":
         assert "Secret kube-system/etcd-client" in condition["message"]
         assert "no EtcdDefrag of this cluster can run" in condition["message"]
-        assert "`etcdmaint connect --profile kubeadm`" in condition["message"]
+        assert "`etcdmaint connect --profile kubeadm --renew`" in condition["message"]
