@@ -124,7 +124,7 @@ class FloodWatch:
         self._grown_at_sample: dict[str, float] = {}
         self._revision = self._lowest = self._in_use = 0
         self._read_at = self._rest_until = -math.inf
-        self._beside_floods, self._too_high = math.inf, 0.0
+        self._beside_floods, self._sampled = math.inf, ByteRange(0, 0, 0)
         self._find_floods()
 
     @property
@@ -135,11 +135,11 @@ class FloodWatch:
     @property
     def live(self) -> ByteRange:
         """The last sample, and the growth since. Without a sample, all that is in use."""
-        sampled, before = self._sampler.live.size, self._grown_at_sample
+        sampled, before = self._sampled, self._grown_at_sample
         grown = sum(each.grown - before.get(name, 0) for name, each in self._inflows.items())
         least, likely, most = (round(n + grown) if sampled.most else self._in_use for n in sampled)
         # What else has come into use during a flood is history.
-        most = max(likely, round(min(most - self._too_high, self._beside_floods + self._grown)))
+        most = max(likely, round(min(most, self._beside_floods + self._grown)))
         return ByteRange(least, likely, most).within(self._in_use)
 
     @property
@@ -230,11 +230,18 @@ class FloodWatch:
             await self._sampler.read(cluster, keyspace, since=self._clock.monotonic() - within)
         if self._sampler.taken_at != before:
             self._grown_at_sample = {name: each.grown for name, each in self._inflows.items()}
-            # A sample cannot know the order of the writes, which decides how they are packed. This watch does.
-            ranges = ((self._sampler.live.below(i.prefix), i.packed) for i in self._growing())
-            self._too_high = sum(max(0, r.most - max(packed, r.likely)) for r, packed in ranges)
+            self._sampled = self._narrowed_sample()
         self._find_floods()
         return self.live.most
+
+    def _narrowed_sample(self) -> ByteRange:
+        """A sample cannot know the order of the writes, which decides how they are packed. This watch does."""
+        least, likely, most = self._sampler.live.size
+        for inflow in self._growing():
+            part = self._sampler.live.below(inflow.prefix)
+            size = round(max(part.likely, min(inflow.packed, part.most)))
+            likely, most = likely + size - part.likely, most + size - part.most
+        return ByteRange(least, likely, most)
 
     def _growing(self) -> list[Inflow]:
         now = self._clock.monotonic()

@@ -152,7 +152,10 @@ class BrakingStep:
                 continue
             enforced = brake and trial.has_grown(now, gained) and await it.brakes.is_enforced(brake)
             trial.look(now, gained, braked=bool(brake), enforced=bool(enforced))
-            if brake or trial.result is not Result.RUNNING:
+            is_untried = brake and brake.reason != TRIAL_REASON and trial.is_first
+            if is_untried and trial.result is Result.STOPPED:
+                watch.forget(scope.resource)
+            elif brake or trial.result is not Result.RUNNING:
                 it.trials[scope] = trial
 
     def _stranded(self, flood: Flood | None) -> int:

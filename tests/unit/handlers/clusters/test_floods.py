@@ -14,6 +14,8 @@ from .flooded import World, first_answer, key_of, value_of
 
 FLOOD = Writer("create", REPORTS, 0, (16_000,)).at(0.002)
 SYNC = Writer("dry run", SECRETS, 12, (200,), ("scanner",), "shop", "sync")
+# Each kind of plot, and two whose mixed sizes a sample puts far too high and too low.
+SAMPLE = [*range(12), 272, 629]
 
 
 @pytest.fixture(autouse=True)
@@ -21,7 +23,7 @@ def one_member(monkeypatch):
     monkeypatch.setattr(value_sizes, "ask_any", first_answer)
 
 
-@pytest.mark.parametrize("seed", [*range(12), *soak(*range(12, 1000))])
+@pytest.mark.parametrize("seed", [*SAMPLE, *soak(*sorted({*range(1000)} - {*SAMPLE}))])
 async def test_a_brake_stops_the_flood_and_nobody_else(seed):
     plot = floods.drawn(seed)
     assert floods.faults(plot, await World(plot, seed).play()) == [], plot
