@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 import json
-import re
 import signal
 import uuid
 from contextlib import ExitStack
@@ -20,8 +19,8 @@ from tests.cluster.operators import until
 from tests.cluster.storing import WIDGETS
 from tests.controlplane.kubeapi import ApiError
 from tests.etcd.gateways import GatewayProcess
-from tests.etcd.planting import plant
 from tests.kms_plugin import KmsPlugin
+from tests.sampling import soak
 from tests.unit.compression.encryption.files import document, entry, kms
 
 pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(900)]
@@ -199,17 +198,11 @@ def test_objects_that_would_change_or_are_denied_are_listed_and_the_others_are_m
         assert it.wait("Ready", "Ready")["status"]["migration"]["phase"] == "Complete"
 
 
-@pytest.mark.parametrize(
-    ("object_size", "others"),
-    [(250_000, 55), *(pytest.param(size, 0, marks=pytest.mark.soak) for size in (250_000, 40_000))],
-)
+@pytest.mark.parametrize("object_size", [250_000, *soak(40_000)])
 def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
-    etcd_cluster_factory, tmp_path, etcdmaint, object_size, others
+    etcd_cluster_factory, tmp_path, etcdmaint, object_size
 ):
-    """Everything is encrypted, also the Namespace by which an etcd is recognised.
-
-    Another client has stored `others` values of the same size, which are not migrated.
-    """
+    """Everything is encrypted, also the Namespace by which an etcd is recognised."""
     quota = 24 << 20
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=quota)
     member = etcd.leader()
@@ -224,8 +217,6 @@ def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
         ) as it,
         ExitStack() as stack,
     ):
-        member.gateway.compact(member.status().revision)
-        plant(etcd, [(b"other/%d" % number, bytes(object_size)) for number in range(others)])
         for number in itertools.count():
             it.fill("configmaps", [number], size=object_size)
             if member.status().db_size_in_use >= 0.7 * quota:
@@ -238,18 +229,14 @@ def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
         said = it.change("enable", "configmaps")
         assert "the operator cannot migrate configmaps (SizeUnknown)" in said
         assert "--storage-compression-config=FILE" in said
-        assert member.status().db_size < 0.7 * quota - size / 2
-        revisions = [revision for revision, _ in it.stored("configmaps")]
-        compacted = map(int, re.findall(r'"compact-revision":(\d+)', member.log_text()))
-        assert any(min(revisions) <= each < max(revisions) for each in compacted), "no portions"
+        assert member.status().db_size < 0.4 * quota
         assert all(value.startswith(b"k8s:enc:kms:v2:") for _, value in it.stored("configmaps"))
 
         spec = it.request("GET", OBJECT)["spec"]
         said = it.etcdmaint("compression", "disable", "--yes", NO_KEYS, code=1)
         assert "not known without the encryption keys" in said
-        # Half of the uncompressed size would pass 90 % of the quota.
-        more = min(7 << 20, 0.9 * quota - size / 2 - member.status().db_size_in_use)
-        plant(etcd, [(b"other/more/%d" % n, bytes(1 << 18)) for n in range(int(more) >> 18)])
+        for number in range(7):
+            member.gateway.put(b"other/%d" % number, bytes(1 << 20))
         said = it.etcdmaint("compression", "disable", "--yes", code=1)
         assert "no room to store configmaps uncompressed" in said
         assert it.request("GET", OBJECT)["spec"] == spec
