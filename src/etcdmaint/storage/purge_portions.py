@@ -80,7 +80,7 @@ class PortionedPurge(Portions[PendingDeletion]):
 
     def __post_init__(self) -> None:
         super().__init__(self.history)
-        self._terminating_bytes = 0
+        self._terminating_bytes = self._deleted = 0
         # How many of the objects before each have dependents.
         self._owners = list(accumulate((each.has_dependents for each in self.objects), initial=0))
         self._round = PurgeRound(QuotaUsage(), 0)
@@ -167,7 +167,10 @@ class PortionedPurge(Portions[PendingDeletion]):
             while await self._wait_for_removal(self.patience):
                 pass
             await self._compact()
-        self._plan_round(self._round.reserve)
+        # The reserve is also set anew where it leaves so little that the rounds no longer grow.
+        is_stunted, self._deleted = self._uses_free_pages and deleted <= self._deleted, deleted
+        reserve = purge_reserve(self._usage) if is_stunted else math.inf
+        self._plan_round(int(min(reserve, self._round.reserve)))
         return True
 
     async def _wait_for_removal(self, seconds: float) -> bool:

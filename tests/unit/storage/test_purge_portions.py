@@ -64,6 +64,14 @@ def test_a_purge_that_frees_pages_goes_on_when_its_compactions_have_used_up_the_
     assert store.file < 0.99 * QUOTA
 
 
+@pytest.mark.parametrize("copied", [0.004, 0.007, 0.008, 0.012])
+def test_rounds_grow_again_after_a_compaction_has_left_room_for_one_object(copied):
+    store = Store(0.95, copies=[0, 0, 0, copied])
+    assert store.purge() is PurgeEnd.DONE
+    assert len(store.rounds) < 12
+    assert store.file < 0.98 * QUOTA
+
+
 @pytest.mark.parametrize(
     ("store", "end"),
     [
