@@ -169,8 +169,8 @@ class PortionedPurge(Portions[PendingDeletion]):
             await self._compact()
         # The reserve is also set anew where it leaves so little that the rounds no longer grow.
         is_stunted, self._deleted = self._uses_free_pages and deleted <= self._deleted, deleted
-        reserve = purge_reserve(self._usage) if is_stunted else math.inf
-        self._plan_round(int(min(reserve, self._round.reserve)))
+        reserve = purge_reserve(self._usage) if is_stunted else self._round.reserve
+        self._plan_round(min(reserve, self._round.reserve))
         return True
 
     async def _wait_for_removal(self, seconds: float) -> bool:
