@@ -197,7 +197,7 @@ def test_a_compaction_without_a_defragmentation_of_every_member(start):
     scene.assert_works()
 
 
-@pytest.mark.parametrize("at", [277, 0], ids=["missed", "met"])
+@pytest.mark.parametrize("at", [123, 0], ids=["missed", "met"])
 def test_a_few_large_values_do_not_mislead_a_sample(start, monkeypatch, at):
     monkeypatch.setattr(inventory, "READ_WHOLE_BYTES", 0)
     scene = start(size=1)

@@ -80,9 +80,9 @@ class Inventory:
         for each in self.samples:
             self._add(row for part in each.parts for row in _weighted(part.read, part.count))
             footprint.add_parts([(part.count, part.sizes) for part in each.parts])
-        self.live_size = footprint.estimate()
-        if 3 * self.live_size.likely > 4 * self._in_use:
-            # The sample has met a rare large value, and taken it for many.
+        least, likely, most = self.live_size = footprint.estimate()
+        if 3 * likely > 4 * self._in_use or most - least > self._in_use:
+            # The sample has met a rare large value, and cannot tell how many there are.
             await self.recount_live()
 
     async def recount_live(self) -> None:
