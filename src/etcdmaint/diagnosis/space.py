@@ -77,7 +77,7 @@ def _live_range(facts: Facts, member: MemberReport) -> ByteRange:
     """What live data takes after a defragmentation. It takes no more than is in use now."""
     live = facts.live or 0
     sizes = facts.live_range or (live, live, live)
-    return ByteRange(*(min(size, member.db_size_in_use or 0) for size in sizes))
+    return ByteRange(*sizes).within(member.db_size_in_use or 0)
 
 
 def _leaner(facts: Facts, member: MemberReport) -> MemberReport | None:

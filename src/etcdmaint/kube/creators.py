@@ -52,7 +52,8 @@ class Creators:
     def note_nothing_stored(self, since: float) -> None:
         """Mark the requests that were seen from this time on."""
         for at, row in self._seen.values():
-            row |= {"Idle": "yes"} if at >= since else {}
+            if at >= since:
+                row["Idle"] = "yes"
 
     @property
     def idle(self) -> Collection[str]:

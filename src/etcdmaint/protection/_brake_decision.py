@@ -14,7 +14,7 @@ from typing import Final
 from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import _FILE_RESERVE as RESERVE
-from etcdmaint.protection._trial import TRIAL_REASON, TRIAL_SECONDS, Result, can_try
+from etcdmaint.protection._trial import TRIAL_SECONDS, Result, can_try, is_trial
 from etcdmaint.protection.braking import without_common_manager
 from etcdmaint.protection.flood import _PROOF as PROOF
 from etcdmaint.protection.flood import Flood
@@ -111,8 +111,7 @@ def _for_flood(seen: Observation, flood: Flood) -> Decision:
     due = seen.is_growing and is_cause and seen.taken >= brake_from
     if seen.is_full and not (due and added >= RESERVE * seen.quota):
         return Decision(Action.WAIT, "History or other objects have filled etcd.")
-    is_tried = any(each.automatic and each.reason == TRIAL_REASON for each in seen.brakes)
-    if is_tried or Result.RUNNING in seen.trials.values():
+    if any(map(is_trial, seen.brakes)) or Result.RUNNING in seen.trials.values():
         return Decision(Action.WAIT, _ON_TRIAL)
     narrow = without_common_manager(flood.source.scope)
     if narrow.lacks_user and not can_try(flood):

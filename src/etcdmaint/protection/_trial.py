@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
+from etcdmaint.api.brake import Brake
 from etcdmaint.protection.flood import Flood
 
 TRIAL_SECONDS: Final = 20
@@ -24,6 +25,11 @@ class Result(Enum):
     WENT_ON = auto()
     STOPPED = auto()
     CAME_BACK = auto()
+
+
+def is_trial(brake: Brake) -> bool:
+    """Whether this is the short first brake on a user."""
+    return brake.automatic and brake.reason == TRIAL_REASON
 
 
 def _window(flood: Flood) -> float:

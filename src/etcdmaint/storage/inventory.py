@@ -78,8 +78,7 @@ class Inventory:
         self.samples = await sample(self._client, *self._reading)
         self.estimated, footprint = True, Footprint()
         for each in self.samples:
-            self._add(row for part in each.parts for row in _weighted(part.read, part.count))
-            footprint.add_parts([(part.count, part.sizes) for part in each.parts])
+            self._add(_counted(each, footprint))
         least, likely, most = self.live_size = footprint.estimate()
         if 3 * likely > 4 * self._in_use or most - least > self._in_use:
             # The sample has met a rare large value, and cannot tell how many there are.
@@ -109,8 +108,7 @@ class Inventory:
                 cut, unread = True, _weighted(later, each.values - read)
                 footprint.add_sample(unread)
         for each in left:
-            unread += (row for part in each.parts for row in _weighted(part.read, part.count))
-            footprint.add_parts([(part.count, part.sizes) for part in each.parts])
+            unread += _counted(each, footprint)
         for entry, number in unread:
             live.add(entry, number)
         self.live, self.samples, self.estimated = live, left, cut
@@ -186,6 +184,12 @@ class Inventory:
     async def _at(self, key: bytes, revision: int) -> KeyValue | None:
         answer = await self._client.range(key, revision=revision, serializable=True)
         return answer.kvs[0] if answer.kvs else None
+
+
+def _counted(resource: ResourceSample, footprint: Footprint) -> Weighted:
+    """Add a sampled resource to a footprint. Return each value that was read, with the number it stands for."""
+    footprint.add_parts([(part.count, part.sizes) for part in resource.parts])
+    return [row for part in resource.parts for row in _weighted(part.read, part.count)]
 
 
 def _weighted(entries: Sequence[KeyValue], values: int) -> Weighted:

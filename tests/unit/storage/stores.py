@@ -3,6 +3,7 @@
 import random
 from bisect import bisect_left
 from collections import Counter
+from functools import partial
 
 from etcdmaint.etcd.types import KeyValue, RangeResult
 
@@ -79,17 +80,16 @@ def cluster_store(seed, workloads=1500):
     def word(letters, alphabet="abcdefghijklmnopqrstuvwxyz"):
         return "".join(chance.choices(alphabet, k=letters))
 
-    def add(resource, names, size, spread):
+    def add_in(namespace, resource, names, size, spread):
         size *= chance.lognormvariate(0, spread)
         for name in names:
             key = f"/registry/{resource}/{namespace}/{name}".encode()
             values[key] = int(size * chance.uniform(0.95, 1.05))
 
     namespaces = [chance.choice(["", "team-", "prod-"]) + word(6) for _ in range(workloads // 15)]
-    for namespace in chance.choices(  # noqa: B007  # `add` reads it
-        namespaces, [1 / (3 + rank) for rank in range(len(namespaces))], k=workloads
-    ):
-        app = word(7)
+    weights = [1 / (3 + rank) for rank in range(len(namespaces))]
+    for namespace in chance.choices(namespaces, weights, k=workloads):
+        app, add = word(7), partial(add_in, namespace)
         sets = [f"{app}-{word(9, SUFFIX)}" for _ in range(chance.randint(1, 10))]
         pods = [f"{sets[0]}-{word(5, SUFFIX)}" for _ in range(chance.choice([1, 2, 3, 3, 5, 12]))]
         events = [f"{pod}.{word(16, '0123456789abcdef')}" for pod in pods for _ in range(3)]

@@ -19,7 +19,7 @@ from etcdmaint.handlers.runtime.controller import Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.room import _FILE_RESERVE
 from etcdmaint.protection._brake_decision import INCIDENT, Action, Decision, Observation, decide
-from etcdmaint.protection._trial import TRIAL_REASON, Result, Trial
+from etcdmaint.protection._trial import Result, Trial, is_trial
 from etcdmaint.protection.flood import STEP, Flood
 from etcdmaint.protection.flood_watch import FloodWatch, fullest
 from etcdmaint.protection.late_brake import read_flood_size
@@ -52,6 +52,7 @@ class WatchedStore(Tracked):
     braked: dict[BrakeScope, float] = field(default_factory=dict)
     """The automatic brakes in force, each with the rate of its flood, or 0 if another replica has set it."""
     flooding_since: float = math.inf
+    """An earlier release offered it. The operator does not use it."""
     retry_at: float = -math.inf
     trials: dict[BrakeScope, Trial] = field(default_factory=dict)
     ending: dict[BrakeScope, int] = field(default_factory=dict)
@@ -66,7 +67,7 @@ class WatchedStore(Tracked):
     def is_trying(self) -> bool:
         """Whether a brake on a user is being tested."""
         running = any(each.result is Result.RUNNING for each in self.trials.values())
-        return running or any(b.automatic and b.reason == TRIAL_REASON for b in self.brakes.brakes)
+        return running or any(map(is_trial, self.brakes.brakes))
 
 
 @dataclass(slots=True)
@@ -152,7 +153,7 @@ class BrakingStep:
                 continue
             enforced = brake and trial.has_grown(now, gained) and await it.brakes.is_enforced(brake)
             trial.look(now, gained, braked=bool(brake), enforced=bool(enforced))
-            is_untried = brake and brake.reason != TRIAL_REASON and trial.is_first
+            is_untried = brake and not is_trial(brake) and trial.is_first
             if is_untried and trial.result is Result.STOPPED:
                 watch.forget(scope.resource)
             elif brake or trial.result is not Result.RUNNING:

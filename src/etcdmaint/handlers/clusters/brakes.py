@@ -36,7 +36,7 @@ from etcdmaint.kube.creators import Creators, _api_servers
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability.protection import mark_brake
 from etcdmaint.protection import braking
-from etcdmaint.protection._trial import TRIAL_REASON, TRIAL_SECONDS
+from etcdmaint.protection._trial import TRIAL_REASON, TRIAL_SECONDS, is_trial
 from etcdmaint.protection.flood import _PROOF, Source
 
 log = logging.getLogger(__name__)
@@ -152,8 +152,10 @@ class AutomaticBrakes:
 
     async def with_user(self, scope: BrakeScope, seconds: float) -> BrakeScope | None:
         """Add the user who has nearly all requests to a scope that needs one; None while that is not known."""
-        user = (await self._observed(scope, seconds)).user if scope.lacks_user else scope.user
-        return None if scope.lacks_user and not user else replace(scope, user=user)
+        if not scope.lacks_user:
+            return scope
+        user = (await self._observed(scope, seconds)).user
+        return replace(scope, user=user) if user else None
 
     async def is_enforced(self, brake: Brake) -> bool:
         """Whether every API server enforces a brake now."""
@@ -233,7 +235,7 @@ class AutomaticBrakes:
         for brake in review.delete if self.policy.automatic else ():
             await lift_brake(self._deps.api, brake.name)
             self.brakes.remove(brake)
-        return [brake for brake in review.renew if brake.reason != TRIAL_REASON]
+        return [brake for brake in review.renew if not is_trial(brake)]
 
     async def renew(self, scope: BrakeScope) -> None:
         """Replace the automatic brake of a scope with one that lasts longer."""

@@ -107,8 +107,6 @@ class FloodController(Controller[WatchedStore]):
                 protector.sampler.sizes,
                 at_once=it.is_trying or bool(it.trials and watch.flood),
             )
-        now = self._deps.clock.monotonic()
-        it.flooding_since = min(it.flooding_since, now) if watch.flood else math.inf
         is_wanted, tell = partial(self._is_wanted, it.ref.uid), partial(self._tell, it)
         await BrakingStep(self._deps, it, cluster, keyspace, protector, is_wanted, tell).run()
 
