@@ -172,7 +172,9 @@ def test_unpacking_stops_at_its_limit(saved, kept, etcdmaint, form):
 
 @pytest.mark.parametrize("form", ["k3s", "gzip"])
 def test_a_disk_without_room_is_not_filled(saved, kept, etcdmaint, small_disk, form):
-    (small_disk / "other").write_bytes(bytes((114 << 20) - 100_000))
+    (small_disk / "other").write_bytes(
+        bytes(shutil.disk_usage(small_disk).free - (6 << 20) - 100_000)
+    )
     before = shutil.disk_usage(small_disk)
     said = etcdmaint(
         *GET, kept(ARCHIVES[form](saved.snapshot)), environment={"TMPDIR": str(small_disk)}
