@@ -6,6 +6,7 @@ A migration writes each value before a compaction frees the old one, so etcd gro
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from typing import Final, Protocol
 
 from etcdmaint.api.conditions import Condition
@@ -19,6 +20,10 @@ from etcdmaint.storage._portions import Portions
 from etcdmaint.storage.quota_usage import measured_usage as measured_usage
 
 FITS: Final = Condition(True, "Fits", "etcd has room for the current objects under this policy")
+
+# Only the file's room sets the size of a round, and a compaction adds none. So etcd is defragmented where
+# more rounds than these are left, once that gives each so many times the room.
+_MANY_ROUNDS, _GAIN = 10, 4
 
 
 def fits(rows: Sequence[ResourcePlan], usage: QuotaUsage) -> Condition:
@@ -107,15 +112,18 @@ class _Migration(Portions[PendingValue]):
 
     async def _make_room(self, left: Sequence[PendingValue]) -> bool:
         if self._written or self._history:
+            is_slow = len(left) > _MANY_ROUNDS * self._written > 0
             await self._compact()
-        elif not self._is_defragmented:
-            await self._writer.defragment()
-            self._is_defragmented = True
-            await self._refresh()
-        else:
+            shrunk = replace(self._usage, spare=self._usage.quota - self._usage.in_use)
+            if not (is_slow and room_after(shrunk, 0, 0) > _GAIN * self._room(0, 0)):
+                return True
+        if self._is_defragmented:
             raise ClusterNotHealthy(
                 "NoRoom",
                 f"compacted and defragmented, etcd uses {self._usage.share():.0%} of its quota, and "
                 f"{len(left)} values are left: raise --quota-backend-bytes, or delete objects",
             )
+        await self._writer.defragment()
+        self._is_defragmented = True
+        await self._refresh()
         return True

@@ -106,6 +106,34 @@ async def test_a_file_without_room_for_a_compaction_is_defragmented_first():
     assert store.order == list(range(10))
 
 
+@pytest.mark.parametrize(("file", "most_rounds", "defragmentations"), [(94, 12, 1), (70, 4, 0)])
+async def test_a_file_with_little_room_and_many_free_pages_is_defragmented(
+    file, most_rounds, defragmentations
+):
+    """Here etcd writes into free pages, so a round that fits once fits again and again."""
+    calls = []
+
+    class Reusing(Store):
+        async def write(self, values):
+            self.live -= sum(MIB - value.size for value in values)
+            self.in_use += sum(value.size for value in values)
+            self.file = max(self.file, self.in_use)
+
+        async def compact(self):
+            calls.append("compact")
+            self.in_use = self.live
+
+        async def defragment(self):
+            calls.append("defragment")
+            await super().defragment()
+
+    store = Reusing(70)
+    store.file = int(file * MIB)
+    await migrate_in_portions([PendingValue(n, KEY, MIB // 4) for n in range(70)], store)
+    assert calls.count("compact") <= most_rounds
+    assert calls.count("defragment") == defragmentations
+
+
 @pytest.mark.parametrize(("history", "first"), [(0, "write"), (100, "compact")])
 async def test_earlier_history_is_compacted_first_if_its_copies_need_the_room(history, first):
     """Else the regular compactor would copy them into a file that the migration has grown."""
