@@ -98,6 +98,23 @@ async def test_steps_wait_until_no_snapshot_is_read(cluster, monkeypatch):
     assert committed_size(member) < 0.95 * QUOTA
 
 
+async def test_a_compaction_may_take_more_than_half_of_the_rest_if_nothing_else_fits(
+    cluster, monkeypatch
+):
+    """It may copy three Secrets. The quota is made up, since a file cannot be filled so exactly."""
+    await fill(cluster, 0.75, between=False)
+    (member,) = cluster.members
+    quota = member.status().db_size + 500_000
+
+    async def usage(*_):
+        status = member.status()
+        return QuotaUsage(status.db_size_in_use, quota, quota - status.db_size)
+
+    monkeypatch.setattr(_stepping, "quota_usage", usage)
+    assert (await compact(cluster)).kept == 1
+    assert committed_size(member) < 0.99 * quota
+
+
 async def test_where_no_step_fits_nothing_is_compacted_until_nospace_is_armed(cluster):
     await fill(cluster, 0.7)
     (member,) = cluster.members

@@ -192,6 +192,8 @@ class SteppedCompaction:
             deleted = _deleted_keys(usage.values.count, pages) if pages else math.inf
             self._beside = await self._store.read_beside(self.compacted, self._revision, deleted)
             return 0
+        room = usage.spare - purge_reserve(usage, last_resort=True)
+        step = step or next_step(usage, room, backlog, self._beside)
         if not step:
             raise ClusterNotHealthy(
                 "NoRoom",

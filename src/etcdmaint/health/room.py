@@ -168,13 +168,15 @@ def has_room(usage: QuotaUsage, size: int, values: int) -> bool:
 # Deletions
 
 
-def purge_reserve(usage: QuotaUsage) -> int:
+def purge_reserve(usage: QuotaUsage, *, last_resort: bool = False) -> int:
     """Return by how much a purge that begins now keeps the file below the quota.
 
     That is the usual reserve, or half of what is left: nothing else makes a file this full smaller.
+    As a `last_resort`, a file that is within the usual reserve keeps only the least one.
     """
     usual, least = _FILE_RESERVE * usage.quota, _LEAST_FILE_RESERVE * usage.quota
-    return int(max(least, min(usual, usage.spare / 2)))
+    kept = 0 if last_resort and usage.spare < usual else usage.spare / 2
+    return int(max(least, min(usual, kept)))
 
 
 def tombstones_need_portions(usage: QuotaUsage, size: int) -> bool:

@@ -149,13 +149,9 @@ class PortionedPurge(Portions[PendingDeletion]):
             return True
         deleted = self._written
         if self._is_compacted and not deleted:
-            # The file never shrinks, and each compaction may have grown it by a page of large values. Where
-            # etcd writes into the freed pages, other clients have those, so the reserve is set anew.
-            reserve = purge_reserve(self._usage)
-            if not self._uses_free_pages or reserve >= self._round.reserve:
-                return False
-            self._plan_round(reserve)
-            return True
+            before = self._round.reserve
+            self._plan_round(self._next_reserve(deleted))
+            return self._round.reserve < before
         size = sum(each.size for each in self.objects[self._next - deleted : self._next])
         self._uses_free_pages = self._round.start.spare - self._usage.spare < size / 2
         await self._compact()
@@ -167,11 +163,21 @@ class PortionedPurge(Portions[PendingDeletion]):
             while await self._wait_for_removal(self.patience):
                 pass
             await self._compact()
-        # The reserve is also set anew where it leaves so little that the rounds no longer grow.
-        is_stunted, self._deleted = self._uses_free_pages and deleted <= self._deleted, deleted
-        reserve = purge_reserve(self._usage) if is_stunted else self._round.reserve
-        self._plan_round(min(reserve, self._round.reserve))
+        self._plan_round(self._next_reserve(deleted))
+        self._deleted = deleted
         return True
+
+    def _next_reserve(self, deleted: int) -> int:
+        """Return the reserve after a round of so many deletions: a smaller one if rounds no longer grow.
+
+        The file never shrinks, and each compaction may have grown it by a page of large values. But where
+        etcd writes into the freed pages, other clients have those.
+        """
+        reserve = self._round.reserve
+        if not self._uses_free_pages or deleted > self._deleted:
+            return reserve
+        is_halved = purge_reserve(self._usage) >= reserve
+        return min(reserve, purge_reserve(self._usage, last_resort=is_halved))
 
     async def _wait_for_removal(self, seconds: float) -> bool:
         """Return whether any terminating object is removed within so many seconds."""

@@ -18,15 +18,15 @@ SIZE = size_of(entry(b"k", VALUE))
 class Store:
     """A full file whose free pages are all usable, or none. The first compactions grow it by `copies`."""
 
-    def __init__(self, share, *, removes=True, reuses=True, copies=()):
+    def __init__(self, share, *, removes=True, reuses=True, copies=(), earlier=()):
         number = int(share * QUOTA / SIZE)
         self.objects = [PendingDeletion(n, b"k", SIZE) for n in range(number)]
         self.file = self.in_use = number * SIZE
         self.rounds, self._copies = [0], iter(copies)
-        self._removes, self._reuses = removes, reuses
+        self._removes, self._reuses, self._earlier = removes, reuses, earlier
 
     async def usage(self):
-        values = ValueSizes.of([(SIZE, len(self.objects))])
+        values = ValueSizes.of([(SIZE, len(self.objects)), *((len(v), 1) for v in self._earlier)])
         return QuotaUsage(self.in_use, QUOTA, QUOTA - self.file, values)
 
     async def write(self, objects):
@@ -39,6 +39,7 @@ class Store:
 
     async def read_neighbors(self, neighbors):
         neighbors.take(entry(b"k", VALUE, revision=each.revision) for each in self.objects)
+        neighbors.take(entry(b"k", value, revision=-1) for value in self._earlier)
 
     async def compact(self):
         self.in_use -= self.rounds[-1] * SIZE * (2 if self._removes else 1)
@@ -61,6 +62,13 @@ def test_a_purge_that_frees_pages_goes_on_when_its_compactions_have_used_up_the_
     """As on a real etcd, where a page of large values was copied until a freed span was long enough."""
     store = Store(0.95, copies=[0, 0.006, 0.006, 0.006, 0.006])
     assert store.purge() is PurgeEnd.DONE
+    assert store.file < 0.99 * QUOTA
+
+
+def test_a_purge_that_frees_pages_keeps_the_least_reserve_where_little_else_fits():
+    store = Store(0.94, copies=[0, 0, 0, 0.014, 0.014], earlier=[bytes(50_000)] * 6)
+    assert store.purge() is PurgeEnd.DONE
+    assert len(store.rounds) < 15
     assert store.file < 0.99 * QUOTA
 
 
@@ -88,6 +96,7 @@ def test_only_values_near_the_deleted_ones_are_copied():
     neighbors, large = Neighbors(range(0, 200, 2)), entry(b"k", bytes(500_000), revision=101)
     neighbors.take([large])
     assert neighbors.copied(0, 40) < size_of(large) < neighbors.copied(40, 60)
+    assert neighbors.copied(60, 80) > size_of(large), "the objects between them are gone by then"
 
 
 @pytest.mark.parametrize(
