@@ -75,7 +75,7 @@ class Prevention:
         self._backends = Backends(deps.clock)
         self._followed = 0
         self._start: _Start | None = None
-        self._compacting = False
+        self._compacting = self.is_behind = False
         self._stepping_until = self._share_read_at = -math.inf
         self._told: set[str] = set()
         # The last sample of the contents, and the bytes of history when it was taken.
@@ -89,7 +89,7 @@ class Prevention:
 
     async def sample(self, cluster: ClusterClient, target: Target) -> MemberStatus:
         """Sample the fullest voter, and return its status."""
-        held = self._holds_pages(self._followed)
+        held, self.is_behind = self._holds_pages(self._followed), False
         status = await self._sampler.sample(
             cluster, target, urgent=self.urgent, everyone=self._compacting
         )
@@ -264,6 +264,8 @@ class Prevention:
     def _note_step(self, retention: Retention, *, complete: bool) -> None:
         """Let the steps of one compaction follow each other, for one interval at most."""
         now = self._clock.monotonic()
+        # Small steps that wait for the next sample fall behind the writes, until only a risky one is left.
+        self.is_behind = not (complete or self._gains_little) and self.growth.is_near(retention)
         if complete:
             self._stepping_until = -math.inf
         elif now >= self._stepping_until:

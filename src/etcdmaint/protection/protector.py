@@ -56,6 +56,7 @@ IDLE_PAUSE = 15.0
 """Seconds between two samples of a cluster that is far from its quota."""
 _ALERT_PAUSE = 1.0
 _SHORTEST_PAUSE = 0.5
+_BETWEEN_STEPS = 0.05
 _CAUSE_KEEPS = 60.0
 """Seconds for which a cause is used again, while attempts to compact fail or are lost."""
 _OFFER_KEEPS = 10.0
@@ -246,6 +247,8 @@ class Protector:
             self.condition = Condition(False, error.reason, str(error))
         if self._full_since:
             return _ALERT_PAUSE
+        if self._prevention.is_behind:
+            return _BETWEEN_STEPS
         # The alarm may have come while a compaction was waited for.
         return _SHORTEST_PAUSE if self._is_full else self.pause
 

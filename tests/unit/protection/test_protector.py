@@ -61,6 +61,32 @@ async def test_the_leader_is_followed_unless_another_member_is_fuller(percent, f
     assert found.header.member_id == followed
 
 
+@pytest.mark.parametrize(("size", "hurries"), [(1 << 20, True), (100, False)])
+async def test_a_step_that_large_values_keep_small_is_followed_by_the_next_at_once(
+    monkeypatch, size, hurries
+):
+    won = AsyncMock(return_value=True)
+    monkeypatch.setattr(early_compaction.EarlyCompactor, "compact", won)
+    monkeypatch.setattr(prevention, "wait_for_compaction", AsyncMock())
+    monkeypatch.setattr(prevention, "read_compacted", AsyncMock(return_value=0))
+    monkeypatch.setattr(prevention, "read_key", AsyncMock(return_value=(None, 100)))
+    monkeypatch.setattr(prevention, "read_changes", AsyncMock(return_value=([], 100)))
+    values = AsyncMock(return_value=ValueSizes.of([(size, 50)]))
+    monkeypatch.setattr(prevention.Contents, "values", values)
+    clock = FakeClock(stepped=True)
+    deps = protector.rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
+    one, allowed = (
+        protector.Protector(deps, AsyncMock(return_value=None)),
+        protector.Protection(Retention(1, 1)),
+    )
+    for percent in range(78, 82):
+        pause = await one.step(cluster_of(using(percent)), TARGET, allowed)
+        await clock.advance(3)
+    assert (won.called, pause < 0.5) == (True, hurries)
+    won.return_value = False
+    assert await one.step(cluster_of(using(82)), TARGET, allowed) >= 0.5
+
+
 async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(monkeypatch):
     compact, find_cause = AsyncMock(side_effect=PermissionDenied("no role")), AsyncMock()
     monkeypatch.setattr(early_compaction, "compact_early", compact)
