@@ -192,9 +192,11 @@ class SteppedCompaction:
             deleted = _deleted_keys(usage.values.count, pages) if pages else math.inf
             self._beside = await self._store.read_beside(self.compacted, self._revision, deleted)
             return 0
-        room = usage.spare - purge_reserve(usage, last_resort=True)
-        step = step or next_step(usage, room, backlog, self._beside)
         if not step:
+            # A purge may have left no more. Further steps would only take the rest from other clients.
+            room = usage.spare - purge_reserve(usage, last_resort=True)
+            if next_step(usage, room, backlog, self._beside) == wanted:
+                return wanted
             raise ClusterNotHealthy(
                 "NoRoom",
                 f"etcd has no room for the pages that a compaction copies. Its file takes "

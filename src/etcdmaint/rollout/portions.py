@@ -80,7 +80,7 @@ class _Migration(Portions[PendingValue]):
     def __init__(self, writer: PortionWriter, history: int) -> None:
         super().__init__(history)
         self._writer = writer
-        self._is_defragmented = False
+        self._is_defragmented, self._shrinks = False, True
 
     async def run(self, values: Iterable[PendingValue]) -> None:
         # etcd's file is sorted by revision: in this order a compaction frees whole pages, side by side.
@@ -112,7 +112,7 @@ class _Migration(Portions[PendingValue]):
 
     async def _make_room(self, left: Sequence[PendingValue]) -> bool:
         if self._written or self._history:
-            is_slow = len(left) > _MANY_ROUNDS * self._written > 0
+            is_slow = self._shrinks and len(left) > _MANY_ROUNDS * self._written > 0
             await self._compact()
             shrunk = replace(self._usage, spare=self._usage.quota - self._usage.in_use)
             if not (is_slow and room_after(shrunk, 0, 0) > _GAIN * self._room(0, 0)):
@@ -123,7 +123,9 @@ class _Migration(Portions[PendingValue]):
                 f"compacted and defragmented, etcd uses {self._usage.share():.0%} of its quota, and "
                 f"{len(left)} values are left: raise --quota-backend-bytes, or delete objects",
             )
+        spare = self._usage.spare
         await self._writer.defragment()
         self._is_defragmented = True
         await self._refresh()
+        self._shrinks = self._usage.spare > spare
         return True

@@ -27,7 +27,7 @@ class Neighbors:
         self._gap_bytes = [0] * (len(revisions) + 1)
         self._largest_in_gap = [0] * (len(revisions) + 1)
         self._copied_before: list[int] = []
-        self._largest_before: list[int] = []
+        self._earlier: list[int] = []
 
     def take(self, entries: Iterable[KeyValue]) -> None:
         """Note where these values lie. All of the store must be given before `copied` is called."""
@@ -46,10 +46,12 @@ class Neighbors:
             gaps = zip(self._gap_bytes, self._largest_in_gap, strict=True)
             each = (min(size, 2 * copied_beside(largest)) for size, largest in gaps)
             self._copied_before = list(accumulate(each, initial=0))
-            self._largest_before = list(accumulate(self._largest_in_gap, max, initial=0))
+            largest = accumulate(self._largest_in_gap, max, initial=0)
+            earlier = zip(accumulate(self._gap_bytes, initial=0), largest, strict=True)
+            self._earlier = [min(size, NEIGHBORS * most) for size, most in earlier]
         # The pages at both ends also hold objects of other portions, and the gaps between those.
         low, high = max(0, first - NEIGHBORS), min(len(self._revisions), end + NEIGHBORS)
         in_gaps = self._copied_before[high + 1] - self._copied_before[low]
         # Once the earlier objects are removed, any value before them can be a neighbor.
-        before = max(sum(self._object_bytes[low:first]), NEIGHBORS * self._largest_before[low])
+        before = max(sum(self._object_bytes[low:first]), self._earlier[low])
         return in_gaps + before + sum(self._object_bytes[end:high]) + 2 * copied_beside(0)

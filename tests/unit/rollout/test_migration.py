@@ -106,9 +106,12 @@ async def test_a_file_without_room_for_a_compaction_is_defragmented_first():
     assert store.order == list(range(10))
 
 
-@pytest.mark.parametrize(("file", "most_rounds", "defragmentations"), [(94, 12, 1), (70, 4, 0)])
+@pytest.mark.parametrize(
+    ("file", "shrinks", "most_rounds", "defragmentations"),
+    [(94, True, 12, 1), (94, False, 70, 1), (70, True, 4, 0)],
+)
 async def test_a_file_with_little_room_and_many_free_pages_is_defragmented(
-    file, most_rounds, defragmentations
+    file, shrinks, most_rounds, defragmentations
 ):
     """Here etcd writes into free pages, so a round that fits once fits again and again."""
     calls = []
@@ -125,7 +128,8 @@ async def test_a_file_with_little_room_and_many_free_pages_is_defragmented(
 
         async def defragment(self):
             calls.append("defragment")
-            await super().defragment()
+            if shrinks:
+                await super().defragment()
 
     store = Reusing(70)
     store.file = int(file * MIB)

@@ -96,7 +96,8 @@ def test_only_values_near_the_deleted_ones_are_copied():
     neighbors, large = Neighbors(range(0, 200, 2)), entry(b"k", bytes(500_000), revision=101)
     neighbors.take([large])
     assert neighbors.copied(0, 40) < size_of(large) < neighbors.copied(40, 60)
-    assert neighbors.copied(60, 80) > size_of(large), "the objects between them are gone by then"
+    # The objects between them are gone by then.
+    assert size_of(large) < neighbors.copied(60, 80) < 2 * size_of(large)
 
 
 @pytest.mark.parametrize(
