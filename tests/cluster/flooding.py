@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import json
 import os
+import select
 import threading
 import time
 from collections import Counter
@@ -79,6 +80,9 @@ class Client:
 
     def send(self, method, path, body=None):
         """Return the status; `message` has the answer."""
+        # The API server closes a connection that has been idle for 90 seconds.
+        if self.link.sock and select.select([self.link.sock], [], [], 0)[0]:
+            self.link.close()
         try:
             self.link.request(method, path, body and json.dumps(body), self.headers)
             answer = self.link.getresponse()
