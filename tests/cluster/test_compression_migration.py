@@ -217,6 +217,8 @@ def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
         ) as it,
         ExitStack() as stack,
     ):
+        # As the regular compactor would. The revisions of the start-up would only add steps.
+        member.gateway.compact(member.status().revision)
         for number in itertools.count():
             it.fill("configmaps", [number], size=object_size)
             if member.status().db_size_in_use >= 0.7 * quota:

@@ -82,6 +82,16 @@ async def test_large_values_that_lie_elsewhere_cost_no_further_walk(cluster):
     assert compactions(cluster.members[0]) == 1
 
 
+async def test_history_after_the_large_values_is_not_taken_in_their_small_steps(cluster):
+    await fill(cluster, 0.7)
+    (member,) = cluster.members
+    for _ in range(600):
+        member.gateway.put(b"/registry/leases/a/pulse", b"")
+    assert (await compact(cluster)).kept == 1
+    assert compactions(member) < 200, "826 revisions in steps of three take 275"
+    assert committed_size(member) < 0.95 * QUOTA
+
+
 async def test_steps_wait_until_no_snapshot_is_read(cluster, monkeypatch):
     await fill(cluster, 0.7)
     (member,), waits = cluster.members, asyncio.Event()

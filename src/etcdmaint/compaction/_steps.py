@@ -127,7 +127,7 @@ class SteppedCompaction:
         self._store = store
         self._timeout = timeout
         self._beside: ValueSizes | None = None
-        self._reserve = 0
+        self._reserve = self._steps = self._next_reading = 0
         self.compacted = 0
 
     async def is_done(self) -> bool:
@@ -160,6 +160,7 @@ class SteppedCompaction:
             with contextlib.suppress(RevisionCompacted):
                 if step := await self._plan(history, list(voters)):
                     await self._compact(list(voters.values()), history, self.compacted + step)
+                    self._steps += 1
 
     async def _answering_voters(self) -> dict[int, MemberClient]:
         statuses = await self._cluster.statuses(self._timeout)
@@ -188,9 +189,11 @@ class SteppedCompaction:
             # No step would free a page for the next one.
             await self._store.wait_for_snapshot()
             return 0
-        if self._beside is None and step * _FEW_STEPS < wanted and room > 0:
+        if self._steps >= self._next_reading and step * _FEW_STEPS < wanted and room > 0:
             deleted = _deleted_keys(usage.values.count, pages) if pages else math.inf
             self._beside = await self._store.read_beside(self.compacted, self._revision, deleted)
+            # Large values stop counting once the steps have passed them, which only a new reading shows.
+            self._next_reading = 2 * self._steps + _FEW_STEPS
             return 0
         if not step:
             # A purge may have left no more. Further steps would only take the rest from other clients.
