@@ -56,9 +56,9 @@ def names(scene):
     return {each["metadata"]["name"] for each in scene.brakes()}
 
 
-def asked(scene, user, function, *arguments):
+def asked(scene, user, function, *arguments, **options):
     async def ask():
-        api = KubeApi(await load_access(str(scene.plane.kubeconfig(user)), ""))
+        api = KubeApi(await load_access(str(scene.plane.kubeconfig(user)), ""), **options)
         try:
             return await function(api, *arguments)
         finally:
@@ -163,7 +163,9 @@ def test_ended_brakes_are_counted_by_the_operator_and_deleted_by_a_person(scene,
         scene.plane.api.request("POST", BRAKES, each)
 
     assert asked(scene, OPERATOR, count_ended) == 2
-    assert asked(scene, "shop", count_ended) == 0
+    answers = []
+    assert asked(scene, "shop", count_ended, observe=lambda *seen: answers.append(seen[2])) == 0
+    assert answers == [201], "without the right, it sends no request that is refused"
     for offer in (brake(), brake(REPORTS, "-n", "shop")):
         assert "2 EtcdBrakes have ended" in offer.err
         assert "etcdmaint brake --delete-ended" in offer.err

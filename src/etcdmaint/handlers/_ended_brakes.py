@@ -6,12 +6,10 @@ import logging
 import math
 from typing import Final
 
-from etcdmaint.api.brake import ETCD_BRAKES
 from etcdmaint.clock import Clock
 from etcdmaint.kube._ended_brakes import advice, left_over
-from etcdmaint.kube.api_servers import served_resource
-from etcdmaint.kube.brakes import list_brakes, read_policy
-from etcdmaint.kube.client import Forbidden, KubeApi, KubeError
+from etcdmaint.kube.brakes import list_brakes, may_read_policy, read_policy
+from etcdmaint.kube.client import KubeApi, KubeError
 from etcdmaint.observability import metrics
 
 log = logging.getLogger(__name__)
@@ -22,13 +20,7 @@ _RETELL_SECONDS: Final = 86400.0
 
 async def count_ended(api: KubeApi) -> int:
     """Count the ended brakes that the API server still evaluates. Raises KubeError."""
-    # Every client may ask this. The rights for the rest come with the policy.
-    if await served_resource(api, ETCD_BRAKES.group, ETCD_BRAKES.plural) is None:
-        return 0
-    try:
-        policy = await read_policy(api)
-    except Forbidden:
-        return 0
+    policy = await read_policy(api) if await may_read_policy(api) else None
     return len(left_over(await list_brakes(api), policy, api.server_now())) if policy else 0
 
 

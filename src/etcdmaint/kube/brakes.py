@@ -20,6 +20,13 @@ _POLICIES, _BINDINGS = (
         ("validatingadmissionpolicybindings", "ValidatingAdmissionPolicyBinding"),
     )
 )
+_REVIEWS: Final = Resource(
+    "authorization.k8s.io",
+    "v1",
+    "selfsubjectaccessreviews",
+    "SelfSubjectAccessReview",
+    namespaced=False,
+)
 _RESOURCES_ANNOTATION: Final = "etcdmaint.io/automatic-resources"
 _SECONDS_ANNOTATION: Final = "etcdmaint.io/automatic-seconds"
 _POLL_SECONDS: Final = 0.1
@@ -45,6 +52,13 @@ class BrakePolicy:
         """Whether a brake of this scope would deny nothing."""
         is_spared = scope.is_exempt or scope.namespace in self.exempt_namespaces
         return is_spared or not self.covers(scope.resource)
+
+
+async def may_read_policy(api: KubeApi) -> bool:
+    """Ask first, so that the audit log gets no refusal. The right is installed with the policy."""
+    wanted = {"group": _POLICIES.group, "resource": _POLICIES.plural, "name": BRAKE_POLICY}
+    question = {"spec": {"resourceAttributes": {**wanted, "verb": "get"}}}
+    return bool(part_of(await api.create(_REVIEWS, "", question), "status").get("allowed"))
 
 
 async def read_policy(api: KubeApi) -> BrakePolicy | None:
