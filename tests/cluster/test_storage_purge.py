@@ -345,6 +345,8 @@ def test_objects_with_finalizers_are_purged_from_an_etcd_without_headroom(
         metadata = {"generateName": "c-", "labels": {"a": "b"}, "finalizers": ["example.com/hold"]}
         others = (0.8 * quota - member.status().db_size) // 61_440
         plant(etcd, [(b"/other/%d" % n, b"x" * 60_000) for n in range(int(others))])
+        # The copies of that burst can take the file beyond the goal before there is any object.
+        etcd.etcdctl("defrag", "--command-timeout=60s")
         while member.status().db_size < 0.92 * quota:
             while member.status().db_size < 0.93 * quota:
                 plane.api.request("POST", path, {"metadata": metadata, "data": {"a": "x" * 30_000}})
