@@ -5,6 +5,7 @@ A migration writes each value before a compaction frees the old one, so etcd gro
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final, Protocol
@@ -101,14 +102,19 @@ class _Migration(Portions[PendingValue]):
         self._is_defragmented = False
 
     async def _compact(self) -> None:
-        try:
-            await self._writer.compact()
-        except ClusterNotHealthy as error:
-            if error.reason != "NoRoom":
-                raise
+        spare = math.inf
+        while True:
+            try:
+                await self._writer.compact()
+                return await self._begin_round()
+            except ClusterNotHealthy as error:
+                # Steps can use up the room of a defragmentation, where their copies fit into no free pages.
+                if error.reason != "NoRoom" or (await self._measure()).spare >= spare / 2:
+                    raise
             await self._writer.defragment()
-            await self._writer.compact()
-        await self._begin_round()
+            usage = await self._measure()
+            # No further one can help where a compaction has less room than the reserve.
+            spare = usage.spare if file_room(usage) > 0 else -math.inf
 
     async def _make_room(self, left: Sequence[PendingValue]) -> bool:
         if self._written or self._history:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import random
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
@@ -104,6 +105,32 @@ async def test_a_file_without_room_for_a_compaction_is_defragmented_first():
     store.file = 99 * MIB
     await migrate_in_portions([PendingValue(n, KEY, MIB) for n in range(10)], store)
     assert store.order == list(range(10))
+
+
+@pytest.mark.parametrize(
+    ("live", "file_after_steps", "defragmentations"), [(70, 92, 3), (70, 71, 1), (96, 99, 1)]
+)
+async def test_it_defragments_again_only_if_steps_have_used_the_room(
+    live, file_after_steps, defragmentations
+):
+    class Scattering(Store):
+        defragmentations = 0
+
+        async def compact(self):
+            if self.defragmentations < 3:
+                self.file = file_after_steps * MIB
+                raise ClusterNotHealthy("NoRoom", "no step fits")
+
+        async def defragment(self):
+            self.defragmentations += 1
+            await super().defragment()
+
+    store = Scattering(live)
+    store.file = 99 * MIB
+    finishes = defragmentations == 3
+    with nullcontext() if finishes else pytest.raises(ClusterNotHealthy, match="no step fits"):
+        await migrate_in_portions([PendingValue(1, KEY, MIB)], store)
+    assert (store.defragmentations, store.order) == (defragmentations, [1] if finishes else [])
 
 
 @pytest.mark.parametrize(
