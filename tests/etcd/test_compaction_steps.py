@@ -1,6 +1,7 @@
 """The compaction of a migration, a rewrite or a purge, on an etcd in which it would copy too much at once."""
 
 import asyncio
+import re
 
 import pytest
 
@@ -33,6 +34,12 @@ async def fill(cluster, share, *, between=True):
     async with client_of(cluster) as client:
         for key, value in mixed if between else secrets + pulses:
             await client.put(key, value)
+    settle(cluster)
+
+
+def settle(cluster):
+    """A burst leaves up to a sixth of the quota in free pages, by chance."""
+    cluster.etcdctl("defrag", "--command-timeout=60s")
     committed_size(cluster.members[0])
 
 
@@ -72,6 +79,7 @@ async def test_old_revisions_are_found_inside_transactions(cluster):
         for n in range(115):
             secret = PutOp(b"/registry/secrets/a/%d" % n, b"x" * 100_000)
             await client.txn([], [secret, PutOp(b"/registry/leases/a/pulse", b"")])
+    settle(cluster)
     assert (await compact(cluster)).kept == 1
     assert committed_size(cluster.members[0]) < 0.95 * QUOTA
 
@@ -88,7 +96,10 @@ async def test_history_after_the_large_values_is_not_taken_in_their_small_steps(
     for _ in range(600):
         member.gateway.put(b"/registry/leases/a/pulse", b"")
     assert (await compact(cluster)).kept == 1
-    assert compactions(member) < 200, "826 revisions in steps of three take 275"
+    *_, before, last = map(
+        int, re.findall(r'finished[^\n]*"compact-revision":(\d+)', member.log_text())
+    )
+    assert last - before > 100
     assert committed_size(member) < 0.95 * QUOTA
 
 
