@@ -119,6 +119,9 @@ class Api:
         plural, name, subresource = (*words, "", "", "")[:3]
         if plural in _NOT_INSTALLED or not plural:
             raise Failure(404, "the server could not find the requested resource")
+        if plural == "selfsubjectaccessreviews":
+            # The default setup has no brakes, and so no right to read their policy.
+            return {**body, "status": {"allowed": False}}
         if plural == "pods" and not name:
             return {
                 "items": [etcd_pod(each.name, each.url) for each in self.etcd.members if each.boot]
