@@ -307,7 +307,9 @@ async def test_every_address_of_a_name_is_tried(monkeypatch) -> None:
         await read_metrics(name, Access())
 
 
-async def test_what_a_change_of_leader_drops_is_sent_again_but_a_defragment_is_not() -> None:
+async def test_what_a_change_of_leader_drops_is_sent_again_but_a_defragment_is_not(
+    monkeypatch,
+) -> None:
     """D33: etcd has not begun it. Real members drop a call in some changes only."""
     calls: Counter[str] = Counter()
 
@@ -325,6 +327,8 @@ async def test_what_a_change_of_leader_drops_is_sent_again_but_a_defragment_is_n
         with pytest.raises(errors.ProposalDropped):
             await client.defragment(5.0)
         calls["LeaseGrant"] = -1000
+        # The next try would come after the timeout.
+        monkeypatch.setattr("etcdmaint.etcd.calls._LEADER_CHANGE", 60)
         with pytest.raises(errors.ProposalDropped):
-            await client.lease_grant(60, timeout=0.2)
+            await client.lease_grant(60, timeout=30)
     assert (calls["Put"], calls["Alarm"], calls["Defragment"]) == (3, 3, 1)
