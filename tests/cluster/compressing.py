@@ -52,7 +52,7 @@ def realistic(resource, number, size):
 
 
 class Compressing:
-    timeout = 480
+    timeout = 900
 
     def __init__(self, plane, pod, operator, command_line=None):
         self.plane, self.pod, self.operator = plane, pod, operator

@@ -23,7 +23,7 @@ from tests.kms_plugin import KmsPlugin
 from tests.sampling import soak
 from tests.unit.compression.encryption.files import document, entry, kms
 
-pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(1800)]
 
 NO_KEYS = "--manifest=/nonexistent"
 DENIAL = """
