@@ -5,7 +5,6 @@ A migration writes each value before a compaction frees the old one, so etcd gro
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final, Protocol
@@ -102,19 +101,25 @@ class _Migration(Portions[PendingValue]):
         self._is_defragmented = False
 
     async def _compact(self) -> None:
-        spare = math.inf
+        defragmented: QuotaUsage | None = None
         while True:
             try:
                 await self._writer.compact()
-                return await self._begin_round()
+                break
             except ClusterNotHealthy as error:
-                # Steps can use up the room of a defragmentation, where their copies fit into no free pages.
-                if error.reason != "NoRoom" or (await self._measure()).spare >= spare / 2:
+                if error.reason != "NoRoom":
+                    raise
+                if defragmented and not await self._has_used_room_of(defragmented):
                     raise
             await self._writer.defragment()
-            usage = await self._measure()
-            # No further one can help where a compaction has less room than the reserve.
-            spare = usage.spare if file_room(usage) > 0 else -math.inf
+            defragmented = await self._measure()
+        await self._begin_round()
+
+    async def _has_used_room_of(self, defragmented: QuotaUsage) -> bool:
+        """Whether a defragmentation gave room, and half is gone: copies may fit into no free pages."""
+        if file_room(defragmented) <= 0:
+            return False
+        return (await self._measure()).spare < defragmented.spare / 2
 
     async def _make_room(self, left: Sequence[PendingValue]) -> bool:
         if self._written or self._history:
