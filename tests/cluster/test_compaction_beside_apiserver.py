@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import json
 import statistics
 import sys
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
-from datetime import datetime
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
@@ -28,7 +26,7 @@ from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.member import Member
 from tests.controlplane.processes import Server
-from tests.etcd.compacting import compacted_to, compacting, read_key, until
+from tests.etcd.compacting import compacted_to, compacting, compactions, read_key, until
 from tests.sampling import soak
 
 pytestmark = pytest.mark.cluster
@@ -79,13 +77,6 @@ async def watching(member: Member) -> AsyncIterator[Seen]:
         finally:
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)
-
-
-def compactions(member: Member) -> list[tuple[int, float]]:
-    """Every compaction that etcd has carried out, and when in seconds, by its own log."""
-    lines = member.log_text().split("\n")[:-1]
-    entries = [json.loads(line) for line in lines if '"finished scheduled compaction"' in line]
-    return [(e["compact-revision"], datetime.fromisoformat(e["ts"]).timestamp()) for e in entries]
 
 
 async def carried_out(member: Member, elections: Sequence[int]) -> list[float]:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import re
+import json
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from datetime import datetime
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
@@ -21,7 +22,6 @@ from tests.controlplane.gateway import text
 from tests.controlplane.member import Member
 
 KEY = b"compact_rev_key"
-_COMPACT = re.compile(r'finished scheduled compaction","compact-revision":(\d+)')
 
 
 @dataclass(frozen=True)
@@ -48,6 +48,13 @@ def read_key(member: Member) -> Key:
 def compacted_to(member: Member) -> int:
     """How far the member says that it is compacted."""
     return int(member.metric("etcd_debugging_mvcc_compact_revision"))
+
+
+def compactions(member: Member) -> list[tuple[int, float]]:
+    """Every compaction that etcd has carried out, and when in seconds, by its own log."""
+    lines = member.log_text().split("\n")[:-1]
+    entries = [json.loads(line) for line in lines if '"finished scheduled compaction"' in line]
+    return [(e["compact-revision"], datetime.fromisoformat(e["ts"]).timestamp()) for e in entries]
 
 
 def rpcs(member: Member, method: str, code: str = "OK") -> int:

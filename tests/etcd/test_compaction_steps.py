@@ -1,7 +1,6 @@
 """The compaction of a migration, a rewrite or a purge, on an etcd in which it would copy too much at once."""
 
 import asyncio
-import re
 
 import pytest
 
@@ -15,7 +14,7 @@ from etcdmaint.etcd.types import PutOp
 from etcdmaint.health.room import QuotaUsage
 from etcdmaint.target import Target
 from tests.etcd.commandline import endpoints
-from tests.etcd.compacting import connect
+from tests.etcd.compacting import compactions, connect
 from tests.etcd.dialling import seeds
 from tests.etcd.planting import client_of, plant
 from tests.etcd.test_room import SMALL, committed_size
@@ -48,10 +47,6 @@ async def compact(cluster):
     await compact_until_now(ConnectionOptions(Target(seeds=tuple(seeds(cluster))), 20, 20), 0.01)
     async with await connect(cluster) as client:
         return await uncompacted(client)
-
-
-def compactions(member):
-    return member.log_text().count("finished scheduled compaction")
 
 
 @pytest.fixture
@@ -87,7 +82,7 @@ async def test_old_revisions_are_found_inside_transactions(cluster):
 async def test_large_values_that_lie_elsewhere_cost_no_further_walk(cluster):
     await fill(cluster, 0.75, between=False)
     assert (await compact(cluster)).kept == 1
-    assert compactions(cluster.members[0]) == 1
+    assert len(compactions(cluster.members[0])) == 1
 
 
 async def test_history_after_the_large_values_is_not_taken_in_their_small_steps(cluster):
@@ -96,9 +91,7 @@ async def test_history_after_the_large_values_is_not_taken_in_their_small_steps(
     for _ in range(600):
         member.gateway.put(b"/registry/leases/a/pulse", b"")
     assert (await compact(cluster)).kept == 1
-    *_, before, last = map(
-        int, re.findall(r'finished[^\n]*"compact-revision":(\d+)', member.log_text())
-    )
+    *_, (before, _), (last, _) = compactions(member)
     assert last - before > 100
     assert committed_size(member) < 0.95 * QUOTA
 
@@ -115,7 +108,7 @@ async def test_steps_wait_until_no_snapshot_is_read(cluster, monkeypatch):
         with cluster.hold_snapshot(member):
             group.create_task(compact(cluster))
             await asyncio.wait_for(waits.wait(), 60)
-            assert compactions(member) == 0
+            assert len(compactions(member)) == 0
     assert committed_size(member) < 0.95 * QUOTA
 
 
@@ -144,11 +137,11 @@ async def test_where_no_step_fits_nothing_is_compacted_until_nospace_is_armed(cl
         member.gateway.put(b"/other/%d" % missing, bytes(max(4000, min(missing // 10, 100_000))))
     with pytest.raises(ClusterNotHealthy, match="no room for the pages that a compaction copies"):
         await compact(cluster)
-    assert compactions(member) == 0
+    assert len(compactions(member)) == 0
     alarm = {"action": "ACTIVATE", "memberID": str(member.id), "alarm": "NOSPACE"}
     member.gateway.post("/v3/maintenance/alarm", alarm)
     assert (await compact(cluster)).kept == 0
-    assert compactions(member) == 1
+    assert len(compactions(member)) == 1
 
 
 def test_a_small_rewrite_leaves_no_history_that_would_fill_etcd(cluster, etcdmaint, monkeypatch):
