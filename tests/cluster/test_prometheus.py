@@ -44,6 +44,10 @@ OF_INCIDENTS = {
     *("Protected", "Who fills it", "What the operator did"),
     *("Alarms, floods and brakes", "Actions in the last hour"),
 }
+# These checks time the machine that runs the tests, so they are right to fail on a busy one.
+OF_A_SLOW_MACHINE = {
+    ("EtcdCheckFailing", check) for check in ("WalFsync", "BackendCommit", "SlowRequests")
+}
 
 
 class Prometheus:
@@ -273,8 +277,12 @@ def check_alerts_and_panels(prometheus: Prometheus) -> None:
     labels = {each["metric"]["job"]: each["metric"] for each in found}
     assert labels["renamed"]["etcd_cluster"] == labels["etcdmaint"]["cluster"]
     assert "cluster" not in labels["renamed"]
-    calm = {name for name, rule in rules().items() if rule["state"] == "inactive"}
-    assert calm == rules().keys() - {"EtcdFullSoon"}
+    raised = {
+        (name, alert["labels"].get("check"))
+        for name, rule in rules().items()
+        for alert in rule["alerts"]
+    }
+    assert raised - OF_A_SLOW_MACHINE == {("EtcdFullSoon", None)}
 
 
 def check_forecast(plane: ControlPlane, namespace: str) -> None:
