@@ -52,7 +52,7 @@ def realistic(resource, number, size):
 
 
 class Compressing:
-    timeout = 900
+    timeout = 480
 
     def __init__(self, plane, pod, operator, command_line=None):
         self.plane, self.pod, self.operator = plane, pod, operator
@@ -64,7 +64,7 @@ class Compressing:
             self.request("POST", PATHS[resource], realistic(resource, number, size))
 
     @contextmanager
-    def writing(self):
+    def writing(self, pause=0.25):
         """Keep changing one small object of each resource; no write may be refused for space.
 
         A StorageVersionMigration begins when its controller has seen a newer revision of the resource. Without
@@ -75,7 +75,7 @@ class Compressing:
 
         def write():
             for number, path in enumerate(itertools.cycle(paths.values())):
-                if end.wait(0.25):
+                if end.wait(pause):
                     return
                 try:
                     self.request(

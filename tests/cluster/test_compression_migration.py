@@ -23,7 +23,7 @@ from tests.kms_plugin import KmsPlugin
 from tests.sampling import soak
 from tests.unit.compression.encryption.files import document, entry, kms
 
-pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(900)]
 
 NO_KEYS = "--manifest=/nonexistent"
 DENIAL = """
@@ -198,11 +198,15 @@ def test_objects_that_would_change_or_are_denied_are_listed_and_the_others_are_m
         assert it.wait("Ready", "Ready")["status"]["migration"]["phase"] == "Complete"
 
 
+@pytest.mark.parametrize("pause", [2.0, *soak(0.25)])
 @pytest.mark.parametrize("object_size", [250_000, *soak(40_000)])
 def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
-    etcd_cluster_factory, tmp_path, etcdmaint, object_size
+    etcd_cluster_factory, tmp_path, etcdmaint, object_size, pause
 ):
-    """Everything is encrypted, also the Namespace by which an etcd is recognised."""
+    """Everything is encrypted, also the Namespace by which an etcd is recognised.
+
+    Beside large objects, each write of the other client costs about one step of a compaction.
+    """
     quota = 24 << 20
     etcd = etcd_cluster_factory(size=1, quota_backend_bytes=quota)
     member = etcd.leader()
@@ -226,7 +230,7 @@ def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
         before, size = it.contents("configmaps"), it.size("configmaps")
         # Not earlier: this whole etcd is one commit of a compaction, which copies every page that has an old
         # revision. That would fill it without any migration.
-        stack.enter_context(it.writing())
+        stack.enter_context(it.writing(pause))
 
         said = it.change("enable", "configmaps")
         assert "the operator cannot migrate configmaps (SizeUnknown)" in said
