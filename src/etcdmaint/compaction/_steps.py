@@ -34,6 +34,8 @@ from etcdmaint.health.room import (
 
 # Reading the whole store takes about as long as so many compactions, which each walk all keys.
 _FEW_STEPS: Final = 10
+# With large values it takes longer: a reading at 20 MiB/s gets this far in a quick step of 0.1 s.
+_READ_IN_A_STEP: Final = 2 << 20
 # etcd's default --max-request-bytes.
 _LARGEST_VALUE: Final = 3 << 19
 
@@ -193,7 +195,9 @@ class SteppedCompaction:
             deleted = _deleted_keys(usage.values.count, pages) if pages else math.inf
             self._beside = await self._store.read_beside(self.compacted, self._revision, deleted)
             # Large values stop counting once the steps have passed them, which only a new reading shows.
-            self._next_reading = 2 * self._steps + _FEW_STEPS
+            # Other clients use up the room meanwhile, so the steps get at least as much time first.
+            cost = max(_FEW_STEPS, usage.values.bytes // _READ_IN_A_STEP)
+            self._next_reading = 2 * self._steps + cost
             return 0
         if not step:
             # A purge may have left no more. Further steps would only take the rest from other clients.

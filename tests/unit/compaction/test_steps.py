@@ -1,12 +1,16 @@
 """The size of a compaction's steps. tests/etcd/test_compaction_steps.py has the real etcd."""
 
 from dataclasses import replace
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdmaint.compaction._steps import Backlog, next_step
+from etcdmaint.compaction import _steps
+from etcdmaint.compaction._steps import Backlog, SteppedCompaction, next_step
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.storage._beside import ValuesBeside
 from etcdmaint.storage.usage import size_of
@@ -78,3 +82,25 @@ def test_transactions_count_only_if_they_may_have_lost_a_key(version, deleted, c
     small = entry(b"s", b"", version=version, revision=101)
     beside.take([small._replace(create_revision=2 if version > 1 else 101)])
     assert dict(beside.sizes(deleted).classes).get(size_of(large(2)), 0) == count
+
+
+@pytest.mark.parametrize(("quota", "readings"), [(24 * MIB, 3), (2 * GIB, 1)])
+async def test_a_store_is_read_again_only_if_that_is_quick(monkeypatch, quota, readings):
+    """Stands in for an etcd with large values throughout, where no reading saves a step."""
+    values = ValueSizes.of([(quota // 2048, 1700)])
+    usage = QuotaUsage(values.bytes, quota, quota - values.bytes, values)
+    history = SimpleNamespace(revision=1701, compacted_revision=1, kept=1700)
+    store = AsyncMock(**{"usage.return_value": usage, "read_beside.return_value": values})
+    monkeypatch.setattr(_steps, "ask_any", AsyncMock(return_value=(None, [])))
+    monkeypatch.setattr(_steps, "uncompacted", AsyncMock(return_value=history))
+    monkeypatch.setattr(_steps, "wait_for_compaction", AsyncMock())
+
+    class Stepped(SteppedCompaction):
+        _answering_voters = AsyncMock(return_value={1: None})
+
+        async def _compact(self, voters, history, revision):
+            history.compacted_revision, history.kept = revision, history.revision - revision
+
+    metrics = MemberMetrics(keys=1700)
+    await Stepped(AsyncMock(**{"metrics.return_value": metrics}), 1701, store, 1.0).run()
+    assert (history.kept, store.read_beside.await_count) == (0, readings)
