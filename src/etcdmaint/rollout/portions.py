@@ -24,6 +24,8 @@ FITS: Final = Condition(True, "Fits", "etcd has room for the current objects und
 # Only the file's room sets the size of a round, and a compaction adds none. So etcd is defragmented where
 # more rounds than these are left, once that gives each so many times the room.
 _MANY_ROUNDS, _GAIN = 10, 4
+# For one compaction. History can grow faster than its steps remove it, and each blocks every member.
+_MOST_DEFRAGMENTATIONS: Final = 3
 
 
 def fits(rows: Sequence[ResourcePlan], usage: QuotaUsage) -> Condition:
@@ -102,12 +104,12 @@ class _Migration(Portions[PendingValue]):
 
     async def _compact(self) -> None:
         defragmented: QuotaUsage | None = None
-        while True:
+        for done in range(_MOST_DEFRAGMENTATIONS + 1):
             try:
                 await self._writer.compact()
                 break
             except ClusterNotHealthy as error:
-                if error.reason != "NoRoom":
+                if error.reason != "NoRoom" or done == _MOST_DEFRAGMENTATIONS:
                     raise
                 if defragmented and not await self._has_used_room_of(defragmented):
                     raise
@@ -116,7 +118,7 @@ class _Migration(Portions[PendingValue]):
         await self._begin_round()
 
     async def _has_used_room_of(self, defragmented: QuotaUsage) -> bool:
-        """Whether a defragmentation gave room, and half is gone: copies may fit into no free pages."""
+        """Whether a defragmentation left room, and half is gone: copies may fit into no free pages."""
         if file_room(defragmented) <= 0:
             return False
         return (await self._measure()).spare < defragmented.spare / 2

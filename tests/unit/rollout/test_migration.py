@@ -108,16 +108,17 @@ async def test_a_file_without_room_for_a_compaction_is_defragmented_first():
 
 
 @pytest.mark.parametrize(
-    ("live", "file_after_steps", "defragmentations"), [(70, 92, 3), (70, 71, 1), (96, 99, 1)]
+    ("live", "file_after_steps", "needed", "defragmentations"),
+    [(70, 92, 3, 3), (70, 92, 50, 3), (70, 71, 3, 1), (96, 99, 3, 1)],
 )
 async def test_it_defragments_again_only_if_steps_have_used_the_room(
-    live, file_after_steps, defragmentations
+    live, file_after_steps, needed, defragmentations
 ):
     class Scattering(Store):
         defragmentations = 0
 
         async def compact(self):
-            if self.defragmentations < 3:
+            if self.defragmentations < needed:
                 self.file = file_after_steps * MIB
                 raise ClusterNotHealthy("NoRoom", "no step fits")
 
@@ -127,7 +128,7 @@ async def test_it_defragments_again_only_if_steps_have_used_the_room(
 
     store = Scattering(live)
     store.file = 99 * MIB
-    finishes = defragmentations == 3
+    finishes = defragmentations == needed
     with nullcontext() if finishes else pytest.raises(ClusterNotHealthy, match="no step fits"):
         await migrate_in_portions([PendingValue(1, KEY, MIB)], store)
     assert (store.defragmentations, store.order) == (defragmentations, [1] if finishes else [])
