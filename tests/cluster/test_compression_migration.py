@@ -221,12 +221,13 @@ def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
         ) as it,
         ExitStack() as stack,
     ):
-        # As the regular compactor would. The revisions of the start-up would only add steps.
-        member.gateway.compact(member.status().revision)
         for number in itertools.count():
+            # The history of the start-up and of this loop would only add steps.
+            member.gateway.compact(member.status().revision)
             it.fill("configmaps", [number], size=object_size)
             if member.status().db_size_in_use >= 0.7 * quota:
                 break
+        etcd.etcdctl("defrag", "--command-timeout=60s")
         before, size = it.contents("configmaps"), it.size("configmaps")
         # Not earlier: this whole etcd is one commit of a compaction, which copies every page that has an old
         # revision. That would fill it without any migration.

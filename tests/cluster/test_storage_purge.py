@@ -343,6 +343,8 @@ def test_objects_with_finalizers_are_purged_from_an_etcd_without_headroom(
     member = etcd.leader()
     with ControlPlane(tmp_path, etcd=etcd) as plane:
         metadata = {"generateName": "c-", "labels": {"a": "b"}, "finalizers": ["example.com/hold"]}
+        # As the regular compactor would. So near the quota, each revision of the start-up can cost a step.
+        member.gateway.compact(member.status().revision)
         others = (0.8 * quota - member.status().db_size) // 61_440
         plant(etcd, [(b"/other/%d" % n, b"x" * 60_000) for n in range(int(others))])
         # The copies of that burst can take the file beyond the goal before there is any object.
