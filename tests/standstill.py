@@ -99,6 +99,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
             f"REPEATED {report.nodeid}: the machine stood still for {report.stood_still:.1f} s"
         )
         # A test can also fail for a reason of its own while the machine stands still.
-        errors = [line for line in report.longreprtext.splitlines() if line.startswith("E ")]
+        lines = report.longreprtext.splitlines()
+        errors = [line for line in lines if line.startswith("E ")] or lines
         for line in errors[:1] + errors[1:][-3:]:
             terminalreporter.write_line(line)
