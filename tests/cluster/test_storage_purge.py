@@ -332,6 +332,25 @@ def test_encrypted_objects_are_counted_and_a_full_etcd_is_not_filled_further(
         assert member.status().db_size < 0.95 * quota
 
 
+def test_a_compaction_during_a_purge_copies_few_of_the_objects_that_are_left(
+    tmp_path, etcdmaint, etcd_cluster_factory
+):
+    quota, path = 16 << 20, "/api/v1/namespaces/default/configmaps"
+    etcd = etcd_cluster_factory(size=1, quota_backend_bytes=quota)
+    member = etcd.leader()
+    with ControlPlane(tmp_path, etcd=etcd) as plane:
+        body = {"metadata": {"generateName": "c-"}, "data": {"a": "x" * 50_000}}
+        for _ in range(int(0.7 * quota / 51_200)):
+            plane.api.request("POST", path, body)
+        member.gateway.compact(before := member.status().revision)
+        etcd.etcdctl("defrag", "--command-timeout=60s")
+        said = purge(etcdmaint, plane, "cm", "-ndefault", "--yes", "--rate=1000")
+        assert said.code == 0, said.everything
+        # As the regular compactor does, five minutes after the first half.
+        member.gateway.compact((before + member.status().revision) // 2)
+        assert member.status().db_size < 0.9 * quota
+
+
 def test_objects_with_finalizers_are_purged_from_an_etcd_without_headroom(
     tmp_path: Path,
     etcdmaint: PatientCommandLine,

@@ -19,7 +19,7 @@ from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import ClusterReading, Scope, watched
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction._steps import uncompacted
+from etcdmaint.compaction._steps import needs_no_steps, uncompacted
 from etcdmaint.compression.resources import Location
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
@@ -32,7 +32,7 @@ from etcdmaint.rollout.plan import EVENTS
 from etcdmaint.storage._portions import COMMIT_SECONDS
 from etcdmaint.storage.dependents import Dependent, Dependents
 from etcdmaint.storage.neighbors import Neighbors
-from etcdmaint.storage.purge import PurgeFilter, Selection
+from etcdmaint.storage.purge import PurgeFilter, PurgeMatch, Selection
 from etcdmaint.storage.purge_portions import PendingDeletion, PortionedPurge, PurgeEnd
 from etcdmaint.storage.quota_usage import usage_of
 from etcdmaint.storage.scan import ScanProgress
@@ -59,10 +59,14 @@ _ADVICE: Final = {
         "the controller of their finalizers runs, and for Pods their kubelet. Then run this command again."
     ),
 }
+_AT_ONCE: Final = 1000
 _WORKLOAD_GROUPS: Final = ("apps", "batch")
 _OWNERS: Final = (
     " Owners are held back too, because the garbage collector deletes their dependents."
 )
+
+_Found = tuple[PendingDeletion, bool | None]
+"""A selected object, and whether the API server writes it again; None if that is not known."""
 
 
 class Deleter(purge.Deleter):
@@ -103,6 +107,8 @@ class PurgeRun:
     _has_owners: bool = False
     # Whether even the objects that are not written again are deleted in portions.
     _holds_all: bool = False
+    # A compaction during the purge copies the objects that stay beside deleted ones. In this order, few do.
+    _oldest_first: bool = False
     _absent: set[int] = field(default_factory=set)
     _dependents: Dependents | None = None
     # The dependents of deleted objects that the garbage collector has not written yet.
@@ -150,6 +156,7 @@ class PurgeRun:
             if not await has_nospace(self.etcd.cluster, self.etcd.timeout):
                 self._usage = await self._measure()
                 self._holds_all = tombstones_need_portions(self._usage, tombstone_bytes)
+                self._oldest_first = not needs_no_steps(self._usage)
         await self._delete_all(selection, revision)
         result, usage = self.deleter.result, self._usage
         file = 1 - usage.spare / usage.quota
@@ -191,7 +198,7 @@ class PurgeRun:
     async def _delete_unwritten(self, selection: Selection, revision: int) -> list[PendingDeletion]:
         """Delete the objects whose deletion takes no room, and return the others."""
         chosen = PurgeFilter(selection, self.scope.keyspace, self.scope.decrypt_for)
-        written = []
+        written, found = list[PendingDeletion](), list[_Found]()
         async with aclosing(self.etcd.scanner.chunks(ScanProgress(self.scope.spans))) as chunks:
             async for chunk in chunks:
                 matches = await asyncio.to_thread(list, chosen.matches(chunk.entries))
@@ -199,31 +206,36 @@ class PurgeRun:
                     match.entry.create_revision <= revision < match.entry.mod_revision
                     for match in matches
                 )
-                counted = [(m, m.is_written) for m in matches if m.entry.mod_revision <= revision]
-                caused = {m.at: sum(d.size for d in self._written_after(m.at)) for m, _ in counted}
-                plain, unknown = (
-                    [
-                        (m.at, m.entry.mod_revision)
-                        for m, is_written in counted
-                        if is_written is kind and not (caused[m.at] or self._holds_all)
-                    ]
-                    for kind in (False, None)
-                )
-                await self.deleter.delete(plain)
-                kept = await self.deleter.delete_unless_written(unknown)
-                written += [
-                    PendingDeletion(
-                        m.entry.mod_revision,
-                        m.entry.key,
-                        caused[m.at]
-                        + (m.tombstone_bytes if is_written is False else m.written_bytes),
-                        bool(caused[m.at]),
-                    )
-                    for m, is_written in counted
-                    if is_written or m.at in kept or caused[m.at] or self._holds_all
-                ]
-                self._has_owners |= any(caused.values())
+                found += (self._found(m) for m in matches if m.entry.mod_revision <= revision)
+                if not self._oldest_first:
+                    written += await self._delete_at_once(found)
+                    found.clear()
+        found.sort()
+        for start in range(0, len(found), _AT_ONCE):
+            written += await self._delete_at_once(found[start : start + _AT_ONCE])
         return written
+
+    def _found(self, match: PurgeMatch) -> _Found:
+        entry, is_written = match.entry, match.is_written
+        caused = sum(each.size for each in self._written_after(match.at))
+        size = caused + (match.tombstone_bytes if is_written is False else match.written_bytes)
+        self._has_owners |= bool(caused)
+        return PendingDeletion(entry.mod_revision, entry.key, size, bool(caused)), is_written
+
+    async def _delete_at_once(self, found: Sequence[_Found]) -> list[PendingDeletion]:
+        """Delete those that need no room, and return the others."""
+        held, plain, unknown = [], [], {}
+        for each, is_written in found:
+            at = self.scope.keyspace.locate(each.key)
+            if at is None or is_written or each.has_dependents or self._holds_all:
+                held.append(each)
+            elif is_written is None:
+                unknown[at] = each
+            else:
+                plain.append((at, each.revision))
+        await self.deleter.delete(plain)
+        asked = [(at, each.revision) for at, each in unknown.items()]
+        return held + [unknown[at] for at in await self.deleter.delete_unless_written(asked)]
 
     async def usage(self) -> QuotaUsage:
         """Measure etcd, with what the garbage collector has still to write.
