@@ -69,6 +69,8 @@ class EarlyCompactor:
         revision: int,
         silent: Collection[int],
         key_version: int | None = None,
+        *,
+        announce: bool = True,
     ) -> bool:
         """As `compact_early`. A refusal is raised again for ten seconds, without asking etcd."""
         now = self._clock.monotonic()
@@ -84,6 +86,7 @@ class EarlyCompactor:
                 silent=silent,
                 thorough=thorough,
                 key_version=key_version,
+                announce=announce,
             )
         except (MembersDiffer, PermissionDenied) as error:
             self._refusal, self._retry_at = error, self._clock.monotonic() + _RETRY
@@ -102,10 +105,12 @@ async def compact_early(
     silent: Collection[int] = (),
     thorough: bool = True,
     key_version: int | None = None,
+    announce: bool = True,
 ) -> bool:
     """Start a compaction to this revision; False if another compactor came first.
 
     With `key_version`, that is also any compactor that has written the key since it had this version.
+    Without `announce`, the key is not written.
     `thorough`: also count the members' keys, and check the right to compact. A client that wins the election
     without that right would keep the others from compacting. Raises EtcdError and MembersDiffer.
     """
@@ -113,7 +118,7 @@ async def compact_early(
     key, head = await read_key(member, timeout=timeout)
     if revision > head or key_version not in (None, key.version if key else 0):
         return False
-    if (advertised(key, head) or 0) >= revision:
+    if not announce or (advertised(key, head) or 0) >= revision:
         # The key must not go back. The winner that wrote it may have died before it compacted.
         with contextlib.suppress(RevisionCompacted):
             await member.compact(revision, timeout=timeout)

@@ -170,6 +170,30 @@ class Growth:
         """Whether there is no time for a compaction that frees too little, and another one after it."""
         return self.is_near(retention) and self._after(2) > HEADROOM_LIMIT * self._quota
 
+    @property
+    def copy_room(self) -> float:
+        """The bytes that an unchecked compaction may copy: up to the usual limit, or half of what is left."""
+        return max(HEADROOM_LIMIT * self._quota - self._used, (self._quota - self._used) / 2)
+
+    def is_crowded(self, compacted: int, share: float = 1.0) -> bool:
+        """Whether this share of the writes behind a revision is more than a compaction may copy."""
+        if not (self._quota and self._samples):
+            return False
+        return share * (self.written - self._written_at(compacted)) > self.copy_room
+
+    def plan_ahead(self, retention: Retention, compacted: int) -> GrowthSample | None:
+        """Return the newest sample up to which steps may go ahead of the regular compactor."""
+        old = (each for each in self._samples if self._at - each.at >= retention.keep)
+        return _latest(*(each for each in old if each.revision > max(compacted, 1)))
+
+    def has_time_for(self, steps: float) -> bool:
+        """Whether the writes during so many steps take less than a compaction may copy."""
+        return steps * (_SHORTEST_PAUSE + self.compaction_seconds) * self.rate <= self.copy_room
+
+    def is_much_between(self, first: int, last: int) -> bool:
+        """Whether enough was written between two revisions to be worth a compaction."""
+        return self._written_at(last) - self._written_at(first) > _LEAST_GAIN * self._quota
+
     def leaves_the_round(self, retention: Retention, key_revision: int) -> bool:
         """Whether to wait for the regular compactor, if compact_rev_key was written at this revision.
 
@@ -209,14 +233,16 @@ class Growth:
         bulk: int = 0,
         snapshots_seen: bool = True,
         gains_little: bool = False,
+        spare: float = math.inf,
     ) -> int:
         """Return how many of the `wanted` revisions to compact at once, so that the copies fit.
 
         Each revision changes `per_revision` keys, and any one of them may have deleted `bulk` more. Where no
         step keeps up and etcd is about to be full, the whole compaction is the safer choice. Without
-        `snapshots_seen`, one may be being read now. A compaction that `gains_little` takes no risk.
+        `snapshots_seen`, one may be being read now. A compaction that `gains_little` takes no risk. The
+        copies also fit into `spare` bytes.
         """
-        free, pressing = self._quota - self._after(1), self.is_pressing(retention)
+        free, pressing = min(self._quota - self._after(1), spare), self.is_pressing(retention)
 
         def fitting(share: float, *, snapshot: bool) -> int:
             keys = math.ceil(wanted * per_revision) + bulk

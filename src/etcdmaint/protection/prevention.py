@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 import math
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
@@ -61,6 +61,21 @@ class _Start:
     written: float
 
 
+@dataclass(slots=True)
+class _Crowd:
+    """New objects lie between the history from `compacted` `until` a revision, also if they are deleted since.
+
+    They were this `share` of the writes. That is read again when `Growth.written` has reached `read_at`.
+    """
+
+    compacted: int = 0
+    until: int = 0
+    values: ValueSizes = field(default_factory=ValueSizes)
+    is_flood: bool = False
+    share: float = 0.0
+    read_at: float = 0.0
+
+
 class Prevention:
     """Early compaction for one cluster. Its methods raise EtcdmaintError, and can be called again."""
 
@@ -73,13 +88,14 @@ class Prevention:
         self._timeout = deps.timing.rpc_timeout
         self._sampler = sampler
         self._backends = Backends(deps.clock)
-        self._followed = 0
+        self._followed = self._head = 0
         self._start: _Start | None = None
-        self._compacting = self.is_behind = False
+        self._compacting = self.is_behind = self._is_ahead = False
         self._stepping_until = self._share_read_at = -math.inf
         self._told: set[str] = set()
         # The last sample of the contents, and the bytes of history when it was taken.
         self._sampled, self._history = self.contents.latest, math.inf
+        self._crowd = _Crowd()
 
     @property
     def urgent(self) -> bool:
@@ -95,20 +111,24 @@ class Prevention:
         )
         at, self._followed = self._clock.monotonic(), status.header.member_id
         was_urgent = self.urgent
-        if was_urgent or held:
+        reads_rate = was_urgent or held or self._is_ahead
+        if reads_rate:
             await self._backends.read(cluster, [self._followed])
         self.growth.add(
             at,
             status,
             self._sampler.sizes[self._followed].quota,
             obscured=self._compacting or held or self._holds_pages(self._followed),
-            write_rate=self._backends.write_rate if was_urgent or held else None,
+            write_rate=self._backends.write_rate if reads_rate else None,
         )
         if self.urgent and not was_urgent:
             await self._backends.read(cluster, [self._followed])
         if self.contents.latest is not self._sampled:
             self._sampled = self.contents.latest
             self._history = self.contents.history_in(status.db_size_in_use)
+        self._head = status.header.revision
+        if self._head < self._crowd.compacted:
+            self._crowd = _Crowd()  # restored from a snapshot
         keys = self._backends.keys or self.contents.latest.count
         self.growth.compaction_seconds = self._backends.compaction_seconds(status, keys)
         return status
@@ -128,14 +148,16 @@ class Prevention:
         if self.urgent and not self._backends.visible:
             # The number of keys tells how early to begin.
             await self._values_if_time(cluster, target)
-        if not growth.is_due:
+        if self.urgent and growth.is_due:
+            await self._read_new_share(member, target)
+        ahead = self._is_ahead = await self._goes_ahead(cluster, target, retention)
+        if not (ahead or growth.is_due):
             if not self.urgent:
                 self._told.clear()
                 growth.new_share = 0.0
             return None
-        if self.urgent:
-            await self._read_new_share(member, target)
-        if growth.plan(retention, 0) is None:
+        plan = growth.plan_ahead if ahead else growth.plan
+        if plan(retention, 0) is None:
             return self._held_back(_TOO_YOUNG)
         # Read before the wait: whoever holds a round meanwhile then wins, and this one is not held.
         key, head = await read_key(member, timeout=self._timeout)
@@ -144,7 +166,7 @@ class Prevention:
             retention, key.mod_revision, compacted, advertised(key, head)
         ):
             return self._held_back("it is another compactor's turn")
-        if growth.plan(retention, compacted) is None:
+        if plan(retention, compacted) is None:
             return self._held_back(_TOO_YOUNG)
         if await self._waits_for_snapshot(cluster):
             return self._held_back("a snapshot is being read, so no page can be freed")
@@ -152,49 +174,98 @@ class Prevention:
         values = await self._values_if_time(cluster, target)
         if not await self._wait_until_finished(cluster, target):
             return self._held_back("NOSPACE or a stop came before an earlier compaction had ended")
-        if (cut := growth.plan(retention, compacted)) is None:
+        if (cut := plan(retention, compacted)) is None:
             return self._held_back(_TOO_YOUNG) if growth.is_due else None
         if await read_compacted(member, timeout=self._timeout) != compacted:
             return self._held_back(_OVERTAKEN)
         self._check_disk(target, growth.frees(cut, compacted))
-        per_revision, bulk = self._deletions(values, compacted, head)
-        compacted = max(compacted, 1)
-        revision = compacted + growth.step(
-            retention,
-            cut.revision - compacted,
-            values,
-            per_revision,
-            bulk=bulk,
-            snapshots_seen=self._backends.visible,
-            gains_little=self._gains_little,
-        )
-        if revision == compacted:
+        revision = max(compacted, 1) + self._step(retention, values, compacted, cut.revision, head)
+        if revision == max(compacted, 1):
             return self._held_back("the pages that a compaction copies would not fit")
         kept = growth.age_of(revision)
-        if not await self._run(cluster, target, member, revision, key.version if key else 0):
+        # One write of the key in an interval holds the regular compactor off. More defeat `etcdmaint compact`.
+        announce = not ahead or not key or 2 * growth.age_of(key.mod_revision) >= retention.interval
+        version = key.version if key else 0
+        if not await self._run(cluster, target, revision, version, announce=announce):
             return self._held_back(_OVERTAKEN)
         self._note_step(retention, complete=revision == cut.revision)
         told = f"compacted early to revision {revision}, and kept {rough_duration(kept)} of history"
         self._deps.recorder.event(Severity.NORMAL, "Compacted", told)
         return kept
 
+    def _step(
+        self, retention: Retention, values: ValueSizes, compacted: int, wanted: int, head: int
+    ) -> int:
+        """Return how many revisions to compact now, on the way to the `wanted` one."""
+        per_revision, bulk = self._deletions(values, compacted, head)
+        compacted, sizes = max(compacted, 1), self._sampler.sizes[self._followed]
+        step = self.growth.step(
+            retention,
+            wanted - compacted,
+            values,
+            per_revision,
+            bulk=bulk,
+            snapshots_seen=self._backends.visible,
+            gains_little=self._gains_little,
+            # With time to spare, no step relies on free pages.
+            spare=(sizes.quota or 0) - sizes.db_size if self._is_ahead else math.inf,
+        )
+        steps = (min(wanted, self._crowd.until) - compacted) / max(step, 1)
+        return step if not self._is_ahead or self.growth.has_time_for(steps) else 0
+
     async def _read_new_share(self, member: MemberClient, target: Target) -> None:
         """Learn now and then how much of the latest writes is new objects."""
         now = self._clock.monotonic()
         if now >= self._share_read_at + _SHARE_KEEPS:
             self._share_read_at = now
-            with contextlib.suppress(EtcdError, TimeoutError):
-                async with asyncio.timeout(min(self.growth.time_left / 4, self._timeout)):
-                    entries, _ = await read_changes(member)
-                keyspace = Keyspace(target.kubernetes_prefix.encode())
-                self.growth.new_share = _new_share(entries, keyspace)
+            self.growth.new_share = await self._new_share(member, target, self.growth.new_share)
+
+    async def _new_share(self, member: MemberClient, target: Target, default: float) -> float:
+        try:
+            async with asyncio.timeout(min(self.growth.time_left / 4, self._timeout)):
+                entries, _ = await read_changes(member)
+        except (EtcdError, TimeoutError):
+            return default
+        return _new_share(entries, Keyspace(target.kubernetes_prefix.encode()))
+
+    async def _goes_ahead(
+        self, cluster: ClusterClient, target: Target, retention: Retention
+    ) -> bool:
+        """Whether the regular compactor could fill etcd with copies of new objects, as after a flood."""
+        growth, crowd, member = self.growth, self._crowd, cluster.client(self._followed)
+        if crowd.until or growth.is_crowded(crowd.compacted):
+            crowd.compacted = await read_compacted(member, timeout=self._timeout)
+        if self.urgent and growth.is_due:
+            crowd.share = growth.new_share
+        elif growth.written >= crowd.read_at and growth.is_crowded(crowd.compacted):
+            crowd.read_at = growth.written + growth.copy_room / 2
+            crowd.share = await self._new_share(member, target, crowd.share)
+        if growth.is_crowded(crowd.compacted, crowd.share):
+            crowd.until, crowd.is_flood = self._head, self._is_flood(crowd.share)
+        if not (crowd.until and growth.is_much_between(crowd.compacted, crowd.until)):
+            crowd.until, crowd.values, crowd.is_flood = 0, ValueSizes(), False
+            return False
+        crowd.values = self._larger(self.contents.latest)
+        if growth.is_near(retention):
+            return False
+        sizes = self._sampler.sizes[self._followed]
+        await self.contents.live_bytes(cluster, target, sizes, growth.time_left)
+        return not await self.has_room_to_compact(cluster, target)
+
+    def _larger(self, values: ValueSizes) -> ValueSizes:
+        return max(values, self._crowd.values, key=lambda each: each.bytes)
 
     @property
     def _gains_little(self) -> bool:
-        """Whether new objects fill etcd, beside less history than there is room."""
+        """Whether new objects fill etcd, or have done so and little was written since."""
+        after_flood = self._crowd.is_flood and not self.growth.is_crowded(self._crowd.until)
+        return after_flood or self._is_flood(self.growth.new_share)
+
+    def _is_flood(self, new_share: float) -> bool:
+        """Whether most writes are new objects, beside less history than there is room."""
         sizes = self._sampler.sizes[self._followed]
         room = (sizes.quota or 0) - sizes.db_size_in_use
-        return self.growth.new_share > _MOSTLY_NEW and self._history < room
+        return new_share > _MOSTLY_NEW and self._history < room
 
     def _held_back(self, reason: str) -> float | None:
         """Log each reason once, until the quota is far away again. No history was dropped."""
@@ -233,16 +304,20 @@ class Prevention:
         self,
         cluster: ClusterClient,
         target: Target,
-        member: MemberClient,
         revision: int,
-        key_version: int,
+        version: int,
+        *,
+        announce: bool,
     ) -> bool:
         """Hold a round of the election, and time the compaction if it is won."""
         if self._deps.is_wanted and not await self._deps.is_wanted():
             return False
         silent = {each.id for each in cluster.members} - self._sampler.sizes.keys()
         in_use, written = self._sampler.sizes[self._followed].db_size_in_use, self.growth.written
-        if not await self.compactor.compact(cluster, member, revision, silent, key_version):
+        member = cluster.client(self._followed)
+        if not await self.compactor.compact(
+            cluster, member, revision, silent, version, announce=announce
+        ):
             return False
         start = _Start(self._clock.monotonic(), in_use, written)
         # History is gone, and that is reported whatever becomes of the wait.
@@ -258,14 +333,15 @@ class Prevention:
         """Whether another client is about to compact, or the regular compactor is to have its round."""
         if (announced or 0) > max(compacted, 1):
             return self.growth.age_of(key_revision) < _ANNOUNCED_AHEAD
-        stepping = self._clock.monotonic() < self._stepping_until
+        stepping = self._is_ahead or self._clock.monotonic() < self._stepping_until
         return not stepping and self.growth.leaves_the_round(retention, key_revision)
 
     def _note_step(self, retention: Retention, *, complete: bool) -> None:
         """Let the steps of one compaction follow each other, for one interval at most."""
         now = self._clock.monotonic()
         # Small steps that wait for the next sample fall behind the writes, until only a risky one is left.
-        self.is_behind = not (complete or self._gains_little) and self.growth.is_near(retention)
+        is_near = not self._gains_little and self.growth.is_near(retention)
+        self.is_behind = not complete and (self._is_ahead or is_near)
         if complete:
             self._stepping_until = -math.inf
         elif now >= self._stepping_until:
@@ -273,8 +349,8 @@ class Prevention:
 
     async def _values_if_time(self, cluster: ClusterClient, target: Target) -> ValueSizes:
         if self.growth.time_left < 3 * self.growth.lead:
-            return self.contents.latest
-        return await self.contents.values(cluster, target, self.growth.time_left)
+            return self._larger(self.contents.latest)
+        return self._larger(await self.contents.values(cluster, target, self.growth.time_left))
 
     def _check_disk(self, target: Target, freed: float) -> None:
         """Raise NoDiskSpace if the disk holds the writes up to NOSPACE, but not `freed` bytes more.

@@ -46,3 +46,17 @@ async def test_only_new_objects_beside_little_history_forbid_a_risk(
     await prevention._read_new_share(Mock(), Mock(kubernetes_prefix="/registry"))
     assert prevention.growth.new_share == pytest.approx(share, abs=0.02)
     assert prevention._gains_little is little
+
+
+async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(monkeypatch):
+    monkeypatch.setattr("etcdmaint.protection.prevention.read_compacted", AsyncMock(return_value=1))
+    sampler = Mock(sizes={0: MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)}, alarms=())
+    prevention, little = Prevention(dependencies(), sampler), []
+    prevention._history = 0.02 * QUOTA
+    prevention.growth.add(0, status(1, 0.5 * QUOTA), QUOTA)
+    for at, used, new_share in ((10, 0.85, 1.0), (11, 0.86, 0.0), (12, 0.93, 0.0)):
+        prevention.growth.add(at, status(at, used * QUOTA), QUOTA)
+        prevention._head, prevention.growth.new_share = at, new_share
+        assert not await prevention._goes_ahead(Mock(), Mock(), Retention(75, 10))
+        little.append(prevention._gains_little)
+    assert little == [True, True, False]
