@@ -173,7 +173,8 @@ class Growth:
     @property
     def copy_room(self) -> float:
         """The bytes that an unchecked compaction may copy: up to the usual limit, or half of what is left."""
-        return max(HEADROOM_LIMIT * self._quota - self._used, (self._quota - self._used) / 2)
+        free = self._quota - self._used
+        return max(float(HEADROOM_LIMIT) * self._quota - self._used, free / 2)
 
     def is_crowded(self, compacted: int, share: float = 1.0) -> bool:
         """Whether this share of the writes behind a revision is more than a compaction may copy."""
