@@ -29,11 +29,12 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
             scene.fill_quickly(0.48)
             churn = PATHS["configmaps"].format("shop")
             shop.send("POST", churn, body_of("configmaps", "shop", 10, name="churn"))
-            while scene.in_use() < 0.70:
+            while scene.in_use() < 0.73:
                 shop.send(
                     "PUT", f"{churn}/churn", body_of("configmaps", "shop", 200_000, name="churn")
                 )
-            with repeating(lambda: scanner.create(REPORTS, size=16_000), 12):
+            # As slow as below: a faster flood is braked earlier, and its rate is remembered for a while.
+            with repeating(lambda: scanner.create(REPORTS, size=16_000), 6):
                 told = scene.wait_protected("LiveDataGrows")
                 until(lambda: scene.in_use() > 0.79, "history counts")
             assert scene.brakes() == []

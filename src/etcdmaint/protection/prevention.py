@@ -263,8 +263,9 @@ class Prevention:
 
     def _is_flood(self, new_share: float) -> bool:
         """Whether most writes are new objects, beside less history than there is room."""
-        sizes = self._sampler.sizes[self._followed]
-        room = (sizes.quota or 0) - sizes.db_size_in_use
+        # The member can fall silent during a compaction.
+        sizes = self._sampler.sizes.get(self._followed)
+        room = (sizes.quota or 0) - sizes.db_size_in_use if sizes else 0
         return new_share > _MOSTLY_NEW and self._history < room
 
     def _held_back(self, reason: str) -> float | None:
