@@ -187,9 +187,13 @@ class Growth:
         old = (each for each in self._samples if self._at - each.at >= retention.keep)
         return _latest(*(each for each in old if each.revision > max(compacted, 1)))
 
-    def has_time_for(self, steps: float) -> bool:
-        """Whether the writes during so many steps take less than a compaction may copy."""
-        return steps * (_SHORTEST_PAUSE + self.compaction_seconds) * self.rate <= self.copy_room
+    def has_time_for(self, retention: Retention, steps: float) -> bool:
+        """Whether so many steps end within a few intervals, and before the writes have taken the room."""
+        seconds = steps * (_SHORTEST_PAUSE + self.compaction_seconds)
+        return (
+            seconds <= _REGULAR_INTERVALS * retention.interval
+            and seconds * self.rate <= self.copy_room
+        )
 
     def is_much_between(self, first: int, last: int) -> bool:
         """Whether enough was written between two revisions to be worth a compaction."""

@@ -49,6 +49,7 @@ _MOSTLY_NEW = 2 / 3
 # The share of the quota that must stay in use after a compaction to show that something holds the pages.
 _HELD_SHARE = 0.01
 _TOO_YOUNG = "too little history is known to be older than what must be kept"
+_NO_STEP = "steps through the new objects would not fit, or would take too long"
 _OVERTAKEN = "another compactor came first"
 
 
@@ -150,12 +151,24 @@ class Prevention:
             await self._values_if_time(cluster, target)
         if self.urgent and growth.is_due:
             await self._read_new_share(member, target)
-        ahead = self._is_ahead = await self._goes_ahead(cluster, target, retention)
-        if not (ahead or growth.is_due):
-            if not self.urgent:
-                self._told.clear()
-                growth.new_share = 0.0
-            return None
+        self._is_ahead = await self._goes_ahead(cluster, target, retention)
+        if self._is_ahead:
+            if (kept := await self._compact(cluster, target, retention, before)) is not None:
+                return kept
+            self._is_ahead = False
+        elif not (growth.is_due or self.urgent):
+            self._told.clear()
+            growth.new_share = 0.0
+        return await self._compact(cluster, target, retention, before) if growth.is_due else None
+
+    async def _compact(
+        self,
+        cluster: ClusterClient,
+        target: Target,
+        retention: Retention,
+        before: Callable[[], Awaitable[None]],
+    ) -> float | None:
+        growth, member, ahead = self.growth, cluster.client(self._followed), self._is_ahead
         plan = growth.plan_ahead if ahead else growth.plan
         if plan(retention, 0) is None:
             return self._held_back(_TOO_YOUNG)
@@ -181,7 +194,9 @@ class Prevention:
         self._check_disk(target, growth.frees(cut, compacted))
         revision = max(compacted, 1) + self._step(retention, values, compacted, cut.revision, head)
         if revision == max(compacted, 1):
-            return self._held_back("the pages that a compaction copies would not fit")
+            return self._held_back(
+                _NO_STEP if ahead else "the pages that a compaction copies would not fit"
+            )
         kept = growth.age_of(revision)
         # One write of the key in an interval holds the regular compactor off. More defeat `etcdmaint compact`.
         announce = not ahead or not key or 2 * growth.age_of(key.mod_revision) >= retention.interval
@@ -211,7 +226,7 @@ class Prevention:
             spare=(sizes.quota or 0) - sizes.db_size if self._is_ahead else math.inf,
         )
         steps = (min(wanted, self._crowd.until) - compacted) / max(step, 1)
-        return step if not self._is_ahead or self.growth.has_time_for(steps) else 0
+        return step if not self._is_ahead or self.growth.has_time_for(retention, steps) else 0
 
     async def _read_new_share(self, member: MemberClient, target: Target) -> None:
         """Learn now and then how much of the latest writes is new objects."""

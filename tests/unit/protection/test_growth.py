@@ -202,11 +202,14 @@ def test_history_between_new_objects_is_cut_while_their_copies_still_fit(new_sha
     assert (growth.plan(Retention(75, 10), 1000) is not None) is is_cut
 
 
-@pytest.mark.parametrize(("takes", "has_time"), [(1, True), (25, False)])
-def test_steps_that_would_hold_the_regular_compactor_off_for_too_long_are_left_out(takes, has_time):
-    """A tenth of the quota is left, and history takes half of that in 50 minutes."""
+@pytest.mark.parametrize(
+    ("takes", "fills_in", "has_time"), [(1, 60_000, True), (5, 600_000, False), (1, 6000, False)]
+)
+def test_steps_that_would_hold_the_regular_compactor_off_for_too_long_are_left_out(
+    takes, fills_in, has_time
+):
     growth = Growth()
     growth.compaction_seconds = takes
     for at in (0, 60):
-        growth.add(at, status(2 + at, (0.9 + at / 60_000) * QUOTA), QUOTA)
-    assert growth.has_time_for(600) is has_time
+        growth.add(at, status(2 + at, (0.9 + at / fills_in) * QUOTA), QUOTA)
+    assert growth.has_time_for(DEFAULT, 400) is has_time

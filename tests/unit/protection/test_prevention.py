@@ -60,3 +60,12 @@ async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(
         assert not await prevention._goes_ahead(Mock(), Mock(), Retention(75, 10))
         little.append(prevention._gains_little)
     assert little == [True, True, False]
+
+
+async def test_the_usual_compaction_follows_where_no_step_goes_ahead():
+    prevention, tried = Prevention(dependencies(), Mock(sizes={})), []
+    prevention.growth.add(0, status(7, 0.85 * QUOTA), QUOTA)
+    prevention._goes_ahead = AsyncMock(return_value=True)
+    prevention._compact = AsyncMock(side_effect=lambda *_: tried.append(prevention._is_ahead))
+    await prevention.compact(Mock(), Mock(), Retention(75, 10), Mock())
+    assert tried == [True, False]
