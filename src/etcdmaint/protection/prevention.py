@@ -201,7 +201,7 @@ class Prevention:
         # One write of the key in an interval holds the regular compactor off. More defeat `etcdmaint compact`.
         announce = not ahead or not key or 2 * growth.age_of(key.mod_revision) >= retention.interval
         version = key.version if key else 0
-        if not await self._run(cluster, target, revision, version, announce=announce):
+        if not await self._run(cluster, target, member, revision, version, announce=announce):
             return self._held_back(_OVERTAKEN)
         self._note_step(retention, complete=revision == cut.revision)
         told = f"compacted early to revision {revision}, and kept {rough_duration(kept)} of history"
@@ -320,17 +320,17 @@ class Prevention:
         self,
         cluster: ClusterClient,
         target: Target,
+        member: MemberClient,
         revision: int,
         version: int,
         *,
-        announce: bool,
+        announce: bool = True,
     ) -> bool:
         """Hold a round of the election, and time the compaction if it is won."""
         if self._deps.is_wanted and not await self._deps.is_wanted():
             return False
         silent = {each.id for each in cluster.members} - self._sampler.sizes.keys()
         in_use, written = self._sampler.sizes[self._followed].db_size_in_use, self.growth.written
-        member = cluster.client(self._followed)
         if not await self.compactor.compact(
             cluster, member, revision, silent, version, announce=announce
         ):

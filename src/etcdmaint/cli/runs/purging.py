@@ -107,12 +107,12 @@ class PurgeRun:
     _has_owners: bool = False
     # Whether even the objects that are not written again are deleted in portions.
     _holds_all: bool = False
-    # A compaction during the purge copies the objects that stay beside deleted ones. In this order, few do.
-    _oldest_first: bool = False
     _absent: set[int] = field(default_factory=set)
     _dependents: Dependents | None = None
     # The dependents of deleted objects that the garbage collector has not written yet.
     _uncollected: deque[Dependent] = field(default_factory=deque)
+    # A compaction during the purge copies the objects that stay beside deleted ones. In this order, few do.
+    _oldest_first: bool = False
 
     async def find_dependents(self, resource: Resource, namespace: str) -> None:
         """Read the owners of all objects, unless etcd has room to write everything again.
