@@ -10,6 +10,7 @@ from etcdmaint.defrag.run import Timing
 from etcdmaint.protection.growth import Retention
 from etcdmaint.protection.progress import LoggedProgress
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
+from etcdmaint.storage import value_sizes
 from etcdmaint.target import Target
 from tests.controlplane.bulk import BulkWriter
 from tests.etcd.compacting import compacted_to, connect, read_key
@@ -82,7 +83,12 @@ async def test_without_protection_the_regular_compaction_fills_etcd(store):
     assert store.compact_regularly(await store.flood(0.33)) > 1
 
 
-async def test_steps_go_ahead_of_it_also_if_the_objects_are_deleted_meanwhile(store):
+@pytest.mark.parametrize("too_busy_for_a_sample", [False, True])
+async def test_steps_go_ahead_of_it_also_if_the_objects_are_deleted_meanwhile(
+    store, monkeypatch, too_busy_for_a_sample
+):
+    if too_busy_for_a_sample:
+        monkeypatch.setattr(value_sizes, "sample_live", AsyncMock(side_effect=TimeoutError))
     head = await store.flood(0.33)
     await store.wait(50)
     for number in range(int(0.33 * QUOTA / OBJECT)):

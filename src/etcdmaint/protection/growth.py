@@ -180,7 +180,11 @@ class Growth:
         """Whether this share of the writes behind a revision is more than a compaction may copy."""
         if not (self._quota and self._samples):
             return False
-        return share * (self.written - self._written_at(compacted)) > self.copy_room
+        return share * self.written_since(compacted) > self.copy_room
+
+    def written_since(self, revision: int) -> float:
+        """Return the bytes written behind a revision, as far as the samples go back."""
+        return self.written - self._written_at(revision)
 
     def plan_ahead(self, retention: Retention, compacted: int) -> GrowthSample | None:
         """Return the newest sample up to which steps may go ahead of the regular compactor."""

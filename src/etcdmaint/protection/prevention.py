@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
@@ -36,6 +37,7 @@ from etcdmaint.protection.growth import Growth, Retention
 from etcdmaint.protection.late_brake import _new_share
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.quantities import format_size, rough_duration
+from etcdmaint.storage.usage import size_of
 from etcdmaint.target import Target
 
 # Seconds.
@@ -66,12 +68,14 @@ class _Start:
 class _Crowd:
     """New objects lie between the history from `compacted` `until` a revision, also if they are deleted since.
 
-    They were this `share` of the writes. That is read again when `Growth.written` has reached `read_at`.
+    They were this `share` of the `latest` writes, which are read again when `Growth.written` reaches `read_at`.
+    Their `values` are taken from those, because an etcd under a flood can be too busy for a sample.
     """
 
     compacted: int = 0
     until: int = 0
     values: ValueSizes = field(default_factory=ValueSizes)
+    latest: ValueSizes = field(default_factory=ValueSizes)
     is_flood: bool = False
     share: float = 0.0
     read_at: float = 0.0
@@ -212,6 +216,7 @@ class Prevention:
         self, retention: Retention, values: ValueSizes, compacted: int, wanted: int, head: int
     ) -> int:
         """Return how many revisions to compact now, on the way to the `wanted` one."""
+        values = self._with_new_objects(values) if self._is_ahead else values
         per_revision, bulk = self._deletions(values, compacted, head)
         compacted, sizes = max(compacted, 1), self._sampler.sizes[self._followed]
         step = self.growth.step(
@@ -241,6 +246,8 @@ class Prevention:
                 entries, _ = await read_changes(member)
         except (EtcdError, TimeoutError):
             return default
+        created = Counter(size_of(each) for each in entries if each.version == 1)
+        self._crowd.latest = ValueSizes.of(created.items())
         return _new_share(entries, Keyspace(target.kubernetes_prefix.encode()))
 
     async def _goes_ahead(
@@ -257,18 +264,17 @@ class Prevention:
             crowd.share = await self._new_share(member, target, crowd.share)
         if growth.is_crowded(crowd.compacted, crowd.share):
             crowd.until, crowd.is_flood = self._head, self._is_flood(crowd.share)
+            size = crowd.share * growth.written_since(crowd.compacted)
+            if size > crowd.values.bytes:
+                scale = size / max(crowd.latest.bytes, 1)
+                crowd.values = ValueSizes.of((each, n * scale) for each, n in crowd.latest.classes)
         if not (crowd.until and growth.is_much_between(crowd.compacted, crowd.until)):
             crowd.until, crowd.values, crowd.is_flood = 0, ValueSizes(), False
             return False
-        crowd.values = self._larger(self.contents.latest)
-        if growth.is_near(retention):
-            return False
-        sizes = self._sampler.sizes[self._followed]
-        await self.contents.live_bytes(cluster, target, sizes, growth.time_left)
-        return not await self.has_room_to_compact(cluster, target)
+        return not (growth.is_near(retention) or await self.has_room_to_compact(cluster, target))
 
-    def _larger(self, values: ValueSizes) -> ValueSizes:
-        return max(values, self._crowd.values, key=lambda each: each.bytes)
+    def _with_new_objects(self, values: ValueSizes) -> ValueSizes:
+        return ValueSizes.of([*values.classes, *self._crowd.values.classes])
 
     @property
     def _gains_little(self) -> bool:
@@ -299,7 +305,7 @@ class Prevention:
         free = sizes.quota - sizes.db_size_in_use
         if sizes.db_size_in_use <= free:
             return True
-        values = await self._values_if_time(cluster, target)
+        values = self._with_new_objects(await self._values_if_time(cluster, target))
         await self._backends.read(cluster, self._sampler.sizes)
         history = await read_history(cluster.client(self._followed), timeout=self._timeout)
         per_revision, bulk = self._deletions(values, history.compacted_revision, history.revision)
@@ -313,7 +319,7 @@ class Prevention:
         etcd's index holds a deleted key until it is compacted. One revision can delete a range, or a lease.
         """
         per_revision = max(1.0, values.count / head, self._backends.puts / head)
-        deleted = self._backends.keys - values.count if values.count else 0
+        deleted = self._backends.keys - values.count if self.contents.latest.count else 0
         return per_revision, max(0, deleted - (head - compacted))
 
     async def _run(
@@ -365,8 +371,8 @@ class Prevention:
 
     async def _values_if_time(self, cluster: ClusterClient, target: Target) -> ValueSizes:
         if self.growth.time_left < 3 * self.growth.lead:
-            return self._larger(self.contents.latest)
-        return self._larger(await self.contents.values(cluster, target, self.growth.time_left))
+            return self.contents.latest
+        return await self.contents.values(cluster, target, self.growth.time_left)
 
     def _check_disk(self, target: Target, freed: float) -> None:
         """Raise NoDiskSpace if the disk holds the writes up to NOSPACE, but not `freed` bytes more.
