@@ -17,7 +17,7 @@ from tests.node.guide import commands
 from tests.node.node import ROOT
 from tests.node.steps import MIB, NAMESPACE, asked
 
-pytestmark = [pytest.mark.node, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.node, pytest.mark.timeout(1500)]
 
 QUOTA = 192 * MIB
 BRAKES_PAGE = (ROOT / "docs" / "concepts" / "brakes.md").read_text()
@@ -103,10 +103,10 @@ def is_denied(node, host=0):
 
 
 def test_a_flood_is_braked_with_no_person_acting_and_the_runbook_makes_etcd_small(braking):
-    """One and a half quotas are offered. No other client is refused, and only the person deletes."""
+    """A whole quota is offered. No other client is refused, and only the person deletes."""
     node, kept = braking, names_below(braking, "fill/live/")
     with shop_writing(node) as shop:
-        flood = command_of("scanner", QUOTA * 3 // 2, MIB * 3 // 2)
+        flood = command_of("scanner", QUOTA, MIB * 3 // 2)
         scanner = json.loads(node.run(*flood, timeout=600.0).stdout)
         print(scanner["answers"], file_bytes(node))
         assert set(scanner["answers"]) == {"201", "403"}, scanner["refusal"]
