@@ -351,6 +351,7 @@ def test_a_compaction_during_a_purge_copies_few_of_the_objects_that_are_left(
         assert member.status().db_size < 0.9 * quota
 
 
+@pytest.mark.timeout(900)
 def test_objects_with_finalizers_are_purged_from_an_etcd_without_headroom(
     tmp_path: Path,
     etcdmaint: PatientCommandLine,
@@ -384,7 +385,8 @@ def test_objects_with_finalizers_are_purged_from_an_etcd_without_headroom(
             """Stand in for their controller. Raises if etcd refuses a write."""
             left = len(plane.api.request("GET", f"{path}?labelSelector=a")["items"])
             connection, headers = plane.api.connection()
-            connection.timeout = 60
+            # Nothing is deleted during a compaction, whose steps take minutes on a busy machine.
+            connection.timeout = 600
             connection.request("GET", f"{path}?labelSelector=a&watch=1", headers=headers)
             with closing(connection), connection.getresponse() as events:
                 while left:
