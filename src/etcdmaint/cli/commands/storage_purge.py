@@ -143,7 +143,7 @@ class Purged(console.CommandResult):
     "--history",
     type=DURATION,
     help="If etcd has no room to delete all objects at once, delete them in portions, and compact all but this "
-    "much history before each. Pods, objects with finalizers and their owners need the most room. Default: do "
+    "much history between them. Pods, objects with finalizers and their owners need the most room. Default: do "
     "not delete them.",
 )
 @click.option("--dry-run", is_flag=True, help="Only count the objects.")
