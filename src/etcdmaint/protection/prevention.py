@@ -98,9 +98,8 @@ class Prevention:
         self._compacting = self.is_behind = self._is_ahead = False
         self._stepping_until = self._share_read_at = -math.inf
         self._told: set[str] = set()
-        # The last sample of the contents, and the bytes of history when it was taken. Without one, no
-        # history is known that would be worth a risk.
-        self._sampled, self._history = self.contents.latest, 0
+        # The last sample of the contents, and the bytes of history when it was taken.
+        self._sampled, self._history = self.contents.latest, math.inf
         self._crowd = _Crowd()
 
     @property
@@ -217,8 +216,7 @@ class Prevention:
         self, retention: Retention, values: ValueSizes, compacted: int, wanted: int, head: int
     ) -> int:
         """Return how many revisions to compact now, on the way to the `wanted` one."""
-        if self._is_ahead or self._gains_little:
-            values = self._with_new_objects(values)
+        values = self._with_new_objects(values) if self._is_ahead else values
         per_revision, bulk = self._deletions(values, compacted, head)
         compacted, sizes = max(compacted, 1), self._sampler.sizes[self._followed]
         step = self.growth.step(

@@ -48,24 +48,6 @@ async def test_only_new_objects_beside_little_history_forbid_a_risk(
     assert prevention._gains_little is little
 
 
-async def test_a_flood_without_a_sample_is_compacted_in_steps(monkeypatch):
-    keys = [b"/registry/secrets/a/%d" % number for number in range(9)]
-    written = [KeyValue(key, b"x" * 90_000, 1, 1, 1, 0) for key in keys]
-    monkeypatch.setattr("etcdmaint.protection.prevention.read_compacted", AsyncMock(return_value=1))
-    monkeypatch.setattr(
-        "etcdmaint.protection.prevention.read_changes", AsyncMock(return_value=(written, 9))
-    )
-    sampler = Mock(sizes={0: MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)}, alarms=())
-    prevention, target = Prevention(dependencies(), sampler), Mock(kubernetes_prefix="/registry")
-    for at in range(36):
-        prevention.growth.add(at, status(1 + 120 * at, (0.5 + at / 100) * QUOTA), QUOTA)
-    prevention._head = head = 1 + 120 * 35
-    await prevention._read_new_share(Mock(), target)
-    assert not await prevention._goes_ahead(Mock(), target, Retention(75, 10))
-    step = prevention._step(Retention(75, 10), prevention.contents.latest, 1, head, head)
-    assert 0 < step < head / 2
-
-
 async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(monkeypatch):
     monkeypatch.setattr("etcdmaint.protection.prevention.read_compacted", AsyncMock(return_value=1))
     sampler = Mock(sizes={0: MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)}, alarms=())
