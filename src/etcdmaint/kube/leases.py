@@ -26,6 +26,7 @@ from etcdmaint.kube.client import (
     KubeApi,
     KubeError,
     NotFound,
+    Unavailable,
     format_micro_time,
     read_time,
 )
@@ -100,7 +101,9 @@ class Elector:
         """When another replica's Lease may be taken, unless it changes before."""
         self._tried = False
         self._other_renewed: datetime | None = None
-        self._trouble = ""
+        self._trouble: tuple[str, int] | None = None
+        """What was logged last of the attempts that fail: the reason and the level."""
+        self._trouble_since = 0.0
         self._request_timeout = max(1.0, min(_LONGEST_REQUEST, timing.renew_deadline / 4))
 
     @property
@@ -196,14 +199,19 @@ class Elector:
         except Conflict:
             return False
         except KubeError as error:
+            if not self._trouble:
+                self._trouble_since = started
+            # An API server stands still whenever the member beside it is defragmented.
+            brief = self._clock.monotonic() - self._trouble_since < self._timing.retry_period
+            level = logging.INFO if brief and isinstance(error, Unavailable) else logging.WARNING
             # Said once for each kind of trouble, not at each of many attempts.
-            if self._trouble != error.reason:
-                log.warning("cannot reach the leader Lease", extra={"error": str(error)})
-            self._trouble = error.reason
+            if self._trouble != (error.reason, level):
+                log.log(level, "cannot reach the leader Lease", extra={"error": str(error)})
+            self._trouble = error.reason, level
             return False
         if self._trouble:
             log.info("reaches the leader Lease again")
-            self._trouble = ""
+            self._trouble = None
         if written:
             # From before the request: others count from when it was carried out, which was later.
             self._renewed_at = started

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from etcdmaint.errors import InvalidInput, LeadershipLost
-from etcdmaint.kube.client import Conflict, NotFound, Unavailable
+from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Unavailable
 from etcdmaint.kube.leases import Elector, LeaseTiming, own_identity
 from tests.unit.clock import FakeClock
 
@@ -23,12 +23,13 @@ class Store:
         self.lease: dict[str, Any] | None = None
         self.version = 0
         self.away = 0
+        self.error = Unavailable("away")
         self.uid = "uid-1"
 
     def _check(self) -> None:
         if self.away:
             self.away -= 1
-            raise Unavailable("away")
+            raise self.error
 
     async def get(self, *_: Any, timeout: float) -> dict[str, Any]:
         self._check()
@@ -144,6 +145,37 @@ async def test_holding_renews_through_errors_shorter_than_the_deadline() -> None
     clock.sleep = sleep
     with pytest.raises(Enough):
         await first.hold()
+
+
+@pytest.mark.parametrize(
+    ("error", "attempts", "levels"),
+    [
+        (Unavailable("away"), 4, ["INFO"]),
+        (Unavailable("away"), 9, ["INFO", "WARNING"]),
+        (Forbidden("no right"), 9, ["WARNING"]),
+    ],
+)
+async def test_a_silent_api_server_is_a_warning_once_a_whole_renewal_is_missed(
+    caplog, error, attempts, levels
+):
+    """A refusal is one at once. Each of two outages is judged by its own length."""
+    store, clock = Store(), FakeClock()
+    first = elector(store, clock)
+    await first.acquire()
+    outages, store.error = [attempts, attempts], error
+
+    async def sleep(seconds):
+        clock.time += seconds
+        if seconds == TIMING.retry_period:
+            if not outages:
+                raise asyncio.CancelledError
+            store.away = outages.pop()
+
+    clock.sleep = sleep
+    with caplog.at_level("INFO"), pytest.raises(asyncio.CancelledError):
+        await first.hold()
+    told = [each.levelname for each in caplog.records if each.msg.startswith("cannot reach")]
+    assert told == levels * 2
 
 
 async def test_leadership_is_lost_before_another_replica_may_take_it() -> None:
