@@ -174,8 +174,12 @@ def test_a_learner_that_stays_one_is_shrunk_too(start, full):
         with pytest.raises(GatewayError, match="space exceeded"):
             all(gateway.put(b"/a", b"x" * 60_000) for _ in count())
     else:
-        while gateway.status().db_size < 6.7 * MIB:
+        # Each file must be nearly full, and the same writes leave files of different sizes.
+        while min(gateway.status().db_size, learner.status().db_size) < 6.5 * MIB:
             revision = gateway.put(b"/a", b"x" * 60_000)
+            wait_until(
+                lambda at=revision: learner.status().revision >= at, "applied", 60, pause=0.005
+            )
         gateway.compact(revision)
         wait_until(
             lambda: gateway.put(b"/b", b"") and learner.status().db_size_in_use < MIB,
