@@ -39,6 +39,25 @@ def rewrite_a_secret(plane):
         )
 
 
+def shares_of_the_secret(etcd):
+    """Its percent of the bytes of the latest revisions, by etcd's history, for each number up to 64.
+
+    Leases and statuses are written in between, and a busy operator reads fewer revisions.
+    """
+    door, every_key = etcd.members[0].gateway, {"key": "AA==", "range_end": "AA=="}
+    head = int(door.post("/v3/kv/range", {"key": "AA=="})["header"]["revision"])
+    secret, total, shares = 0, 0, set()
+    for revision in range(head, head - 64, -1):
+        asked = every_key | {"revision": revision, "min_mod_revision": revision}
+        for entry in door.post("/v3/kv/range", asked).get("kvs", []):
+            key, value = (base64.b64decode(entry.get(name, "")) for name in ("key", "value"))
+            total += len(key + value)
+            secret += len(key + value) if key.endswith(b"/merger-plans") else 0
+        if secret:
+            shares.add(round(100 * secret / total))
+    return shares
+
+
 def test_a_replica_stays_up_without_its_lease_and_a_restarted_one_heals(tmp_path):
     lease = {"lease_duration": 8.0, "renew_deadline": 6.0, "retry_period": 1.0, **QUICK}
     with (
@@ -64,6 +83,7 @@ def test_a_replica_stays_up_without_its_lease_and_a_restarted_one_heals(tmp_path
             )
             assert operator.probe("healthz") == operator.probe("readyz") == 200
             assert etcd.members[0].defrag_count() == 0
+        shares = shares_of_the_secret(etcd)
         etcd.etcdctl("del", "etcdmaint.io/lock")
         with OperatorProcess(tmp_path, plane, pod="a", **lease) as operator:
             (incident,) = until(lambda: incidents(plane, "default"), "the incident is recorded")
@@ -71,12 +91,9 @@ def test_a_replica_stays_up_without_its_lease_and_a_restarted_one_heals(tmp_path
             until(lambda: "NoSpace" in events_of(plane, "default", "etcd"), "the Event is posted")
             told = plane.kubectl("describe", "ec", "etcd").stdout + json.dumps(operator.records())
             assert operator.complaints() == []
-        assert incident["cause"] == {
-            "resource": "secrets",
-            "namespace": "default",
-            "writer": "syncer",
-            "percent": 100,
-        }
+        cause = incident["cause"]
+        assert cause.pop("percent") in shares
+        assert cause == {"resource": "secrets", "namespace": "default", "writer": "syncer"}
         assert "written by syncer" in told
         assert "merger-plans" not in told
 
