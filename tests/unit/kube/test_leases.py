@@ -152,10 +152,12 @@ async def test_holding_renews_through_errors_shorter_than_the_deadline() -> None
     [
         (Unavailable("away"), 4, ["INFO"]),
         (Unavailable("away"), 9, ["INFO", "WARNING"]),
+        (Unavailable("later", status=429), 4, ["INFO"]),
+        (Unavailable("database space exceeded", status=500), 9, ["INFO", "WARNING"]),
         (Forbidden("no right"), 9, ["WARNING"]),
     ],
 )
-async def test_a_silent_api_server_is_a_warning_once_a_whole_renewal_is_missed(
+async def test_an_unavailable_api_server_is_a_warning_once_a_whole_renewal_is_missed(
     caplog, error, attempts, levels
 ):
     """A refusal is one at once. Each of two outages is judged by its own length."""
