@@ -45,7 +45,7 @@ def shares_of_the_secret(etcd):
     Leases and statuses are written in between, and a busy operator reads fewer revisions.
     """
     door, every_key = etcd.members[0].gateway, {"key": "AA==", "range_end": "AA=="}
-    head = int(door.post("/v3/kv/range", {"key": "AA=="})["header"]["revision"])
+    head = door.status().revision
     secret, total, shares = 0, 0, set()
     for revision in range(head, head - 64, -1):
         asked = every_key | {"revision": revision, "min_mod_revision": revision}
