@@ -68,7 +68,7 @@ MODULES = {
     "etcdmaint.defrag.health": "etcdmaint.health.observation",
     "etcdmaint.defrag.policy": "etcdmaint.defrag.scheduling.policy",
     "etcdmaint.defrag.policy_record": "etcdmaint.defrag.scheduling.policy_record",
-    "etcdmaint.defrag.rescue": "etcdmaint.protection.rescue",
+    "etcdmaint.defrag.rescue": "etcdmaint.protection._rescue.rescue",
     "etcdmaint.defrag.schedule": "etcdmaint.defrag.scheduling.schedule",
     "etcdmaint.defrag.versions": "etcdmaint.health.versions",
     "etcdmaint.etcd.archives": "etcdmaint.etcd.snapshot.archives",
@@ -117,6 +117,20 @@ MODULES = {
     "etcdmaint.kube.session": "etcdmaint.kube.auth.session",
     "etcdmaint.kube.status": "etcdmaint.handlers.runtime.status",
     "etcdmaint.kube.tls": "etcdmaint.kube.auth.tls",
+    "etcdmaint.protection.backend": "etcdmaint.protection._early_compaction.backend",
+    "etcdmaint.protection.braking": "etcdmaint.protection._floods.braking",
+    "etcdmaint.protection.dialler": "etcdmaint.protection._rescue.dialler",
+    "etcdmaint.protection.early_compaction": "etcdmaint.protection._early_compaction.election",
+    "etcdmaint.protection.flood": "etcdmaint.protection._floods.flood",
+    "etcdmaint.protection.flood_watch": "etcdmaint.protection._floods.flood_watch",
+    "etcdmaint.protection.growth": "etcdmaint.protection._early_compaction.growth",
+    "etcdmaint.protection.healer": "etcdmaint.protection._rescue.healer",
+    "etcdmaint.protection.late_brake": "etcdmaint.protection._floods.late_brake",
+    "etcdmaint.protection.live_data": "etcdmaint.protection._rescue.live_data",
+    "etcdmaint.protection.obstacles": "etcdmaint.protection._rescue.obstacles",
+    "etcdmaint.protection.prevention": "etcdmaint.protection._early_compaction.prevention",
+    "etcdmaint.protection.progress": "etcdmaint.protection._rescue.progress",
+    "etcdmaint.protection.rescue": "etcdmaint.protection._rescue.rescue",
     "etcdmaint.storage.migration_plan": "etcdmaint.rollout.plan",
     "etcdmaint.storage.migration_room": "etcdmaint.rollout.portions",
     "etcdmaint.storage.rewrite": "etcdmaint.rollout.rewrite",
@@ -160,8 +174,8 @@ NAMES = {
         "etcdmaint.rollout.observation": "NOT_ASKED NOT_READ",
         "etcdmaint.rollout.report": "is_warning",
     },
-    "etcdmaint.protection.braking": {
-        "etcdmaint.protection._earlier_braking": (
+    "etcdmaint.protection._floods.braking": {
+        "etcdmaint.protection._released.braking": (
             "BRAKE_FROM RENEW_FROM LEAST_SHARE can_test_user given_up is_due scope_of"
         )
     },

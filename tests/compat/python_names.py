@@ -16,9 +16,9 @@ from inspect import Parameter
 def record(root):
     found = {}
     for path in sorted((root / "src/etcdmaint").rglob("[!_]*.py")):
-        if path.stem.endswith("_pb2"):
-            continue
         name = ".".join(path.relative_to(root / "src/etcdmaint").with_suffix("").parts)
+        if name.endswith("_pb2") or "._" in f".{name}":
+            continue
         module = resolve(name)
         found[name] = []
         defined = [*_defined(ast.parse(path.read_bytes())), *getattr(module, "__all__", ())]

@@ -9,7 +9,7 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.etcd.types import PutOp, prefix_end
-from etcdmaint.protection.live_data import LiveData, too_large
+from etcdmaint.protection._rescue.live_data import LiveData, too_large
 from etcdmaint.storage import inventory
 from etcdmaint.storage._live_sample import sample_live
 from etcdmaint.storage.footprint import Footprint
@@ -126,7 +126,7 @@ async def test_a_sample_holds_the_real_size_where_neighbours_are_alike(etcd, see
 
 
 async def test_the_operator_counts_leases_and_sees_them_go_without_a_revision(etcd, monkeypatch):
-    monkeypatch.setattr("etcdmaint.protection.live_data._REST", 0)
+    monkeypatch.setattr("etcdmaint.protection._rescue.live_data._REST", 0)
     live = LiveData(SystemClock(), 30)
     async with client_of(etcd) as client:
         await client.delete_range(b"/", prefix_end(b"/"))

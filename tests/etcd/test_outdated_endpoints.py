@@ -11,7 +11,7 @@ from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.health.consistency import compare_members
-from etcdmaint.protection.dialler import RescueDialler
+from etcdmaint.protection._rescue.dialler import RescueDialler
 from etcdmaint.target import Target
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import Server

@@ -12,8 +12,8 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.tickets import TICKETS_KEY
 from etcdmaint.health import versions
-from etcdmaint.protection.growth import Retention
-from etcdmaint.protection.progress import LoggedProgress
+from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection._rescue.progress import LoggedProgress
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
 from etcdmaint.target import Target
 from tests.controlplane.processes import wait_until

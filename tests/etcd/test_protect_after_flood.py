@@ -10,11 +10,11 @@ import pytest
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.election import wait_for_compaction
 from etcdmaint.defrag.run import Timing
-from etcdmaint.protection._brake_decision import line
-from etcdmaint.protection.backend import Backends
-from etcdmaint.protection.flood import Flood, Source
-from etcdmaint.protection.growth import Retention
-from etcdmaint.protection.progress import LoggedProgress
+from etcdmaint.protection._early_compaction.backend import Backends
+from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection._floods.decision import line
+from etcdmaint.protection._floods.flood import Flood, Source
+from etcdmaint.protection._rescue.progress import LoggedProgress
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
 from etcdmaint.storage import value_sizes
 from etcdmaint.target import Target

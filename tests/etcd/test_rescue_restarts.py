@@ -16,7 +16,7 @@ from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import parse_metrics
-from etcdmaint.protection.rescue import Rescue
+from etcdmaint.protection._rescue.rescue import Rescue
 from tests.controlplane.processes import wait_until
 from tests.etcd.dialling import seeds
 from tests.etcd.protecting import fill, is_full

@@ -7,5 +7,5 @@ It knows etcd and time, and neither Kubernetes objects nor Prometheus. Where to 
 - How far is a cluster compacted, and by whom? `progress`.
 - What does `etcdmaint compact` do, also on a full etcd? `manual`.
 - How does a compaction stay within the quota? `_steps`.
-- When is etcd compacted before the interval is over? `etcdmaint.protection.early_compaction`.
+- When is etcd compacted before the interval is over? `etcdmaint.protection._early_compaction`.
 """

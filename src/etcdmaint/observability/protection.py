@@ -10,7 +10,7 @@ from etcdmaint.api.protection import IncidentCause
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, format_id
 from etcdmaint.observability import metrics
-from etcdmaint.protection.flood import Flood
+from etcdmaint.protection._floods.flood import Flood
 from etcdmaint.protection.protector import Protector
 from etcdmaint.protection.sampler import Sampler
 

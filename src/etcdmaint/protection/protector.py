@@ -34,10 +34,13 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, Member, MemberStatus
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
+from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection._early_compaction.prevention import Prevention
+from etcdmaint.protection._floods.late_brake import LateBrake
 from etcdmaint.protection._reasons import NotProtected
-from etcdmaint.protection.dialler import RescueDialler
-from etcdmaint.protection.growth import Retention
-from etcdmaint.protection.healer import Healer
+from etcdmaint.protection._rescue.dialler import RescueDialler
+from etcdmaint.protection._rescue.healer import Healer
+from etcdmaint.protection._rescue.obstacles import Obstacles
 from etcdmaint.protection.incidents import (
     RESCUED,
     SERIES_GAP,
@@ -46,9 +49,6 @@ from etcdmaint.protection.incidents import (
     news_in,
     with_incident,
 )
-from etcdmaint.protection.late_brake import LateBrake
-from etcdmaint.protection.obstacles import Obstacles
-from etcdmaint.protection.prevention import Prevention
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.target import Target
 

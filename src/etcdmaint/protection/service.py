@@ -16,7 +16,7 @@ from etcdmaint.defrag.cluster_view import ClusterConnection, Connect
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.protection.flood_watch import FloodWatch
+from etcdmaint.protection._floods.flood_watch import FloodWatch
 from etcdmaint.protection.protector import FindCause, Protection, Protector
 
 # Seconds.

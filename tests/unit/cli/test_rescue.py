@@ -16,8 +16,8 @@ from etcdmaint.cli.source import scanning, storage_prefix
 from etcdmaint.cli.source.scanning import ClusterReading
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.errors import ConnectionLost
-from etcdmaint.protection import rescue
-from etcdmaint.protection.rescue import Findings, Rescued
+from etcdmaint.protection._rescue import rescue
+from etcdmaint.protection._rescue.rescue import Findings, Rescued
 from etcdmaint.storage.scan import Scanner
 from tests.unit.storage.memory import Alone, MemoryEtcd
 

@@ -7,9 +7,9 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdmaint.api.brake import Brake, BrakeScope
-from etcdmaint.protection._brake_decision import Action, Observation, decide
-from etcdmaint.protection._trial import Result
-from etcdmaint.protection.flood import Flood, Source
+from etcdmaint.protection._floods.decision import Action, Observation, decide
+from etcdmaint.protection._floods.flood import Flood, Source
+from etcdmaint.protection._floods.trial import Result
 from etcdmaint.storage.footprint import ByteRange
 
 PERCENT, REPORTS = 1000, "reports.example.com"

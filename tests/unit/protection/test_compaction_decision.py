@@ -3,8 +3,8 @@
 import pytest
 
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._compaction_decision import Hold, Observation, decide
-from etcdmaint.protection.growth import Growth, Retention
+from etcdmaint.protection._early_compaction.decision import Hold, Observation, decide
+from etcdmaint.protection._early_compaction.growth import Growth, Retention
 
 from .test_growth import DEFAULT, QUOTA, status
 

@@ -11,9 +11,9 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.kube.creators import creations_in
-from etcdmaint.protection import braking
-from etcdmaint.protection.flood import Change, Flood, Inflow, Source, source_of
-from etcdmaint.protection.late_brake import FloodSize, disarm_limit, latest_source
+from etcdmaint.protection._floods import braking
+from etcdmaint.protection._floods.flood import Change, Flood, Inflow, Source, source_of
+from etcdmaint.protection._floods.late_brake import FloodSize, disarm_limit, latest_source
 
 QUOTA, SIZE, REPORTS = 2 << 30, 20_000, "reports.example.com"
 NOW = datetime(2026, 1, 1, tzinfo=UTC)

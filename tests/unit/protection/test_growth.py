@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from etcdmaint.etcd.types import Header, MemberStatus
 from etcdmaint.health.room import ValueSizes, copied_by_compaction
-from etcdmaint.protection.growth import Growth, Retention
+from etcdmaint.protection._early_compaction.growth import Growth, Retention
 
 QUOTA = 1 << 30
 DEFAULT = Retention(75, 10)

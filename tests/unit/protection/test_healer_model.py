@@ -18,7 +18,7 @@ from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY, TicketLock, refill
 from etcdmaint.errors import EtcdmaintError, KubeError, RPCTimeout
-from etcdmaint.protection import healer
+from etcdmaint.protection._rescue import healer
 from tests.unit.defrag.pretended import (
     QUOTA,
     Fault,

@@ -6,8 +6,8 @@ import pytest
 
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.protection.growth import Retention
-from etcdmaint.protection.prevention import Prevention
+from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection._early_compaction.prevention import Prevention
 
 from .test_growth import QUOTA, status
 
@@ -38,7 +38,8 @@ async def test_only_new_objects_beside_little_history_forbid_a_risk(
     keys = [b"/registry/secrets/a/%d" % number for number in range(9)]
     written = [KeyValue(key, b"x" * 9000, version, 1, 1, 0) for key in keys for version in versions]
     monkeypatch.setattr(
-        "etcdmaint.protection.prevention.read_changes", AsyncMock(return_value=(written, 9))
+        "etcdmaint.protection._early_compaction.prevention.read_changes",
+        AsyncMock(return_value=(written, 9)),
     )
     sizes = MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)
     prevention = Prevention(dependencies(), Mock(sizes={0: sizes}))
@@ -50,7 +51,8 @@ async def test_only_new_objects_beside_little_history_forbid_a_risk(
 
 async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(monkeypatch):
     monkeypatch.setattr(
-        "etcdmaint.protection.prevention.read_changes", AsyncMock(side_effect=TimeoutError)
+        "etcdmaint.protection._early_compaction.prevention.read_changes",
+        AsyncMock(side_effect=TimeoutError),
     )
     sampler = Mock(sizes={0: MemberSizes(QUOTA * 85 // 100, QUOTA * 85 // 100, QUOTA)}, alarms=())
     prevention, little = Prevention(dependencies(), sampler), []

@@ -15,9 +15,12 @@ from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection import early_compaction, obstacles, prevention, protector
-from etcdmaint.protection.dialler import RescueDialler
-from etcdmaint.protection.growth import Retention
+from etcdmaint.protection import protector
+from etcdmaint.protection._early_compaction import election as early_compaction
+from etcdmaint.protection._early_compaction import prevention
+from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection._rescue import obstacles
+from etcdmaint.protection._rescue.dialler import RescueDialler
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.target import Target
 from tests.unit.clock import FakeClock

@@ -44,7 +44,7 @@ def rows():
 
 
 def test_quota_protection_has_no_reason_outside_its_closed_set():
-    places = "protection/*.py", "handlers/clusters/protection.py", "handlers/clusters/floods.py"
+    places = "protection/**/*.py", "handlers/clusters/protection.py", "handlers/clusters/floods.py"
     assert words(r'Condition\(\s*False,\s*("\w+"|NotProtected)', *places) == {"NotProtected"}
 
 
@@ -65,5 +65,5 @@ def test_the_runbook_has_one_row_for_each_reason_and_no_other():
         "defrag/*.py",
     )
     differing = {"MembersDiffer", "SplitCluster"}
-    assert OF_A_RUN | differing <= words(r"\w+", "defrag/*.py", "protection/*.py", "health/*.py")
+    assert OF_A_RUN | differing <= words(r"\w+", "defrag/*.py", "protection/**/*.py", "health/*.py")
     assert sorted(rows()) == sorted({*NotProtected, *raised, *refused, *OF_A_RUN, *differing})

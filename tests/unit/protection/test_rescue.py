@@ -14,7 +14,7 @@ from etcdmaint.cli.reports.rescue_report import result_of
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.protection.rescue import Findings, Rescue, Rescued
+from etcdmaint.protection._rescue.rescue import Findings, Rescue, Rescued
 from tests.unit.defrag.pretended import MIB, PretendedClient, Rival, World, timeless
 
 HEAD = 10

@@ -14,8 +14,8 @@ from etcdmaint.defrag.rule import MemberSizes, Rule
 from etcdmaint.defrag.turn_limit import Probe, Probes
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import Alarm, AlarmKind, PutOp
-from etcdmaint.protection.healer import Healer
-from etcdmaint.protection.rescue import Rescue
+from etcdmaint.protection._rescue.healer import Healer
+from etcdmaint.protection._rescue.rescue import Rescue
 from tests.unit.defrag.pretended import (
     MIB,
     QUOTA,

@@ -68,7 +68,7 @@ def protect(
     """
     from etcdmaint.cli.runs.protecting import serve
     from etcdmaint.observability.logging import LogFormat, configure
-    from etcdmaint.protection.growth import Retention
+    from etcdmaint.protection._early_compaction.growth import Retention
     from etcdmaint.protection.protector import Protection
 
     if keep_when_critical and keep_when_critical > keep:

@@ -31,8 +31,8 @@ from etcdmaint.health.quota import HEADROOM_LIMIT
 if TYPE_CHECKING:
     from etcdmaint.cli.reports.scan_report import ScannedResource
     from etcdmaint.compression.resources import Keyspace
-    from etcdmaint.protection.late_brake import LateBrake
-    from etcdmaint.protection.rescue import Findings, Rescue, Rescued
+    from etcdmaint.protection._floods.late_brake import LateBrake
+    from etcdmaint.protection._rescue.rescue import Findings, Rescue, Rescued
 
 PATIENCE = 60.0
 """Seconds that the gate may defer a sweep in the middle of a rescue, and that a member may be away before."""
@@ -100,7 +100,7 @@ def rescue(
     from etcdmaint.compaction.manual import ManualCompaction
     from etcdmaint.defrag.record import Ending, RunOver
     from etcdmaint.defrag.run import LeaderTransfer
-    from etcdmaint.protection.rescue import Rescue
+    from etcdmaint.protection._rescue.rescue import Rescue
 
     if style in (JSON, YAML) and not options.yes:
         raise InvalidInput("--yes", f"is needed with -o {style}, which leaves no room for a plan")

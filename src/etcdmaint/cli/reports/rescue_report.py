@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from etcdmaint.cli.reports.outcome import DefragResult
     from etcdmaint.cli.reports.scan_report import ScannedResource
     from etcdmaint.defrag.record import Ending, RunOver
-    from etcdmaint.protection.rescue import Findings, Rescued
+    from etcdmaint.protection._rescue.rescue import Findings, Rescued
 
 _NOT_DUE = ("NotSelected", "BelowThreshold", "Learner")
 
@@ -113,7 +113,7 @@ def result_of(
     """Say how the rescue ended, and what to do next."""
     from etcdmaint.cli.reports.outcome import CODES, REASONS, DefragResult
     from etcdmaint.defrag.record import Ending
-    from etcdmaint.protection.late_brake import NOT_BRAKED
+    from etcdmaint.protection._floods.late_brake import NOT_BRAKED
 
     step = _next_step(rescued.ending, rescued.reason) or "run this again to go on"
     advice = f"what was done stands; {step}"

@@ -23,7 +23,7 @@ from etcdmaint.quantities import quoted
 if TYPE_CHECKING:
     from etcdmaint.cli.source.connection import ConnectionOptions
     from etcdmaint.compression.resources import Keyspace
-    from etcdmaint.protection.late_brake import LateBrake
+    from etcdmaint.protection._floods.late_brake import LateBrake
 
 # An API server notices a new policy or CRD within half a minute.
 CONFIRM_SECONDS: Final = 40.0
@@ -131,7 +131,12 @@ async def prepare_late_brake(
     from etcdmaint.cli.source.apiserver import check_etcd
     from etcdmaint.etcd.cluster import ask_any
     from etcdmaint.health.quota import HEADROOM_LIMIT
-    from etcdmaint.protection.late_brake import NOT_BRAKED, LateBrake, disarm_limit, read_flood_size
+    from etcdmaint.protection._floods.late_brake import (
+        NOT_BRAKED,
+        LateBrake,
+        disarm_limit,
+        read_flood_size,
+    )
 
     timeout = connection.command_timeout
     async with connection.kubernetes.api() as api, await connection.open() as cluster:

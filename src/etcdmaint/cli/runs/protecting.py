@@ -11,7 +11,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactors, Count
 from etcdmaint.diagnosis.latest_writer import latest_writer
-from etcdmaint.protection.progress import LoggedProgress, log
+from etcdmaint.protection._rescue.progress import LoggedProgress, log
 from etcdmaint.protection.protector import Protection, rescue_dependencies
 from etcdmaint.protection.service import ProtectionService
 

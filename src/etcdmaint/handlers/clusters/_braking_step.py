@@ -18,11 +18,11 @@ from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.runtime.controller import Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.room import _FILE_RESERVE
-from etcdmaint.protection._brake_decision import INCIDENT, Action, Decision, Observation, decide
-from etcdmaint.protection._trial import Result, Trial, is_trial
-from etcdmaint.protection.flood import STEP, Flood
-from etcdmaint.protection.flood_watch import FloodWatch, fullest
-from etcdmaint.protection.late_brake import read_flood_size
+from etcdmaint.protection._floods.decision import INCIDENT, Action, Decision, Observation, decide
+from etcdmaint.protection._floods.flood import STEP, Flood
+from etcdmaint.protection._floods.flood_watch import FloodWatch, fullest
+from etcdmaint.protection._floods.late_brake import read_flood_size
+from etcdmaint.protection._floods.trial import Result, Trial, is_trial
 from etcdmaint.protection.protector import Protector
 
 READ_SECONDS, _SEEK_SECONDS = 10.0, 60.0

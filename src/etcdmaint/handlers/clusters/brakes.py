@@ -1,6 +1,6 @@
 """Sets, renews and gives up the automatic brakes for the etcd of one EtcdConnection.
 
-`protection/_brake_decision.py` decides. The admission policy lists the resources, and enforces that too.
+`protection/_floods/decision.py` decides. The admission policy lists the resources, and enforces that too.
 `status.brakes` remembers across replicas and restarts which brakes a person has lifted.
 """
 
@@ -35,9 +35,9 @@ from etcdmaint.kube.client import Json, KubeError, read_exactly
 from etcdmaint.kube.creators import Creators, _api_servers
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability.protection import mark_brake
-from etcdmaint.protection import braking
-from etcdmaint.protection._trial import TRIAL_REASON, TRIAL_SECONDS, is_trial
-from etcdmaint.protection.flood import _PROOF, Source
+from etcdmaint.protection._floods import braking
+from etcdmaint.protection._floods.flood import PROOF, Source
+from etcdmaint.protection._floods.trial import TRIAL_REASON, TRIAL_SECONDS, is_trial
 
 log = logging.getLogger(__name__)
 
@@ -216,7 +216,7 @@ class AutomaticBrakes:
     ) -> None:
         """Do `tidy`, and renew the brakes that are `needed` and whose scope has a `share_of` the quota."""
         for brake in await self.tidy(needed=needed, calm=calm):
-            if await share_of(brake.scope) >= _PROOF:
+            if await share_of(brake.scope) >= PROOF:
                 await self.renew(brake.scope)
 
     async def tidy(self, *, needed: bool, calm: list[str]) -> list[Brake]:

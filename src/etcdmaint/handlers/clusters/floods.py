@@ -33,7 +33,7 @@ from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.observability.protection import show_flood
-from etcdmaint.protection.flood_watch import FLOODED, FloodWatch
+from etcdmaint.protection._floods.flood_watch import FLOODED, FloodWatch
 
 # A look at the latest revisions can hold 10 MiB.
 _AT_ONCE: Final = 4

@@ -23,10 +23,10 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.protection._brake_decision import Action, Observation, decide
-from etcdmaint.protection.flood import Flood, Source
-from etcdmaint.protection.flood_watch import fullest, read_changes
-from etcdmaint.protection.late_brake import (
+from etcdmaint.protection._floods.decision import Action, Observation, decide
+from etcdmaint.protection._floods.flood import Flood, Source
+from etcdmaint.protection._floods.flood_watch import fullest, read_changes
+from etcdmaint.protection._floods.late_brake import (
     NOT_BRAKED,
     LateBrake,
     disarm_limit,

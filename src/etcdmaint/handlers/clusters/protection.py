@@ -33,9 +33,9 @@ from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.kube.targets.cozystack import paused_by
 from etcdmaint.observability import metrics
 from etcdmaint.observability.protection import show_protection, show_sizes
+from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._reasons import NotProtected
-from etcdmaint.protection.growth import Retention
-from etcdmaint.protection.progress import LoggedProgress
+from etcdmaint.protection._rescue.progress import LoggedProgress
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
 
 _PAUSE_OF_BURST = 60.0  # seconds

@@ -22,7 +22,7 @@ from etcdmaint.etcd.types import Header, KeyValue, RangeResult
 from etcdmaint.handlers.clusters.floods import ConnectionFloods
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Unavailable
 from etcdmaint.kube.leases import LeaseTiming
-from etcdmaint.protection.growth import Growth
+from etcdmaint.protection._early_compaction.growth import Growth
 from etcdmaint.storage.estimate import Packer
 from etcdmaint.storage.usage import file_bytes
 from tests import floods

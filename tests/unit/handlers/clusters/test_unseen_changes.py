@@ -9,7 +9,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.clusters.protection import ConnectionProtection
-from etcdmaint.protection import prevention
+from etcdmaint.protection._early_compaction import prevention
 from etcdmaint.target import Target
 from tests.unit.handlers.etcds import World, working
 

@@ -1,4 +1,4 @@
-"""Names automatic brakes, and keeps their records. Pure. `_brake_decision.py` decides."""
+"""Names automatic brakes, and keeps their records. Pure. `decision` decides."""
 
 from __future__ import annotations
 

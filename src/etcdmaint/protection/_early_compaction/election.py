@@ -1,7 +1,6 @@
 """Compacts ahead of time, as one more round of the compact_rev_key election.
 
-API servers learn from that key what is gone, and its compare-and-swap lets several copies run. `growth`
-decides when to compact, and how far.
+API servers learn from that key what is gone, and its compare-and-swap lets several copies run.
 """
 
 from __future__ import annotations

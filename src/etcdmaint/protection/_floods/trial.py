@@ -11,7 +11,7 @@ from enum import Enum, auto
 from typing import Final
 
 from etcdmaint.api.brake import Brake
-from etcdmaint.protection.flood import Flood
+from etcdmaint.protection._floods.flood import Flood
 
 TRIAL_SECONDS: Final = 20
 TRIAL_REASON: Final = "etcdmaint tests whether this user fills etcd."

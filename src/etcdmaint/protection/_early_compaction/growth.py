@@ -15,7 +15,7 @@ from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health._filling import seconds_that_fit, seconds_until_full
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection import _earlier_growth
+from etcdmaint.protection._released import growth as _earlier_growth
 
 # Seconds from a sample until etcd begins a compaction, and from its end until the pages can be used.
 _REACTION = 3.0

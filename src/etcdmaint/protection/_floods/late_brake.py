@@ -18,8 +18,8 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import ValueSizes, copied_by_compaction
-from etcdmaint.protection.flood import Source, source_of, with_deleted_sizes
-from etcdmaint.protection.flood_watch import changes_by_prefix
+from etcdmaint.protection._floods.flood import Source, source_of, with_deleted_sizes
+from etcdmaint.protection._floods.flood_watch import changes_by_prefix
 from etcdmaint.storage._live_sample import sample_live
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.usage import file_bytes, size_of

@@ -24,8 +24,8 @@ from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue, MemberStatus, prefix_end
+from etcdmaint.protection._floods.flood import STEP, Change, Flood, Inflow
 from etcdmaint.protection._reasons import NotProtected
-from etcdmaint.protection.flood import STEP, Change, Flood, Inflow
 from etcdmaint.storage.estimate import Packer
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.groups import By, Grouper

@@ -34,12 +34,12 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health.observation import observe
 from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.protection._floods.late_brake import LateBrake
 from etcdmaint.protection._reasons import NotProtected
+from etcdmaint.protection._rescue.live_data import LiveData, too_large
+from etcdmaint.protection._rescue.obstacles import LiveSize
+from etcdmaint.protection._rescue.rescue import Rescue, Rescued, _left_out
 from etcdmaint.protection.incidents import RESCUED
-from etcdmaint.protection.late_brake import LateBrake
-from etcdmaint.protection.live_data import LiveData, too_large
-from etcdmaint.protection.obstacles import LiveSize
-from etcdmaint.protection.rescue import Rescue, Rescued, _left_out
 from etcdmaint.quantities import format_size
 
 _LONGEST_BACKOFF = 900.0

@@ -20,7 +20,8 @@ from etcdmaint.quantities import format_size, rough_duration
 # Shares of the quota.
 STEP: Final = 0.01
 """The least growth that is worth a look."""
-_PROOF: Final = 0.02
+PROOF: Final = 0.02
+"""The growth that proves a flood. No brake can be placed more exactly, so its lines keep this margin."""
 _RECOUNT: Final = 0.05
 _RECENT: Final = 0.03
 
@@ -255,7 +256,7 @@ class Inflow:
 
     def rate(self, at: float) -> float:
         """Return the bytes a second by which it is proven to grow, or 0 if it has stopped or is slow."""
-        proof = _PROOF * self._quota
+        proof = PROOF * self._quota
         earlier = [count for count in self._counts if self._counted - count[1] >= proof]
         if not earlier or not self._recent:
             return 0.0

@@ -38,7 +38,7 @@ from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import disk_when_full, wal_size
 from etcdmaint.health.versions import refused_releases
 from etcdmaint.protection._reasons import NotProtected
-from etcdmaint.protection.live_data import too_large
+from etcdmaint.protection._rescue.live_data import too_large
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.quantities import format_size
 from etcdmaint.target import Target

@@ -7,7 +7,7 @@ from enum import StrEnum
 from typing import Final
 
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection.growth import Growth, GrowthSample, Retention
+from etcdmaint.protection._early_compaction.growth import Growth, GrowthSample, Retention
 
 # A winner of the election sends its compaction within so many seconds.
 _ANNOUNCED_AHEAD: Final = 5.0

@@ -46,10 +46,10 @@ from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.health.room import disk_need, wal_of_history
 from etcdmaint.health.versions import refused_releases
-from etcdmaint.protection._history_cut import HistoryCompactor as HistoryCompactor
-from etcdmaint.protection._history_cut import HistoryCut
-from etcdmaint.protection._history_cut import ProgressReporter as ProgressReporter
-from etcdmaint.protection.late_brake import LateBrake
+from etcdmaint.protection._floods.late_brake import LateBrake
+from etcdmaint.protection._rescue.history_cut import HistoryCompactor as HistoryCompactor
+from etcdmaint.protection._rescue.history_cut import HistoryCut
+from etcdmaint.protection._rescue.history_cut import ProgressReporter as ProgressReporter
 
 # A file with a smaller share of free pages is not worth a defragmentation.
 _FREE_SHARE = Fraction(1, 10)

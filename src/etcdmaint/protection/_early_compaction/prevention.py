@@ -1,6 +1,6 @@
 """Keeps one cluster below its quota: samples it, and starts one early compaction at a time.
 
-This module observes and acts, and `_compaction_decision` decides. Sampling goes on while a compaction runs.
+This module observes and acts, and `decision` decides. Sampling goes on while a compaction runs.
 """
 
 from __future__ import annotations
@@ -28,13 +28,19 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, KeyValue, MemberStatus
 from etcdmaint.health.room import ValueSizes, copied_by_compaction, disk_when_full
-from etcdmaint.protection._compaction_decision import Hold, Observation, Step, decide, step_size
-from etcdmaint.protection.backend import Backends
+from etcdmaint.protection._early_compaction.backend import Backends
+from etcdmaint.protection._early_compaction.decision import (
+    Hold,
+    Observation,
+    Step,
+    decide,
+    step_size,
+)
+from etcdmaint.protection._early_compaction.election import EarlyCompactor
+from etcdmaint.protection._early_compaction.growth import Growth, Retention
+from etcdmaint.protection._floods.flood import with_deleted_sizes
+from etcdmaint.protection._floods.flood_watch import changes_by_prefix, read_changes
 from etcdmaint.protection.contents import Contents
-from etcdmaint.protection.early_compaction import EarlyCompactor
-from etcdmaint.protection.flood import with_deleted_sizes
-from etcdmaint.protection.flood_watch import changes_by_prefix, read_changes
-from etcdmaint.protection.growth import Growth, Retention
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.quantities import format_size, rough_duration
 from etcdmaint.storage.usage import size_of

@@ -15,10 +15,9 @@ from typing import Final
 from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import _FILE_RESERVE as RESERVE
-from etcdmaint.protection._trial import TRIAL_SECONDS, Result, can_try, is_trial
-from etcdmaint.protection.braking import without_common_manager
-from etcdmaint.protection.flood import _PROOF as PROOF
-from etcdmaint.protection.flood import Flood
+from etcdmaint.protection._floods.braking import without_common_manager
+from etcdmaint.protection._floods.flood import PROOF, Flood
+from etcdmaint.protection._floods.trial import TRIAL_SECONDS, Result, can_try, is_trial
 from etcdmaint.storage.footprint import ByteRange
 
 # A brake does not hold for so many seconds after an API server's restart.

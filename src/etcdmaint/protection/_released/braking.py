@@ -9,8 +9,8 @@ from typing import Final
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.protection import BrakeRecord, BrakeState
 from etcdmaint.health.quota import NEARLY_FULL
-from etcdmaint.protection.braking import without_common_manager
-from etcdmaint.protection.flood import STEP, Flood
+from etcdmaint.protection._floods.braking import without_common_manager
+from etcdmaint.protection._floods.flood import STEP, Flood
 
 BRAKE_FROM: Final = 0.75
 RENEW_FROM: Final = 0.70
