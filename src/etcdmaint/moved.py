@@ -10,6 +10,7 @@ from collections.abc import Callable
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
+from typing import TypeVar
 
 MODULES = {
     "etcdmaint.cli.aliases.estimate": "etcdmaint.cli.reports.estimate_fields",
@@ -181,6 +182,34 @@ NAMES = {
     },
 }
 """For a module that remains: the names that have left it, by their present module."""
+
+_METHODS = {
+    "Growth": (
+        "etcdmaint.protection._released.growth",
+        "copy_room has_time_for is_crowded is_much_between plan_ahead step written_since",
+    ),
+}
+"""For a class that remains: the module whose subclass of that name has the methods that have left it."""
+
+_Class = TypeVar("_Class", bound=type)
+
+
+class _MovedMethod:
+    """Imports a method or property when it is asked for."""
+
+    def __init__(self, module: str, owner: str, name: str) -> None:
+        self._find = lambda: getattr(getattr(import_module(module), owner), name)
+
+    def __get__(self, instance: object, owner: type) -> object:
+        return self._find().__get__(instance, owner)
+
+
+def with_moved_methods(cls: _Class) -> _Class:
+    """Give a class the methods that it had in an earlier release."""
+    module, names = _METHODS[cls.__name__]
+    for name in names.split():
+        setattr(cls, name, _MovedMethod(module, cls.__name__, name))
+    return cls
 
 
 def moved_names(module: str) -> Callable[[str], object]:

@@ -18,6 +18,7 @@ from etcdmaint.protection._rescue.progress import LoggedProgress
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
 from etcdmaint.storage import value_sizes
 from etcdmaint.target import Target
+from tests.cluster.operators import until
 from tests.controlplane import scale
 from tests.controlplane.bulk import BulkWriter
 from tests.etcd.compacting import compacted_to, compactions, connect
@@ -26,6 +27,7 @@ from tests.etcd.test_compaction_steps import expire_events_between_secrets
 
 pytestmark = pytest.mark.etcd
 
+BEGUN = "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds_count"
 VALUE = b"x" * 50_000
 OBJECT = 51_200
 """What a value takes in the file."""
@@ -146,7 +148,9 @@ async def test_the_compaction_of_another_client_shows_from_its_start_to_its_end(
 
         head = max(member.gateway.put(b"a", b"") for _ in range(40))
         assert not await is_copying()
+        begun = member.metric(BEGUN)
         member.gateway.compact(head, physical=False)
+        until(lambda: member.metric(BEGUN) > begun, "the compaction has cleared the index")
         assert await is_copying()
         await wait_for_compaction([store.cluster.client(member.id)], 60)
         assert [await is_copying() for _ in range(3)][::2] == [True, False]

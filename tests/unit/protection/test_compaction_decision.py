@@ -12,6 +12,7 @@ SLOW, FAST = 1e-5, 0.0006
 """Shares of the quota a second. From 85 %, etcd is full in four hours, or in four minutes."""
 HUGE = {"values": ValueSizes.of([(QUOTA // 10, 8)])}
 KEY = {"key_version": 1, "key_revision": 1002}
+BULK = {"values": ValueSizes.of([(10**6, 500)]), "bulk_after": 1}
 GOAL, PART = "to the goal", "a part of the way"
 
 CASES = {
@@ -27,6 +28,10 @@ CASES = {
     "a snapshot, with time": (0.85, FAST, {"snapshot_wait": 250}, Hold.SNAPSHOT),
     "a snapshot, without": (0.85, FAST, {"snapshot_wait": 4}, GOAL),
     "large values": (0.85, FAST, {"values": ValueSizes.of([(10**6, 500)])}, PART),
+    "a bulk deletion is next": (0.85, SLOW, BULK, Hold.NO_ROOM),
+    "it has to be passed soon": (0.85, FAST, BULK, PART),
+    "it lies in a flood": (0.85, FAST, BULK | {"gains_little": True}, Hold.NO_ROOM),
+    "it is passed": (0.85, FAST, BULK | {"gains_little": True, "compacted": 2}, PART),
     "no step fits": (0.85, FAST, HUGE, Hold.NO_ROOM),
     "etcd fills anyway": (0.95, FAST, HUGE, GOAL),
     "new objects fill it": (0.95, FAST, HUGE | {"gains_little": True}, Hold.NO_ROOM),

@@ -91,19 +91,17 @@ async def test_a_step_that_large_values_keep_small_is_followed_by_the_next_at_on
 
 
 @pytest.mark.parametrize(
-    ("compacted", "ended", "written", "urgent"),
-    [(50, 0, 1000, False), (50, 1, 1000, False), (50, 0, QUOTA // 14, True), (5, 0, 1000, True)],
+    ("begun", "ended", "written", "urgent"),
+    [(1, 0, 1000, False), (1, 1, 1000, False), (1, 0, QUOTA // 14, True), (0, 0, 1000, True)],
 )
 async def test_the_copies_of_another_compactor_are_not_taken_for_writes(
-    compacted, ended, written, urgent
+    begun, ended, written, urgent
 ):
     clock = FakeClock(stepped=True)
     deps = protector.rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
     one = protector.Protector(deps, AsyncMock())
-    before = MemberMetrics(compacted_revision=5, compactions=0, puts=0, put_bytes=0)
-    after = MemberMetrics(
-        compacted_revision=compacted, compactions=ended, puts=7, put_bytes=written
-    )
+    before = MemberMetrics(compactions_begun=0, compactions=0, puts=0, put_bytes=0)
+    after = MemberMetrics(compactions_begun=begun, compactions=ended, puts=7, put_bytes=written)
     for percent, metrics in ((80, before), (87, after)):
         cluster = cluster_of(using(percent))
         cluster.metrics.return_value = metrics

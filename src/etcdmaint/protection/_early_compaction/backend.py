@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable
 
 from etcdmaint.clock import Clock
@@ -39,7 +39,7 @@ class Backends:
         self._due: dict[int, float] = {}
         self._durations = deque[tuple[float, float]](maxlen=_REMEMBERED_COMPACTIONS)
         # For how many more readings each member's sizes may show a compaction.
-        self._copying: dict[int, float] = {}
+        self._copying = Counter[int]()
         self._latest_at = 0.0
         self._timed = False
 
@@ -69,7 +69,7 @@ class Backends:
 
     def is_copying(self, member_id: int) -> bool:
         """Whether a compaction of any client runs on a member, or has just ended."""
-        return self._copying.get(member_id, 0) > 0
+        return self._copying[member_id] > 0
 
     def compaction_seconds(self, status: MemberStatus, keys: int) -> float:
         """Return how long the next compaction may take: as the slowest of the last, or by what it walks."""
@@ -108,7 +108,9 @@ class Backends:
             if before.process_start != metrics.process_start:
                 then, before = -math.inf, MemberMetrics()
             self._compare(before, metrics, now - then)
-            self._copying[member_id] = _copying(self._copying.get(member_id, 0), before, metrics)
+            self._copying[member_id] -= 1
+            if metrics.is_compacting or before.compactions not in (None, metrics.compactions):
+                self._copying[member_id] = 2  # etcd counts a compaction before its last commit
 
     def _compare(self, before: MemberMetrics, after: MemberMetrics, seconds: float) -> None:
         if (compactions := (after.compactions or 0) - (before.compactions or 0)) > 0:
@@ -119,12 +121,3 @@ class Backends:
             puts = max(1, (after.puts or 0) - (before.puts or 0))
             written = max(0, after.put_bytes - (before.put_bytes or 0))
             self.write_rate = puts * file_bytes(written // puts) / seconds
-
-
-def _copying(readings: float, before: MemberMetrics, after: MemberMetrics) -> float:
-    """Etcd shows the revision when a compaction begins, and counts the compaction before its last commit."""
-    if before.compactions is None:
-        return 0
-    if after.compactions != before.compactions:
-        return 2
-    return math.inf if after.compacted_revision != before.compacted_revision else readings - 1

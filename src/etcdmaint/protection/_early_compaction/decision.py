@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import math
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
+from etcdmaint.compaction._step_size import ANY_BULK, Backlog
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.growth import Growth, GrowthSample, Retention
 
@@ -42,6 +44,8 @@ class Observation:
     """While a snapshot is read: the seconds until the writes fill etcd."""
     values: ValueSizes = ValueSizes()  # noqa: RUF009  # frozen
     per_revision: float = 1.0
+    bulk_after: int = 0
+    """The revision after this one was counted, and has deleted too many keys for a step."""
     gains_little: bool = False
     """Whether new objects fill etcd, so that a compaction copies more than it frees."""
 
@@ -64,21 +68,31 @@ def decide(growth: Growth, seen: Observation) -> Step | Hold:
         return Hold.TOO_YOUNG
     if seen.snapshot_wait > 2 * growth.lead:
         return Hold.SNAPSHOT
-    size = step_size(growth, seen, goal.revision - seen.compacted)
+    if seen.compacted == seen.bulk_after and not may_pass(growth, seen, 1, ANY_BULK):
+        return Hold.NO_ROOM
+    size = step_size(growth, seen, growth.free, goal.revision - seen.compacted)
     return Step(seen.compacted + size, goal) if size else Hold.NO_ROOM
 
 
-def step_size(growth: Growth, seen: Observation, wanted: int, bulk: int = 0) -> int:
-    """Return how many of the `wanted` revisions to take, if one of them has deleted `bulk` more keys."""
-    return growth.step(
-        seen.retention,
-        wanted,
-        seen.values,
-        seen.per_revision,
-        bulk=bulk,
-        snapshots_seen=seen.snapshots_seen,
-        gains_little=seen.gains_little,
-    )
+def may_pass(growth: Growth, seen: Observation, size: int, bulk: int) -> bool:
+    """Whether to take a step of `size` revisions although one of them has deleted `bulk` more keys."""
+    if growth.is_near(seen.retention) and not seen.gains_little:
+        return True  # The deletion has to be passed soon, and waiting only takes its room.
+    return step_size(growth, seen, growth.free, size, bulk) == size
+
+
+def step_size(growth: Growth, seen: Observation, free: float, wanted: int, bulk: int = 0) -> int:
+    """Return how many of the `wanted` revisions to compact at once, so that the copies fit into `free`."""
+    backlog = Backlog(wanted, wanted, seen.per_revision, bulk)
+    # A snapshot can begin at any moment, so a step that fits beside one comes first.
+    careful = replace(backlog, snapshot=True).fitting(seen.values, 0.5 * free)
+    if seen.gains_little:
+        return careful
+    plain, pressing = backlog.fitting(seen.values, 0.9 * free), growth.is_pressing(seen.retention)
+    enough = min(wanted, max(1, math.ceil(2 * growth.revision_rate * growth.lead)))
+    if pressing and (growth.time_left < 3 * growth.lead or plain < enough):
+        return wanted  # No step keeps up with the writes, so the whole is the safer choice.
+    return careful if careful >= enough or not (seen.snapshots_seen or pressing) else plain
 
 
 def _is_others_turn(growth: Growth, seen: Observation) -> bool:

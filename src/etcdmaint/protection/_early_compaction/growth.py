@@ -7,15 +7,12 @@ It is shortened as late as that allows, so that the regular compaction comes fir
 
 from __future__ import annotations
 
-import math
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
-from etcdmaint.compaction._step_size import Backlog
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health._filling import seconds_that_fit, seconds_until_full
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
-from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._released import growth as _earlier_growth
+from etcdmaint.moved import with_moved_methods
 
 # Seconds from a sample until etcd begins a compaction, and from its end until the pages can be used.
 _REACTION = 3.0
@@ -57,6 +54,7 @@ class GrowthSample:
     written: float
 
 
+@with_moved_methods
 class Growth:
     """The recent past of one cluster, as its fullest member reports it.
 
@@ -65,15 +63,11 @@ class Growth:
     that the writes cannot use.
     """
 
-    plan_ahead = _earlier_growth.plan_ahead
-    has_time_for = _earlier_growth.has_time_for
-    is_much_between = _earlier_growth.is_much_between
-
     def __init__(self) -> None:
         self.rate = self.written = self.compaction_seconds = self.new_share = 0.0
         self._samples: list[GrowthSample] = []
         self._last: MemberStatus | None = None
-        self._at = self._revision_rate = 0.0
+        self._at = self.revision_rate = 0.0
         self._used = self._quota = 0
         self._is_first = False
         self.scattered = 0
@@ -108,8 +102,8 @@ class Growth:
                 grown = 0
             elif obscured and write_rate is not None:
                 grown = write_rate * seconds
-            elif (obscured or grown < 0) and self._revision_rate:
-                grown = revisions * self.rate / self._revision_rate
+            elif (obscured or grown < 0) and self.revision_rate:
+                grown = revisions * self.rate / self.revision_rate
             self.written += max(0, grown)
             # Under NOSPACE the writers only wait, and go on at the same rate afterwards.
             if not (status.errors and last.errors):
@@ -127,7 +121,7 @@ class Growth:
         # A burst counts almost at once, and its end only in time.
         weight = min(1.0, seconds / (_REACTION if rate > self.rate else _WINDOW))
         self.rate += (rate - self.rate) * weight
-        self._revision_rate += (revision_rate - self._revision_rate) * weight
+        self.revision_rate += (revision_rate - self.revision_rate) * weight
 
     def _note_free_pages(self, status: MemberStatus, *, grew: bool) -> None:
         """Count as used the free pages beside which the file grows: they are too scattered for the writes."""
@@ -177,20 +171,14 @@ class Growth:
         return self.is_near(retention) and self._after(2) > HEADROOM_LIMIT * self._quota
 
     @property
-    def copy_room(self) -> float:
-        """The bytes that an unchecked compaction may copy: up to the usual limit, or half of what is left."""
-        free = self._quota - self._used
-        return max(float(HEADROOM_LIMIT) * self._quota - self._used, free / 2)
+    def free(self) -> float:
+        """The bytes that the writes have left by the end of a compaction that begins now."""
+        return self._quota - self._after(1)
 
-    def is_crowded(self, compacted: int, share: float = 1.0) -> bool:
-        """Whether this share of the writes behind a revision is more than a compaction may copy."""
-        if not (self._quota and self._samples):
-            return False
-        return share * self.written_since(compacted) > self.copy_room
-
-    def written_since(self, revision: int) -> float:
-        """Return the bytes written behind a revision, as far as the samples go back."""
-        return self.written - self._written_at(revision)
+    def has_filled_since(self, revision: int) -> bool:
+        """Whether more was written behind a revision than is left below 90 %, and than half the room."""
+        room = max(HEADROOM_LIMIT * self._quota - self._used, (self._quota - self._used) / 2)
+        return bool(self._quota) and self.written - self._written_at(revision) > room
 
     def leaves_the_round(self, retention: Retention, key_revision: int) -> bool:
         """Whether to wait for the regular compactor, if compact_rev_key was written at this revision.
@@ -220,37 +208,6 @@ class Growth:
     def frees(self, cut: GrowthSample, compacted: int) -> float:
         """Return the bytes written between a revision and a sample, as far as the samples go back."""
         return cut.written - self._written_at(compacted)
-
-    def step(
-        self,
-        retention: Retention,
-        wanted: int,
-        values: ValueSizes,
-        per_revision: float,
-        *,
-        bulk: int = 0,
-        snapshots_seen: bool = True,
-        gains_little: bool = False,
-        spare: float = math.inf,
-    ) -> int:
-        """Return how many of the `wanted` revisions to compact at once, so that the copies fit.
-
-        Each revision changes `per_revision` keys, and any one of them may have deleted `bulk` more. Where no
-        step keeps up and etcd is about to be full, the whole compaction is the safer choice. Without
-        `snapshots_seen`, one may be being read now. A compaction that `gains_little` takes no risk. The
-        copies also fit into `spare` bytes.
-        """
-        free, pressing = min(self._quota - self._after(1), spare), self.is_pressing(retention)
-        backlog = Backlog(wanted, wanted, per_revision, bulk)
-        # A snapshot can begin at any moment, so a step that fits beside one comes first.
-        careful = replace(backlog, snapshot=True).fitting(values, 0.5 * free)
-        plain = backlog.fitting(values, 0.9 * free)
-        enough = min(wanted, max(1, math.ceil(2 * self._revision_rate * self.lead)))
-        if gains_little:
-            return careful
-        if pressing and (self.time_left < 3 * self.lead or plain < enough):
-            return wanted
-        return careful if careful >= enough or not (snapshots_seen or pressing) else plain
 
     def _after(self, compactions: int) -> float:
         """Return the bytes used after the time of so many compactions, if these free nothing."""

@@ -8,8 +8,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from functools import partial
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
@@ -26,7 +27,7 @@ from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdError, NoDiskSpace, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.types import AlarmKind, KeyValue, MemberStatus
+from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health.room import ValueSizes, copied_by_compaction, disk_when_full
 from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.decision import (
@@ -34,16 +35,14 @@ from etcdmaint.protection._early_compaction.decision import (
     Observation,
     Step,
     decide,
-    step_size,
+    may_pass,
 )
 from etcdmaint.protection._early_compaction.election import EarlyCompactor
 from etcdmaint.protection._early_compaction.growth import Growth, Retention
-from etcdmaint.protection._floods.flood import with_deleted_sizes
-from etcdmaint.protection._floods.flood_watch import changes_by_prefix, read_changes
+from etcdmaint.protection._floods.flood_watch import new_share, read_changes
 from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.quantities import format_size, rough_duration
-from etcdmaint.storage.usage import size_of
 from etcdmaint.target import Target
 
 # Seconds.
@@ -55,15 +54,6 @@ _SHARE_KEEPS = 15.0
 _MOSTLY_NEW = 2 / 3
 # The share of the quota that must stay in use after a compaction to show that something holds the pages.
 _HELD_SHARE = 0.01
-
-
-@dataclass(frozen=True, slots=True)
-class _Start:
-    """When a compaction of ours began, the bytes in use then, and `Growth.written`."""
-
-    at: float
-    in_use: int
-    written: float
 
 
 class Prevention:
@@ -78,8 +68,9 @@ class Prevention:
         self._timeout = deps.timing.rpc_timeout
         self._sampler = sampler
         self._backends = Backends(deps.clock)
-        self._followed = self._head = 0
-        self._start: _Start | None = None
+        self._followed = self._head = self._bulk_after = 0
+        # When our last compaction began, and by how much the bytes in use exceeded `Growth.written` then.
+        self._began_at, self._baseline = -math.inf, 0.0
         self._compacting = self.is_behind = False
         self._stepping_until = self._share_read_at = -math.inf
         self._told: set[Hold] = set()
@@ -87,8 +78,6 @@ class Prevention:
         self._sampled, self._history = self.contents.latest, math.inf
         # The last revision at which new objects were filling etcd.
         self._flood_until = 0
-        # The revision after this one has deleted too many keys for a step. They are not counted again.
-        self._bulk_at = 0
         # The last compaction that is known to have ended, and on which voters.
         self._finished = 0, set[int]()
 
@@ -143,7 +132,7 @@ class Prevention:
             await self._read_new_share(member, target)
         elif not (growth.is_due or self.urgent):
             self._told.clear()
-            growth.new_share, self._flood_until, self._bulk_at = 0.0, 0, 0
+            growth.new_share, self._flood_until, self._bulk_after = 0.0, 0, 0
         seen = await self._observe(cluster, target, retention)
         if isinstance(step := decide(growth, seen), Step):
             await before()
@@ -151,7 +140,7 @@ class Prevention:
         if isinstance(step, Hold):
             return self._held_back(step)
         revision, kept = step.revision, growth.age_of(step.revision)
-        if not await self._run(cluster, target, member, revision, seen.key_version):
+        if not await self._run(cluster, target, revision, seen.key_version):
             return self._held_back(Hold.OVERTAKEN)
         self._note_step(retention, complete=revision == step.goal.revision)
         told = f"compacted early to revision {revision}, and kept {rough_duration(kept)} of history"
@@ -185,6 +174,7 @@ class Prevention:
             key_version=key.version if key else 0,
             key_revision=key.mod_revision if key else 0,
             announced=advertised(key, head) or 0,
+            bulk_after=self._bulk_after,
             is_stepping=self._clock.monotonic() < self._stepping_until,
         )
 
@@ -209,20 +199,12 @@ class Prevention:
         if max(1, await read_compacted(member, timeout=self._timeout)) != compacted:
             return Hold.OVERTAKEN
         self._check_disk(target, growth.frees(step.goal, compacted))
-        if growth.is_near(seen.retention) and not seen.gains_little:
-            return step  # A bulk deletion has to be passed soon, and waiting only takes its room.
-
-        def fits(size: int, bulk: int) -> bool:
-            return step_size(growth, seen, size, bulk) == size
-
-        size = step.revision - compacted
-        if compacted == self._bulk_at and not fits(1, ANY_BULK):
-            return Hold.NO_ROOM
+        size, fits = step.revision - compacted, partial(may_pass, growth, seen)
         try:
             size = await halved_for_bulk(member, compacted, size, fits, self._timeout)
         except RevisionCompacted:
             return Hold.OVERTAKEN
-        self._bulk_at = 0 if size else compacted
+        self._bulk_after = 0 if size else compacted
         return replace(step, revision=compacted + size) if size else Hold.NO_ROOM
 
     async def _read_new_share(self, member: MemberClient, target: Target) -> None:
@@ -234,16 +216,15 @@ class Prevention:
                 async with asyncio.timeout(min(self.growth.time_left / 4, self._timeout)):
                     entries, _ = await read_changes(member)
                 keyspace = Keyspace(target.kubernetes_prefix.encode())
-                self.growth.new_share = _new_share(entries, keyspace)
+                self.growth.new_share = new_share(entries, keyspace)
         if self._is_flood:
             self._flood_until = self._head
 
     @property
     def _gains_little(self) -> bool:
         """Whether new objects fill etcd, or have done so and little was written since."""
-        return self._is_flood or (
-            bool(self._flood_until) and not self.growth.is_crowded(self._flood_until)
-        )
+        until = self._flood_until
+        return self._is_flood or (until > 0 and not self.growth.has_filled_since(until))
 
     @property
     def _is_flood(self) -> bool:
@@ -282,26 +263,21 @@ class Prevention:
         return copied_by_compaction(values, max(usual, lost), snapshot=snapshot) <= free
 
     async def _run(
-        self,
-        cluster: ClusterClient,
-        target: Target,
-        member: MemberClient,
-        revision: int,
-        version: int,
+        self, cluster: ClusterClient, target: Target, revision: int, version: int
     ) -> bool:
         """Hold a round of the election, and time the compaction if it is won."""
         if self._deps.is_wanted and not await self._deps.is_wanted():
             return False
         silent = {each.id for each in cluster.members} - self._sampler.sizes.keys()
-        in_use, written = self._sampler.sizes[self._followed].db_size_in_use, self.growth.written
+        member, sizes = cluster.client(self._followed), self._sampler.sizes[self._followed]
         if not await self.compactor.compact(cluster, member, revision, silent, version):
             return False
-        start = _Start(self._clock.monotonic(), in_use, written)
+        began, baseline = self._clock.monotonic(), sizes.db_size_in_use - self.growth.written
         # History is gone, and that is reported whatever becomes of the wait.
         with contextlib.suppress(EtcdError):
             if await self._wait_until_finished(cluster, target, revision):
-                self._backends.note_compaction(self._clock.monotonic() - start.at)
-        self._start = start
+                self._backends.note_compaction(self._clock.monotonic() - began)
+        self._began_at, self._baseline = began, baseline
         return True
 
     def _note_step(self, retention: Retention, *, complete: bool) -> None:
@@ -343,12 +319,10 @@ class Prevention:
 
         Without /metrics, that shows only when our last compaction has left more in use than was written.
         """
-        sizes, start = self._sampler.sizes.get(member_id), self._start
-        if self._backends.visible or sizes is None or start is None:
+        sizes, age = self._sampler.sizes.get(member_id), self._clock.monotonic() - self._began_at
+        if self._backends.visible or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
             return self._backends.reads_snapshot(member_id)
-        if self._clock.monotonic() - start.at > _LONGEST_UNSEEN_SNAPSHOT:
-            return False
-        unexplained = sizes.db_size_in_use - start.in_use - (self.growth.written - start.written)
+        unexplained = sizes.db_size_in_use - self.growth.written - self._baseline
         return unexplained > _HELD_SHARE * (sizes.quota or math.inf)
 
     async def _wait_until_finished(
@@ -398,10 +372,3 @@ class Prevention:
 
     def _is_interrupted(self) -> bool:
         return AlarmKind.NOSPACE in self._sampler.alarms or self._deps.stop.is_set()
-
-
-def _new_share(entries: Sequence[KeyValue], keyspace: Keyspace) -> float:
-    """Return how much of these writes is new keys, after the deletions are subtracted."""
-    written = sum(size_of(entry) for entry in entries if entry.version)
-    changes = (with_deleted_sizes(r.changes) for r in changes_by_prefix(entries, keyspace).values())
-    return min(1, max(0, sum(c.size for each in changes for c in each)) / max(written, 1))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from itertools import cycle, islice
@@ -24,13 +24,13 @@ from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue, MemberStatus, prefix_end
-from etcdmaint.protection._floods.flood import STEP, Change, Flood, Inflow
+from etcdmaint.protection._floods.flood import STEP, Change, Flood, Inflow, with_deleted_sizes
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.storage.estimate import Packer
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.groups import By, Grouper
 from etcdmaint.storage.latest_changes import MOST_REVISIONS, latest_changes
-from etcdmaint.storage.usage import file_bytes
+from etcdmaint.storage.usage import file_bytes, size_of
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 
 FLOODED: Final = NotProtected.LIVE_DATA_GROWS
@@ -76,6 +76,13 @@ def changes_by_prefix(
     for each in changes.values():
         each.changes = _as_packed(each.changes)
     return changes
+
+
+def new_share(entries: Sequence[KeyValue], keyspace: Keyspace) -> float:
+    """Return how much of these writes is new keys, after the deletions are subtracted."""
+    written = sum(size_of(entry) for entry in entries if entry.version)
+    changes = (with_deleted_sizes(r.changes) for r in changes_by_prefix(entries, keyspace).values())
+    return min(1, max(0, sum(c.size for each in changes for c in each)) / max(written, 1))
 
 
 def _as_packed(changes: list[Change]) -> list[Change]:

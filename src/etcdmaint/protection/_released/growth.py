@@ -1,29 +1,69 @@
-"""Methods of `Growth` that an earlier release offered. The product does not use them.
-
-`growth` imports this module, so its types cannot be named here.
-"""
+"""Methods that `Growth` offered in an earlier release."""
 
 from __future__ import annotations
 
-from typing import Any
+import math
+
+from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._early_compaction import growth
+from etcdmaint.protection._early_compaction.decision import Observation, step_size
+from etcdmaint.protection._early_compaction.growth import GrowthSample, Retention
 
 _PAUSE_SECONDS, _INTERVALS, _LEAST_SHARE = 0.5, 3, 0.01
 
 
-def plan_ahead(self: Any, retention: Any, compacted: int) -> Any:
-    """Return the newest sample that is not compacted, and older than the history to keep."""
-    old = (each for each in reversed(self._samples) if self._at - each.at >= retention.keep)
-    return next((each for each in old if each.revision > max(compacted, 1)), None)
+class Growth(growth.Growth):
+    """`moved.with_moved_methods` gives these methods to the base class."""
 
+    @property
+    def copy_room(self) -> float:
+        """The bytes that an unchecked compaction may copy: up to the usual limit, or half of what is left."""
+        free = self._quota - self._used
+        return max(float(HEADROOM_LIMIT) * self._quota - self._used, free / 2)
 
-def has_time_for(self: Any, retention: Any, steps: float) -> bool:
-    """Whether so many steps end within a few intervals, and before the writes have taken the room."""
-    seconds = steps * (_PAUSE_SECONDS + self.compaction_seconds)
-    return bool(
-        seconds <= _INTERVALS * retention.interval and seconds * self.rate <= self.copy_room
-    )
+    def is_crowded(self, compacted: int, share: float = 1.0) -> bool:
+        """Whether this share of the writes behind a revision is more than a compaction may copy."""
+        if not (self._quota and self._samples):
+            return False
+        return share * self.written_since(compacted) > self.copy_room
 
+    def written_since(self, revision: int) -> float:
+        """Return the bytes written behind a revision, as far as the samples go back."""
+        return self.written - self._written_at(revision)
 
-def is_much_between(self: Any, first: int, last: int) -> bool:
-    """Whether enough was written between two revisions to be worth a compaction."""
-    return bool(self._written_at(last) - self._written_at(first) > _LEAST_SHARE * self._quota)
+    def plan_ahead(self, retention: Retention, compacted: int) -> GrowthSample | None:
+        """Return the newest sample that is not compacted, and older than the history to keep."""
+        old = (each for each in reversed(self._samples) if self._at - each.at >= retention.keep)
+        return next((each for each in old if each.revision > max(compacted, 1)), None)
+
+    def has_time_for(self, retention: Retention, steps: float) -> bool:
+        """Whether so many steps end within a few intervals, and before the writes have taken the room."""
+        seconds = steps * (_PAUSE_SECONDS + self.compaction_seconds)
+        return seconds <= _INTERVALS * retention.interval and seconds * self.rate <= self.copy_room
+
+    def is_much_between(self, first: int, last: int) -> bool:
+        """Whether enough was written between two revisions to be worth a compaction."""
+        return self._written_at(last) - self._written_at(first) > _LEAST_SHARE * self._quota
+
+    def step(
+        self,
+        retention: Retention,
+        wanted: int,
+        values: ValueSizes,
+        per_revision: float,
+        *,
+        bulk: int = 0,
+        snapshots_seen: bool = True,
+        gains_little: bool = False,
+        spare: float = math.inf,
+    ) -> int:
+        """As `step_size`. The copies also fit into `spare` bytes."""
+        seen = Observation(
+            retention,
+            snapshots_seen=snapshots_seen,
+            values=values,
+            per_revision=per_revision,
+            gains_little=gains_little,
+        )
+        return step_size(self, seen, min(self.free, spare), wanted, bulk)
