@@ -136,6 +136,7 @@ class Scene(contextlib.ExitStack):
             self.etcd = stack.enter_context(
                 EtcdCluster(self.folder / "etcd", size=1, quota_backend_bytes=self.quota)
             )
+            self.prepare_etcd()
             self.plane = stack.enter_context(
                 ControlPlane(
                     self.folder / "plane", etcd=self.etcd, users=_USERS, **self._plane_options
@@ -144,6 +145,9 @@ class Scene(contextlib.ExitStack):
             self._install()
             self.push(stack.pop_all())
         return self
+
+    def prepare_etcd(self):
+        """A subclass can change etcd here, before the API server starts."""
 
     def _install(self):
         plane = self.plane

@@ -276,12 +276,12 @@ class EtcdCluster(Startable):
         """Within the ``with``, a Defragment sent to the member does not end; see ``stalling``."""
         return stalling.hold_snapshot(member)
 
-    def restore(self, snapshot: Path) -> None:
+    def restore(self, snapshot: Path, *flags: str) -> None:
         """Put a snapshot in the place of a one-member cluster's data, and start it again."""
         (member,) = self.members
         member.kill()
         shutil.rmtree(member.data_dir)
-        command = [str(build.program("etcdutl")), "snapshot", "restore", str(snapshot)]
+        command = [str(build.program("etcdutl")), "snapshot", "restore", str(snapshot), *flags]
         command += [f"--name={member.name}", f"--data-dir={member.data_dir}"]
         command += [f"--initial-cluster={member.name}={member.peer_url}"]
         command += [f"--initial-advertise-peer-urls={member.peer_url}"]
