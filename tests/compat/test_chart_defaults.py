@@ -1,12 +1,14 @@
 """Every chart value has its default also under `helm upgrade --reuse-values`."""
 
+import shutil
 import tarfile
 from pathlib import Path
 
+import pytest
 import yaml
 
 from etcdmaint import __version__
-from tests.cluster.chart import CHART
+from tests.cluster.chart import CHART, helm
 
 
 def added(first, now):
@@ -19,9 +21,30 @@ def added(first, now):
     return found
 
 
+def values_of(release):
+    with tarfile.open(Path(__file__).parent / f"charts/{release}.tgz") as chart:
+        return yaml.safe_load(chart.extractfile("etcdmaint/values.yaml"))
+
+
+@pytest.mark.cluster
+@pytest.mark.parametrize("release", ["e0de46e", "772e5193", "302b06fa"])
+def test_reused_values_gain_what_is_new_and_nothing_that_was_removed(release, tmp_path):
+    chart, reused = shutil.copytree(CHART, tmp_path / "chart"), values_of(release)
+    del reused["secretNamespaces"], reused["grafanaDashboard"]["labels"]
+    (chart / "values.yaml").write_text(yaml.safe_dump(reused))
+    (chart / "templates/v.yaml").write_text(
+        '{{ include "etcdmaint.defaults" . }}{{ toYaml .Values }}'
+    )
+    words = "--show-only=templates/v.yaml", "--kube-version=1.30.0"
+    filled = yaml.safe_load(helm("template", "x", str(chart), *words, folder=tmp_path).stdout)
+    assert added(filled, yaml.safe_load((CHART / "values.yaml").read_bytes())) == {
+        "secretNamespaces": ["kube-system"],
+        "grafanaDashboard": {"labels": {"grafana_dashboard": "1"}},
+    }
+
+
 def test_added_values_lists_every_value_that_the_first_chart_lacked():
-    with tarfile.open(Path(__file__).parent / "charts/08d08ca.tgz") as chart:
-        first = yaml.safe_load(chart.extractfile("etcdmaint/values.yaml"))
+    first = values_of("08d08ca")
     now = yaml.safe_load((CHART / "values.yaml").read_bytes())
     assert yaml.safe_load((CHART / "files/added-values.yaml").read_bytes()) == added(first, now)
     assert now["defaultsVersion"] == __version__

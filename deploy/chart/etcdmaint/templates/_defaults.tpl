@@ -1,14 +1,17 @@
 {{/*
 `helm upgrade --reuse-values` renders this chart with the values.yaml of the installed one, so newer values
-are missing. Every template starts with this, which sets them to their defaults. It changes nothing when
-the defaults are this chart's own: a missing value is then one that the user removed with null.
+are missing. Every template starts with this, which sets them to their defaults. A value that the installed chart
+had is left alone: if it is missing, the user has removed it with null.
 */}}
 {{- define "etcdmaint.defaults" -}}
 {{- $added := .Files.Get "files/added-values.yaml" | fromYaml -}}
-{{- if ne (toString .Values.defaultsVersion) $added.defaultsVersion -}}
+{{- if eq (toString .Values.defaultsVersion) "0.2.0" -}}
+{{- $connect := pick $added.connect "mode" "connection" "eventsConnection" "defragPolicy" "forceConflicts" -}}
+{{- include "etcdmaint.fill" (list .Values (set (pick $added "controlPlaneNamespaces" "enabled" "jobs") "connect" $connect)) -}}
+{{- else if ne (toString .Values.defaultsVersion) $added.defaultsVersion -}}
 {{- include "etcdmaint.fill" (list .Values $added) -}}
 {{- end -}}
-{{- /* Some charts with this defaultsVersion do not have these values. */ -}}
+{{- /* Some charts of 0.2.0 lack these values, and the others accept null for them. */ -}}
 {{- include "etcdmaint.fill" (list .Values (dict "brake" $added.brake "crds" (pick $added.crds "etcdBrake"))) -}}
 {{- include "etcdmaint.checkSections" .Values -}}
 {{- end -}}
