@@ -103,7 +103,7 @@ def test_a_dry_run_touches_nothing(cluster: EtcdCluster, etcdmaint: CommandLine)
     """D8: no RPC, no lock, not a single write."""
     before = [member.status().revision for member in cluster.members]
     leader = cluster.leader()
-    said = etcdmaint("defrag", endpoints(cluster), "--all", "--dry-run")
+    said = etcdmaint("defrag", endpoints(cluster), "--cluster", "--all", "--dry-run")
     assert said.code == 0
     assert said.out.count("WouldDefragment") == 3
     assert counts(cluster) == [0, 0, 0]

@@ -42,6 +42,8 @@ class Endpoint:
         rest = text.strip()
         if not rest:
             raise InvalidInput(field, "an endpoint is empty")
+        if rest.startswith("[") and _SCHEME.match(rest[1:]):
+            raise InvalidInput(field, "a list of endpoints has commas, and no brackets around it")
         if scheme := _SCHEME.match(rest):
             match scheme[1].lower():
                 case "http":

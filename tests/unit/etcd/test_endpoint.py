@@ -131,3 +131,8 @@ def test_an_address_map_that_cannot_be_read_is_refused_with_its_path(tmp_path: P
     (tmp_path / "latin").write_bytes(b"\xe4")
     with pytest.raises(InvalidInput, match="not UTF-8"):
         AddressMap.load(tmp_path / "latin")
+
+
+def test_the_brackets_of_a_list_are_named():
+    with pytest.raises(InvalidInput, match="no brackets"):
+        Endpoint.parse("[https://etcd-0:2379")

@@ -43,6 +43,12 @@ if TYPE_CHECKING:
     help="How long to wait until the cluster is healthy and its lock is free, before the first and before "
     "each further member.",
 )
+@click.option(
+    "--cluster",
+    is_flag=True,
+    expose_value=False,
+    help="Accepted as by etcdctl. The members always come from the member list.",
+)
 @ALLOW_UNSAFE_VERSION
 @output_option()
 def defrag(
