@@ -119,13 +119,19 @@ def servers(*, core: bool = False) -> Finding:
 
 def micromamba() -> Finding:
     """Without conda-forge's packages, Kubernetes and Helm are built from source."""
-    from tests.controlplane import conda
+    from tests.controlplane import build, conda
     from tests.controlplane.programs import CORE, PROGRAMS
 
     client = conda.client()
     if client:
         return Finding("micromamba", client)
-    seconds = sum(PROGRAMS[name].cold_seconds for name in CORE if PROGRAMS[name].prebuilt)
+    try:
+        missing = [name for name in CORE if PROGRAMS[name].prebuilt and not build.find(name)]
+    except build.ProgramUnavailable:
+        missing = []  # `servers` says why
+    seconds = sum(PROGRAMS[name].cold_seconds for name in missing)
+    if not seconds:
+        return Finding("micromamba", "not on the PATH, and nothing is left to fetch")
     return Finding(
         "micromamba",
         "the pinned packages of conda-forge need micromamba or conda on the PATH, and Linux on x86-64",

@@ -109,7 +109,8 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
     reports = runtestprotocol(item, log=False, nextitem=nextitem)
     longest = item.session.stash[_HEARTBEAT].longest_since(began)
-    servers, used = item.session.stash[_SERVERS], _servers_of(item)
+    servers = item.session.stash[_SERVERS]
+    used = {} if any(report.skipped for report in reports) else _servers_of(item)
     for each, earlier in servers.items():
         servers[each] = longest if each in used else max(longest, earlier)
     failed = [report for report in reports if report.failed]

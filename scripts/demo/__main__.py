@@ -8,6 +8,7 @@ Every figure is measured in the run, and the exit code is 0 only if etcd itself 
 from __future__ import annotations
 
 import os
+import shlex
 import signal
 import subprocess
 import sys
@@ -85,10 +86,11 @@ def tell(folder: Path, kubernetes: str, *, keep: bool) -> None:
 def stay(cluster: Cluster) -> None:
     """Leave everything up until Ctrl-C."""
     step("Everything stays up until Ctrl-C. In another terminal:")
+    path = f"{build.program('kubectl').parent}:{ROOT / '.venv' / 'bin'}"
     for line in (
-        f"cd {ROOT}",
+        f"cd {shlex.quote(str(ROOT))}",
         f"export KUBECONFIG={cluster.plane.kubeconfig()}",
-        f"export PATH={build.program('kubectl').parent}:{ROOT / '.venv' / 'bin'}:$PATH",
+        f"export PATH={shlex.quote(path)}:$PATH",
         f"export ETCDCTL_ENDPOINTS={','.join(cluster.etcd.client_urls)}",
         "kubectl get edf,etcdconnection",
         "kubectl describe etcdconnection demo   # its conditions, the incident and events",

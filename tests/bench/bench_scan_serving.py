@@ -13,6 +13,7 @@ import http.client
 import json
 import os
 import random
+import shlex
 import statistics
 import subprocess
 import sys
@@ -69,7 +70,9 @@ class Scanning:
 
     def __init__(self, plane: ControlPlane) -> None:
         endpoint = f"--endpoints={plane.etcd.client_urls[0]}"
-        scan = f"{sys.executable} -m etcdmaint storage scan {endpoint} > /dev/null 2>&1"
+        scan = (
+            f"{shlex.quote(sys.executable)} -m etcdmaint storage scan {endpoint} > /dev/null 2>&1"
+        )
         # A shell that goes on for ever, in a group of its own.
         self._command = ["sh", "-c", f"while {scan}; do :; done"]
 

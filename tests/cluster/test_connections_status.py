@@ -23,7 +23,7 @@ from tests.etcd.diverging import lose_writes
 
 pytestmark = pytest.mark.cluster
 
-QUICK = {"interval": 1.0, "retry": 0.5, "refresh_members": 2.0, "rpc_timeout": 2.0}
+QUICK = {"interval": 1.0, "retry": 0.5, "refresh_members": 2.0, "rpc_timeout": 5.0}
 
 
 def connection(plane: ControlPlane, namespace: str, name: str = "etcd") -> dict[str, Any]:

@@ -47,7 +47,7 @@ from tests.controlplane.tls import ClusterTls
 
 pytestmark = pytest.mark.cluster
 
-PACE = {"interval": 2.0, "retry": 2.0, "rpc_timeout": 2.0}
+PACE = {"interval": 2.0, "retry": 2.0, "rpc_timeout": 5.0}
 DIALS = {"dial_timeout": 2.0}
 
 

@@ -6,13 +6,15 @@ Its file `state` has the notes and flags, and `files/` the assets. An empty asse
 
 import json
 import os
+import shlex
 import shutil
 import sys
 from pathlib import Path
 
 
 def install(tools):
-    (tools / "gh").write_text(f'#!/bin/sh\nexec {sys.executable} -IS {__file__} "$@"\n')
+    command = shlex.join([sys.executable, "-IS", __file__])
+    (tools / "gh").write_text(f'#!/bin/sh\nexec {command} "$@"\n')
     (tools / "gh").chmod(0o755)
 
 

@@ -10,6 +10,7 @@ import hashlib
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -270,7 +271,7 @@ def test_on_a_host_with_libraries_it_loads_none_and_its_children_get_the_users_e
 @pytest.mark.soak
 def test_it_has_the_same_bytes_when_it_is_built_again(archive: Path, tmp_path: Path) -> None:
     """Without the cache, in another folder, and with another umask."""
-    script = f"umask 077; exec {sys.executable} -m {bundle.__name__} {tmp_path}"
+    script = f"umask 077; exec {shlex.quote(sys.executable)} -m {bundle.__name__} {tmp_path}"
     subprocess.run(
         ["sh", "-c", script],
         cwd=bundle.ROOT,

@@ -61,6 +61,10 @@ def test_passes(server):
 def test_without_the_server():
     assert False
 
+@pytest.mark.skip
+def test_shows_nothing(server):
+    pass
+
 def test_what_is_shared_was_broken_by_it(server):
     assert runs == {"server": 4, "once": 2, "always": 2, "passes": 1, "healthy": 1}
 
@@ -91,7 +95,7 @@ def test_a_test_is_repeated_with_everything_anew_only_if_the_machine_stood_still
     env = os.environ | {"PYTEST_ADDOPTS": ""}
     done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, timeout=120)
     said = done.stdout
-    assert "5 failed, 4 passed, 3 repeated" in said, said + done.stderr
+    assert "5 failed, 4 passed, 1 skipped, 3 repeated" in said, said + done.stderr
     assert re.findall(r"^____* (test_\w+) ___", said, re.MULTILINE) == [
         "test_a_fault",
         "test_always",

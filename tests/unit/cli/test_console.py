@@ -99,6 +99,7 @@ def test_each_line_of_a_result_reaches_a_pipe_at_once(monkeypatch: pytest.Monkey
     assert pipe.getvalue() == b"round 3\n"
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has /dev/full")
 def test_a_note_that_nobody_can_hear_does_not_end_a_command() -> None:
     """Its exit code is that of what it did, also where standard error is a log on a full disk."""
     with open("/dev/full", "w") as full, pytest.MonkeyPatch.context() as patch:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import signal
 import socket
 import subprocess
@@ -244,7 +245,7 @@ def test_what_came_from_outside_cannot_steer_the_terminal() -> None:
 
 def test_a_reader_who_leaves_early_is_no_error() -> None:
     """`etcdmaint --help | head -1`."""
-    script = f"{sys.executable} -m etcdmaint --help | head -1"
+    script = f"{shlex.quote(sys.executable)} -m etcdmaint --help | head -1"
     done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, timeout=60)
     assert done.stderr == ""
     assert done.stdout.startswith("Usage: ")
@@ -253,7 +254,7 @@ def test_a_reader_who_leaves_early_is_no_error() -> None:
 def _shell(line: str) -> subprocess.CompletedProcess[str]:
     """A line of bash in which $E is the command line."""
     return subprocess.run(
-        ["bash", "-c", line.replace("$E", f"{sys.executable} -m etcdmaint")],
+        ["bash", "-c", line.replace("$E", f"{shlex.quote(sys.executable)} -m etcdmaint")],
         capture_output=True,
         text=True,
         timeout=60,

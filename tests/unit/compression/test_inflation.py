@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -42,6 +43,7 @@ def test_the_process_has_one_limiter_by_its_own_cpus() -> None:
         ({}, None),
     ],
 )
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has cgroups")
 def test_a_cgroups_quota_counts_where_it_is_smaller(
     tmp_path: Path, files: dict[str, str], cpus: int | None
 ) -> None:

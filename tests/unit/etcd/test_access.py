@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import ssl
+import sys
 
 import pytest
 
@@ -76,6 +77,7 @@ def test_a_certificate_and_its_key_come_together(given) -> None:
 
 
 @pytest.mark.parametrize("system", ["Linux", "another"])
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has /proc")
 def test_key_material_reaches_pythons_ssl_without_a_file(monkeypatch, system) -> None:
     """D51: what ssl is given as a path lies in memory only, and nothing is left open."""
     loaded: list[str] = []
