@@ -3,6 +3,7 @@
 Half of the quota is live keys of 1.2 KB. A client rewrites a value of 250 KB, with a heartbeat beside each
 write. `etcdmaint protect` runs with the operator's defaults. The writer gets faster until etcd refuses it,
 the rescue is timed, and then the first load runs without protection. No peer does this job.
+ETCDMAINT_BEFORE adds the same loads with an earlier release.
 """
 
 import asyncio
@@ -21,7 +22,7 @@ from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.types import PutOp
-from tests.bench.page import table
+from tests.bench.page import installations, table
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.processes import Server
 from tests.etcd.protecting import defragmentations, wait_said
@@ -45,7 +46,7 @@ class Size:
 
 
 SIZES = {
-    "one": Size(1, 2 * GIB, 500_000, 2048 / 120, 600),
+    "one": Size(1, 2 * GIB, 500_000, 2048 / 120, 240),
     "three": Size(3, 2 * GIB, 500_000, 2048 / 180, 180),
     "large": Size(1, 8 * GIB, 2_000_000, 8192 / 540, 540),
 }
@@ -165,47 +166,51 @@ def row(cluster, size, live, name, load):
     return cells
 
 
-def protect(cluster, *keep):
-    command = [str(Path(sys.executable).with_name("etcdmaint")), "protect", *keep]
+def protect(python, cluster, *keep):
+    command = [str(Path(python).with_name("etcdmaint")), "protect", *keep]
     command.append(f"--endpoints={','.join(cluster.client_urls)}")
     return Server("protect", command, cluster.folder / f"protect{len(keep)}.log")
 
 
-def measure(size, folder):
+def measure(size, folder, name, python):
     options = {"size": size.members, "quota_backend_bytes": size.quota, "unsafe_no_fsync": False}
     with EtcdCluster(folder, **options) as cluster:
         member, rows = cluster.leader(), []
         live = asyncio.run(store_keys(member, size.keys))
         print(f"{size}: {live / size.quota:.0%} of the quota is live", flush=True)
-        with protect(cluster, "--keep=75s", "--keep-when-critical=10s") as guard:
+        with protect(python, cluster, "--keep=75s", "--keep-when-critical=10s") as guard:
             wait_said(guard, "The rescue is on")
             rate, seconds = size.rate, size.seconds
             while True:
                 load = asyncio.run(write(member, rate, seconds))
-                rows.append(row(cluster, size, live, "protected", load))
+                rows.append(row(cluster, size, live, name, load))
                 if load.full_at or load.rate < 0.9 * rate:
                     break
                 rate *= FASTER
                 seconds = size.quota / MIB / rate
             print(guard.log_text(), flush=True)
+        if python != sys.executable:
+            return rows
         if not load.full_at:
             print("This machine cannot write faster. The rescue is timed without early compaction.")
-            with protect(cluster, "--keep=1h") as guard:
+            with protect(python, cluster, "--keep=1h") as guard:
                 wait_said(guard, "The rescue is on")
                 load = asyncio.run(write(member, rate, 3600))
                 print(guard.log_text(), flush=True)
-        outage = describe_outage(cluster, load)
-        print(outage, flush=True)
+        print(describe_outage(cluster, load), flush=True)
         load = asyncio.run(write(member, size.rate, 3600, until_healed=False))
         rows.append(row(cluster, size, live, "not protected", load))
-    head = ("", "MiB/s", "seconds", "a compaction, s", "the rule allows, MiB/s", "file", "writes")
-    print(table(head, rows), outage, sep="\n\n")
+    return rows
 
 
 def main():
-    for name in sys.argv[1:] or SIZES:
-        with tempfile.TemporaryDirectory() as folder:
-            measure(SIZES[name], Path(folder))
+    head = ("", "MiB/s", "seconds", "a compaction, s", "the rule allows, MiB/s", "file", "writes")
+    for size in sys.argv[1:] or SIZES:
+        rows = []
+        for name, python in installations().items():
+            with tempfile.TemporaryDirectory() as folder:
+                rows += measure(SIZES[size], Path(folder), name, python)
+        print(table(head, rows))
 
 
 if __name__ == "__main__":
