@@ -1,14 +1,18 @@
-"""Sorts more rows than fit into memory as Python objects, without a file: its host's disk may be full."""
+"""Holds more rows than fit into memory as Python objects, without a file: its host's disk may be full."""
 
 from __future__ import annotations
 
 import heapq
 import marshal
 import zlib
-from collections.abc import Iterable, Iterator
-from typing import Any, Final
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from copy import copy
+from functools import lru_cache
+from itertools import islice
+from typing import Any, Final, TypeVar, overload
 
 Row = tuple[Any, ...]
+Item = TypeVar("Item")
 
 # So many rows are sorted at once. While the runs are merged, one block of each is unpacked.
 _RUN: Final = 20_000
@@ -27,18 +31,55 @@ class PackedRows:
         for row in rows:
             self._rows.append(row)
             if len(self._rows) == _RUN:
-                run, self._rows = sorted(self._rows), []
-                self._runs.append([_pack(run[at : at + _BLOCK]) for at in range(0, _RUN, _BLOCK)])
+                self._runs.append(_pack(sorted(self._rows)))
+                self._rows = []
 
     def __iter__(self) -> Iterator[Row]:
         return iter(heapq.merge(sorted(self._rows), *map(_unpack, self._runs)))
 
+    def drain(self) -> Iterator[Row]:
+        """Yield the rows in order for the last time, and free each block that is read."""
+        runs, rows, self._runs, self._rows = self._runs, self._rows, [], []
+        return iter(heapq.merge(sorted(rows), *(_unpack(_popped(run)) for run in runs)))
 
-def _pack(rows: list[Row]) -> bytes:
+
+class PackedList(Sequence[Item]):
+    """Keeps rows compressed in their order, and has `make` turn each into an item. A slice copies nothing."""
+
+    def __init__(self, rows: Iterable[Row], make: Callable[[Row], Item]) -> None:
+        blocks = _pack(rows)
+        self._block = lru_cache(8)(lambda number: list(map(make, _unpack([blocks[number]]))))
+        self._indexes = range((len(blocks) - 1) * _BLOCK + len(self._block(-1)) if blocks else 0)
+
+    def __len__(self) -> int:
+        return len(self._indexes)
+
+    @overload
+    def __getitem__(self, index: int) -> Item: ...
+    @overload
+    def __getitem__(self, index: slice) -> PackedList[Item]: ...
+    def __getitem__(self, index: int | slice) -> Item | PackedList[Item]:
+        if isinstance(index, slice):
+            part = copy(self)
+            part._indexes = self._indexes[index]  # noqa: SLF001  # its own class
+            return part
+        number, at = divmod(self._indexes[index], _BLOCK)
+        return self._block(number)[at]
+
+
+def _pack(rows: Iterable[Row]) -> list[bytes]:
+    left, blocks = iter(rows), []
     # Columns compress better than rows.
-    return zlib.compress(marshal.dumps(list(zip(*rows, strict=True))))
+    while columns := list(zip(*islice(left, _BLOCK), strict=True)):
+        blocks.append(zlib.compress(marshal.dumps(columns)))
+    return blocks
 
 
-def _unpack(run: list[bytes]) -> Iterator[Row]:
-    for block in run:
+def _popped(blocks: list[bytes]) -> Iterator[bytes]:
+    while blocks:
+        yield blocks.pop(0)
+
+
+def _unpack(blocks: Iterable[bytes]) -> Iterator[Row]:
+    for block in blocks:
         yield from zip(*marshal.loads(zlib.decompress(block)), strict=True)  # noqa: S302  # packed above

@@ -6,13 +6,24 @@ between those of the deleted objects are copied, and a few at both ends.
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections.abc import Iterable, Sequence
-from itertools import accumulate
+import math
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
+from typing import NamedTuple
 
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room import NEIGHBORS, copied_beside
+from etcdmaint.storage._packed_rows import PackedList, PackedRows
 from etcdmaint.storage.usage import size_of
+
+
+class _Gap(NamedTuple):
+    """In bytes. `object` follows the gap. `earlier` is the most of earlier gaps that can come beside it."""
+
+    object: int
+    copied_before: int
+    copied: int
+    earlier: int
 
 
 class Neighbors:
@@ -21,37 +32,37 @@ class Neighbors:
     Gap n holds the other values that were written between object n - 1 and object n.
     """
 
-    def __init__(self, revisions: Sequence[int]) -> None:
+    def __init__(self, revisions: Iterable[int]) -> None:
         self._revisions = revisions
-        self._object_bytes = [0] * len(revisions)
-        self._gap_bytes = [0] * (len(revisions) + 1)
-        self._largest_in_gap = [0] * (len(revisions) + 1)
-        self._copied_before: list[int] = []
-        self._earlier: list[int] = []
+        self._values = PackedRows()
+        self._gaps: Sequence[_Gap] = ()
 
     def take(self, entries: Iterable[KeyValue]) -> None:
         """Note where these values lie. All of the store must be given before `copied` is called."""
-        for entry in entries:
-            at, size = bisect_left(self._revisions, entry.mod_revision), size_of(entry)
-            if at < len(self._revisions) and self._revisions[at] == entry.mod_revision:
-                self._object_bytes[at] += size
-            else:
-                self._gap_bytes[at] += size
-                self._largest_in_gap[at] = max(self._largest_in_gap[at], size)
+        self._values.extend((entry.mod_revision, size_of(entry)) for entry in entries)
 
     def copied(self, first: int, end: int) -> int:
         """Return the most bytes that are copied for the objects with the numbers `first` to `end` - 1."""
-        if not self._copied_before:
-            # A gap is touched from both sides.
-            gaps = zip(self._gap_bytes, self._largest_in_gap, strict=True)
-            each = (min(size, 2 * copied_beside(largest)) for size, largest in gaps)
-            self._copied_before = list(accumulate(each, initial=0))
-            largest = accumulate(self._largest_in_gap, max, initial=0)
-            earlier = zip(accumulate(self._gap_bytes, initial=0), largest, strict=True)
-            self._earlier = [min(size, NEIGHBORS * most) for size, most in earlier]
+        gaps = self._gaps = self._gaps or PackedList(self._measure_gaps(), _Gap._make)
         # The pages at both ends also hold objects of other portions, and the gaps between those.
-        low, high = max(0, first - NEIGHBORS), min(len(self._revisions), end + NEIGHBORS)
-        in_gaps = self._copied_before[high + 1] - self._copied_before[low]
+        low, high = max(0, first - NEIGHBORS), min(len(gaps) - 1, end + NEIGHBORS)
+        in_gaps = gaps[high].copied_before + gaps[high].copied - gaps[low].copied_before
         # Once the earlier objects are removed, any value before them can be a neighbor.
-        before = max(sum(self._object_bytes[low:first]), self._earlier[low])
-        return in_gaps + before + sum(self._object_bytes[end:high]) + 2 * copied_beside(0)
+        before = max(sum(gap.object for gap in gaps[low:first]), gaps[low].earlier)
+        return in_gaps + before + sum(gap.object for gap in gaps[end:high]) + 2 * copied_beside(0)
+
+    def _measure_gaps(self) -> Iterator[_Gap]:
+        values = self._values.drain()
+        value, before, total, most = next(values, None), 0, 0, 0
+        for revision in chain(self._revisions, [math.inf]):
+            own = size = largest = 0
+            while value and value[0] <= revision:
+                if value[0] == revision:
+                    own += value[1]
+                else:
+                    size, largest = size + value[1], max(largest, value[1])
+                value = next(values, None)
+            # A gap is touched from both sides.
+            copied = min(size, 2 * copied_beside(largest))
+            yield _Gap(own, before, copied, min(total, NEIGHBORS * most))
+            before, total, most = before + copied, total + size, max(most, largest)

@@ -7,6 +7,7 @@ so the next round can be larger.
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
@@ -81,8 +82,7 @@ class PortionedPurge(Portions[PendingDeletion]):
     def __post_init__(self) -> None:
         super().__init__(self.history)
         self._terminating_bytes = self._deleted = 0
-        # How many of the objects before each have dependents.
-        self._owners = list(accumulate((each.has_dependents for each in self.objects), initial=0))
+        self._owners = [at for at, each in enumerate(self.objects) if each.has_dependents]
         self._round = PurgeRound(QuotaUsage(), 0)
         self._is_compacted = self._is_last = self._uses_free_pages = False
         self._end = PurgeEnd.NO_ROOM
@@ -93,7 +93,7 @@ class PortionedPurge(Portions[PendingDeletion]):
         reserve = purge_reserve(self._usage)
         if not self._has_room_for(self.objects):
             await self._compact()
-            self._neighbors = Neighbors([each.revision for each in self.objects])
+            self._neighbors = Neighbors(each.revision for each in self.objects)
             await self.deleter.read_neighbors(self._neighbors)
             await self._refresh()
         self._plan_round(min(reserve, purge_reserve(self._usage)))
@@ -139,7 +139,7 @@ class PortionedPurge(Portions[PendingDeletion]):
             return 0
         copied = math.inf
         # Where the revisions of dependents lie is not known.
-        if self._neighbors and self._owners[end] == self._owners[first]:
+        if self._neighbors and bisect_left(self._owners, end) == bisect_left(self._owners, first):
             copied = self._neighbors.copied(first, end) + self._terminating_bytes + size
         return self._round.room_after(self._usage, size, end - first, copied)
 

@@ -6,7 +6,7 @@ import tracemalloc
 
 import pytest
 
-from etcdmaint.storage._packed_rows import PackedRows
+from etcdmaint.storage._packed_rows import PackedList, PackedRows
 
 
 def events(count):
@@ -20,7 +20,18 @@ def events(count):
 def test_every_row_comes_back_in_order(count):
     rows = PackedRows()
     rows.extend(events(count))
-    assert list(rows) == sorted(events(count))
+    assert list(rows) == sorted(events(count)) == list(rows.drain())
+    assert not list(rows)
+
+
+@pytest.mark.parametrize("count", [0, 3, 250, 3001])
+def test_a_packed_list_is_cut_and_indexed_as_a_list(count):
+    plain, packed = list(events(count)), PackedList(events(count), tuple)
+    for part in (slice(None), slice(1, None), slice(248, 2900), slice(-3, 10**6)):
+        plain, packed = plain[part], packed[part]
+        assert (len(packed), list(packed)) == (len(plain), plain)
+        with pytest.raises(IndexError):
+            packed[len(plain)]
 
 
 def test_two_million_events_would_take_less_than_50_mib():

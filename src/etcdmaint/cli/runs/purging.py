@@ -30,7 +30,7 @@ from etcdmaint.health.room import QuotaUsage, has_room, tombstones_need_portions
 from etcdmaint.kube import purge
 from etcdmaint.quantities import format_count
 from etcdmaint.rollout.plan import EVENTS
-from etcdmaint.storage._packed_rows import PackedRows
+from etcdmaint.storage._packed_rows import PackedList, PackedRows
 from etcdmaint.storage._portions import COMMIT_SECONDS
 from etcdmaint.storage.dependents import Dependent, Dependents
 from etcdmaint.storage.neighbors import Neighbors
@@ -178,7 +178,7 @@ class PurgeRun:
             # Without the right to compact, counting earlier revisions could only refuse a small purge.
             kept = 0 if self.history is None else (await uncompacted(self.etcd.cluster)).kept
             purging = PortionedPurge(
-                sorted(written),
+                written,
                 self,
                 SystemClock(),
                 patience,
@@ -197,10 +197,12 @@ class PurgeRun:
                 if left := len(written) - self._sent:
                     self.deleter.result.failed[reason] += left
 
-    async def _delete_unwritten(self, selection: Selection, revision: int) -> list[PendingDeletion]:
-        """Delete the objects whose deletion takes no room, and return the others."""
+    async def _delete_unwritten(
+        self, selection: Selection, revision: int
+    ) -> Sequence[PendingDeletion]:
+        """Delete the objects whose deletion takes no room, and return the others, the oldest first."""
         chosen = PurgeFilter(selection, self.scope.keyspace, self.scope.decrypt_for)
-        written, later = list[PendingDeletion](), PackedRows()
+        written, later = PackedRows(), PackedRows()
         async with aclosing(self.etcd.scanner.chunks(ScanProgress(self.scope.spans))) as chunks:
             async for chunk in chunks:
                 matches = await asyncio.to_thread(list, chosen.matches(chunk.entries))
@@ -212,11 +214,11 @@ class PurgeRun:
                 if self._oldest_first:
                     later.extend((*each, is_written) for each, is_written in found)
                 else:
-                    written += await self._delete_at_once(found)
-        oldest = ((PendingDeletion(*row[:-1]), row[-1]) for row in later)
+                    written.extend(await self._delete_at_once(found))
+        oldest = ((PendingDeletion(*row[:-1]), row[-1]) for row in later.drain())
         while found := list(islice(oldest, _AT_ONCE)):
-            written += await self._delete_at_once(found)
-        return written
+            written.extend(await self._delete_at_once(found))
+        return PackedList(written.drain(), PendingDeletion._make)
 
     def _found(self, match: PurgeMatch) -> _Found:
         entry, is_written = match.entry, match.is_written
