@@ -160,7 +160,7 @@ def test_large_objects_up_to_the_brakes_line_can_be_compacted_with_the_advised_b
     etcd_cluster_factory,
 ):
     """It stands for objects of 1 MB at 2 GiB. With etcd's default batch, the compaction can fill etcd."""
-    quota, flood = 64 << 20, Flood(Source("reports"), 10**6, 0, 2 << 30, largest=10**6)
+    quota, flood = 64 << 20, Flood(Source("reports"), 10**6, 0, 2 << 30, mean=10**6)
     flags = ["--compaction-batch-limit=12", "--backend-batch-limit=1"]
     (member,) = etcd_cluster_factory(size=1, extra_arguments=flags).members
     pick, braked_at = random.Random(1), line(1e-5, 163, flood.copied / flood.quota)
@@ -188,6 +188,21 @@ async def test_expired_events_go_in_steps_that_fit_and_only_those_are_probed(
         # A wait takes three requests. A step takes one, and perhaps another to check the rights.
         assert store.compact_requests() - asked <= 3 + 5 * steps
         assert store.member.status().db_size < 0.97 * QUOTA
+
+
+async def test_history_does_not_pile_up_behind_a_bulk_deletion(etcd_cluster_factory):
+    """No other compactor passes it. Its Events lie far from the Secrets, which a sample cannot show."""
+    async with started(etcd_cluster_factory, scale.unscaled(), old=0.8) as store:
+        gateway, store.allowed = store.member.gateway, Protection(Retention(1, 1, 5))
+        for number in range(200):
+            store.writer.put([b"/registry/events/%d" % number], b"e")
+        gateway.compact(store.member.status().revision)
+        store.etcd.etcdctl("del", "--prefix", "/registry/events/")
+        deletion = store.member.status().revision
+        while compacted_to(store.member) < deletion:
+            assert store.member.status().db_size_in_use < 0.87 * QUOTA
+            store.writer.put([b"/registry/configmaps/state"], VALUE)
+            await store.wait(15)
 
 
 @pytest.mark.parametrize(("share", "names"), [(0.15, None), (0.28, 3)])

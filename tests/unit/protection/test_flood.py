@@ -54,6 +54,15 @@ def test_objects_that_only_replace_others_are_no_flood(seed, sees_deletions):
     assert not inflow.rate(now)
 
 
+@pytest.mark.parametrize(
+    ("writer", "objects", "large"), [("helm", 3, 0), ("trivy", 1, 0), ("trivy", 70, 1)]
+)
+def test_only_a_flood_that_consists_of_large_objects_needs_room_for_copies(writer, objects, large):
+    inflow, now, _ = watch([1100] * 10, seconds=10)
+    inflow.add(now, [Change("scanner", writer, 10**6)] * objects, 1)
+    assert inflow.flood(now, 0).copied == large * 360 * 10**6
+
+
 def test_growth_that_takes_a_week_is_left_to_the_forecast():
     inflow, now, _ = watch([1100] * 10, seconds=7 * 864)
     assert not inflow.rate(now)
@@ -236,7 +245,5 @@ def test_only_creations_in_the_scope_are_read_from_the_requests_of_an_api_server
 
 
 def test_a_compaction_copies_only_the_latest_objects_of_a_slow_writer():
-    slow, fast = (
-        Flood(Source("reports"), rate, 0, 2 << 30, largest=10**6) for rate in (10**4, 10**7)
-    )
+    slow, fast = (Flood(Source("reports"), rate, 0, 2 << 30, mean=10**6) for rate in (10**4, 10**7))
     assert (slow.copied, fast.copied) == (9 * 10**6, 360 * 10**6)

@@ -76,8 +76,9 @@ def decide(growth: Growth, seen: Observation) -> Step | Hold:
 
 def may_pass(growth: Growth, seen: Observation, size: int, bulk: int) -> bool:
     """Whether to take a step of `size` revisions although one of them has deleted `bulk` more keys."""
-    if growth.is_near(seen.retention) and not seen.gains_little:
-        return True  # The deletion has to be passed soon, and waiting only takes its room.
+    blocks = size == 1 and growth.has_grown_since(seen.compacted)
+    if (blocks or growth.is_near(seen.retention)) and not seen.gains_little:
+        return True  # The deletion has to be passed, and waiting only takes its room.
     return step_size(growth, seen, growth.free, size, bulk) == size
 
 

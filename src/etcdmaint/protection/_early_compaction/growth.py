@@ -175,6 +175,10 @@ class Growth:
         """The bytes that the writes have left by the end of a compaction that begins now."""
         return self._quota - self._after(1)
 
+    def has_grown_since(self, revision: int) -> bool:
+        """Whether enough was written behind a revision to be worth a compaction."""
+        return self.written - self._written_at(revision) >= _LEAST_GAIN * self._quota
+
     def has_filled_since(self, revision: int) -> bool:
         """Whether more was written behind a revision than is left below 90 %, and than half the room."""
         room = max(HEADROOM_LIMIT * self._quota - self._used, (self._quota - self._used) / 2)

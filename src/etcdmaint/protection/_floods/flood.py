@@ -89,7 +89,8 @@ class Flood:
     added: float = 0.0
     added_anywhere: float = 0.0
     largest: int = 0
-    """Of its latest objects."""
+    """Of the resource's latest objects. `mean` is the size of the source's own."""
+    mean: float = 0.0
 
     @property
     def seconds_left(self) -> float:
@@ -99,9 +100,8 @@ class Flood:
     @property
     def copied(self) -> int:
         """The bytes by which the next compaction may grow the file; 0 unless the objects are large."""
-        is_large = self.source.even and self.largest >= _LARGE_OBJECT
-        uncompacted = self.rate * _HISTORY_SECONDS
-        return int(min(_COPIED_OBJECTS * self.largest, uncompacted)) if is_large else 0
+        copies = min(_COPIED_OBJECTS * self.mean, self.rate * _HISTORY_SECONDS)
+        return int(copies) if self.mean >= _LARGE_OBJECT else 0
 
     def describe(self) -> str:
         """Return the sentences for a condition, an Event or a log, with what helps."""
@@ -201,8 +201,10 @@ class Inflow:
         anywhere = sum(gains.values()) if source.writer else self.gained(source.namespace)
         added = gains.get(source.namespace, 0) if source.writer and source.namespace else anywhere
         largest = max(each.size for each in self._recent)
+        own = (each for each in self._recent if source.writer in ("", each.writer))
+        mean = fmean([each.size for each in own if each.size > 0] or [0])
         return Flood(
-            source, self.rate(at), live, self._quota, scale * added, scale * anywhere, largest
+            source, self.rate(at), live, self._quota, scale * added, scale * anywhere, largest, mean
         )
 
     def gained(self, namespace: str) -> int:
