@@ -107,6 +107,22 @@ def test_compact_returns_when_the_pages_are_free(etcd_cluster_factory, version):
     assert member.status().db_size_in_use < 400_000
 
 
+@pytest.mark.slow
+def test_compact_warns_of_a_snapshot_and_of_copies_that_have_filled_etcd(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=16 << 20)
+    (member,) = cluster.members
+    for number in range(200):
+        member.gateway.put(b"%d" % number, bytes(50_000))
+        member.gateway.put(b"lease", b"")
+    with cluster.hold_snapshot(member):
+        said = run(cluster, "compact", "--interval", "10ms").stderr
+    assert "frees no page while its snapshot is read" in said
+    assert "has reached its quota, so writes are refused. Run `etcdmaint defrag --all`" in said
+    assert run(cluster, "defrag", "--all", "--wait=30s").returncode == 0
+    member.gateway.put(b"lease", b"")
+    assert "warning" not in run(cluster, "compact", "--interval", "10ms").stderr
+
+
 def test_a_round_is_held_with_whoever_is_there_when_it_has_waited(
     etcd_cluster_factory: EtcdClusterFactory,
 ) -> None:

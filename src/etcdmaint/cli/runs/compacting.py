@@ -72,6 +72,15 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:
             await wait_for_compaction([voter], PHYSICAL_TIMEOUT)
         except EtcdmaintError as error:
             print_note(f"warning: etcd member {member} may not have freed the pages yet: {error}")
+            return
+        page = await cluster.metrics(member.id, timeout)
+        if page and (page.snapshot_streams or page.raft_snapshots_in_flight):
+            print_note(f"warning: etcd member {member} frees no page while its snapshot is read")
+        if page and 0 < (page.quota or 0) <= (page.file_bytes or 0):
+            print_note(
+                f"warning: the file of etcd member {member} has reached its quota, so writes are refused. "
+                "Run `etcdmaint defrag --all`"
+            )
 
     await asyncio.gather(*(wait_for(each) for each in cluster.members if not each.is_learner))
 
