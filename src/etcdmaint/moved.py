@@ -198,10 +198,11 @@ class _MovedMethod:
     """Imports a method or property when it is asked for."""
 
     def __init__(self, module: str, owner: str, name: str) -> None:
-        self._find = lambda: getattr(getattr(import_module(module), owner), name)
+        self._module, self._owner, self._name = module, owner, name
 
     def __get__(self, instance: object, owner: type) -> object:
-        return self._find().__get__(instance, owner)
+        subclass = getattr(import_module(self._module), self._owner)
+        return getattr(subclass, self._name).__get__(instance, owner)
 
 
 def with_moved_methods(cls: _Class) -> _Class:

@@ -100,7 +100,7 @@ def heal_through(cluster, fault):
 
 def _strike(name, method, number):
     from etcdmaint.etcd.client import MemberClient
-    from etcdmaint.protection.rescue import Rescue
+    from etcdmaint.protection._rescue.rescue import Rescue
 
     calls, rescuing, carry_out = itertools.count(1), [], Rescue.carry_out
 

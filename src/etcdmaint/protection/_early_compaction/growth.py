@@ -181,7 +181,7 @@ class Growth:
 
     def has_filled_since(self, revision: int) -> bool:
         """Whether more was written behind a revision than is left below 90 %, and than half the room."""
-        room = max(HEADROOM_LIMIT * self._quota - self._used, (self._quota - self._used) / 2)
+        room = max(float(HEADROOM_LIMIT) * self._quota, (self._quota + self._used) / 2) - self._used
         return bool(self._quota) and self.written - self._written_at(revision) > room
 
     def leaves_the_round(self, retention: Retention, key_revision: int) -> bool:
