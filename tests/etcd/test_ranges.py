@@ -11,6 +11,7 @@ import grpc
 import pytest
 from grpc import aio
 
+from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import (
     ConnectionLost,
     FutureRevision,
@@ -27,6 +28,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import Chunk, KeyValue, RangeResult
+from etcdmaint.target import Target
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.tls import ClusterTls
@@ -153,6 +155,41 @@ async def test_large_values_take_the_memory_of_a_few(cluster: EtcdCluster) -> No
     assert sum(sizes) > 30_000_000
     # Both begin with about ten values, before they know how large they are.
     assert max(sizes) <= 16_000_000
+
+
+@pytest.mark.parametrize("version", ["3.7", "3.5"])
+async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_factory, version):
+    """By then, etcd and the reader take hundreds of keys at once. Even ten of these values are too many."""
+    flags = ["--max-request-bytes=5000000"]
+    cluster = etcd_cluster_factory(size=1, version=version, extra_arguments=flags)
+    small, large = (
+        [b"/%s/%03d" % (name, n) for n in range(count)] for name, count in ((b"a", 200), (b"b", 11))
+    )
+    plant(cluster, [(key, b"") for key in small])
+    async with client_of(cluster) as client:
+        for key in large:
+            header = await client.put(key, bytes(4_000_000))
+        for reader in (RangeReader(client), RangeReader(client, low_memory=True)):
+            chunks = [chunk async for chunk in reader.read(*ALL, header.revision)]
+            assert [each.key for chunk in chunks for each in chunk.entries] == small + large
+            assert max(chunk.size for chunk in chunks) <= 32 << 20
+        whole = await client.range(*ALL, timeout=30)
+        assert ([each.key for each in whole.kvs], whole.header) == (small + large, header)
+
+
+async def test_a_command_reads_with_its_command_timeout(etcd_cluster_factory):
+    (member,) = etcd_cluster_factory(size=1).members
+    target = Target(seeds=(Endpoint.parse(member.client_url),))
+    async with await ConnectionOptions(
+        target, dial_timeout=30, command_timeout=1
+    ).open() as cluster:
+        client = cluster.client(member.id)
+        member.pause()
+        try:
+            with pytest.raises(RPCTimeout, match=r"no answer within (1|0\.\d+) s"):
+                await client.range(*ALL, count_only=True)
+        finally:
+            member.resume()
 
 
 async def test_pages_are_taken_from_parts_that_etcd_can_count_quickly(

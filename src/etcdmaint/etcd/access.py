@@ -134,6 +134,8 @@ class Access:
     """The seeds at which earlier connections have found no member. With `last_seen`, that has them."""
     absences: Absences = field(default_factory=Absences, compare=False, repr=False)
     """The members that a person accepts as down, and which of them were just silent."""
+    read_timeout: float | None = field(default=None, compare=False, repr=False)
+    """Seconds for a read of keys that is given none. Counting millions takes longer than connecting."""
 
     def __post_init__(self) -> None:
         if self.login is not None and self.tls is None and not self.allow_plaintext_password:

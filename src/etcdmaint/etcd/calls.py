@@ -155,6 +155,7 @@ class Caller:
         """The address as it was given: what is dialled may be another one, by the address map."""
         self.identity = identity
         self.timeout = timeout
+        self.read_timeout = access.read_timeout
         self._connection = MemberConnection(endpoint, access, keepalive=keepalive)
         self._observer = observer
         self._login = access.login

@@ -8,6 +8,7 @@ process before the channel is READY (MemberUnreachable); after that the outcome 
 from __future__ import annotations
 
 import asyncio
+import json
 import weakref
 
 import grpc
@@ -21,6 +22,12 @@ from etcdmaint.etcd.reachability import Unreachable
 
 # More than etcd will hold, but a bound for a peer that is not etcd.
 _LARGEST_ANSWER = 512 * 1024 * 1024
+# etcd limits a part of a range by its number of keys. Behind small values, one part can have a gigabyte of
+# large ones. gRPC refuses it by its header, before it takes any memory.
+_LARGEST_PART = {
+    "name": [{"service": "etcdserverpb.KV", "method": each} for each in ("Range", "RangeStream")],
+    "maxResponseMessageBytes": 32 << 20,
+}
 _FAILED = (grpc.ChannelConnectivity.TRANSIENT_FAILURE, grpc.ChannelConnectivity.SHUTDOWN)
 
 
@@ -119,6 +126,7 @@ class MemberConnection:
             # Off with every kind: a Defragment that is sent twice runs twice.
             ("grpc.enable_retries", 0),
             ("grpc.max_receive_message_length", _LARGEST_ANSWER),
+            ("grpc.service_config", json.dumps({"methodConfig": [_LARGEST_PART]})),
             ("grpc.max_send_message_length", -1),
             # What the peer may send ahead of its reader: gRPC would widen it to tens of megabytes.
             ("grpc.http2.bdp_probe", 0),

@@ -8,7 +8,7 @@ no good, once, and one that a change of leader has dropped. This module must not
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
-from contextlib import aclosing, asynccontextmanager
+from contextlib import aclosing, asynccontextmanager, suppress
 from typing import Any
 
 from etcdmaint import errors
@@ -166,11 +166,12 @@ class MemberClient(Caller):
         keys_only: bool = False,
         count_only: bool = False,
         timeout: float | None = None,
+        bounded: bool = False,
     ) -> RangeResult:
         r"""KV/Range: a key, or all from `key` up to but without `range_end` (`b"\0"`: no end).
 
         `revision` 0 is the newest, `limit` 0 is none. Serializable reads are answered by the member
-        alone, perhaps stale, and by learners as well.
+        alone, perhaps stale, and by learners as well. `bounded`: raise MessageTooLarge beyond 32 MiB.
         """
         request = pb.RangeRequest(
             key=key,
@@ -181,7 +182,17 @@ class MemberClient(Caller):
             keys_only=keys_only,
             count_only=count_only,
         )
-        return messages.range_result(await self.unary(_RANGE, request, timeout))
+        timeout = self.read_timeout if timeout is None else timeout
+        try:
+            return messages.range_result(await self.unary(_RANGE, request, timeout))
+        except errors.MessageTooLarge:
+            if bounded:
+                raise
+        # The channel allows a transaction a larger answer.
+        reading = pb.TxnRequest(success=[pb.RequestOp(request_range=request)])
+        answer = await self.unary(_TXN, reading, timeout)
+        answer.responses[0].response_range.header.CopyFrom(answer.header)
+        return messages.range_result(answer.responses[0].response_range)
 
     async def range_stream(
         self,
@@ -195,7 +206,8 @@ class MemberClient(Caller):
     ) -> AsyncGenerator[list[KeyValue]]:
         """KV/RangeStream, of etcd 3.7 (else RPCUnsupported): all of a range, some keys at a time.
 
-        `timeout` is for each part. Close it (`aclosing`).
+        `timeout` is for each part. Close it (`aclosing`). If a part is too large, a new stream goes on with
+        small ones. With `revision` 0, that can see later writes.
         """
         request = pb.RangeRequest(
             key=key,
@@ -204,7 +216,33 @@ class MemberClient(Caller):
             serializable=serializable,
             keys_only=keys_only,
         )
+        while True:
+            with suppress(errors.MessageTooLarge):
+                async with aclosing(self._parts(request, timeout)) as parts:
+                    async for found in parts:
+                        request.key = found[-1].key + b"\0"
+                        yield found
+                        del found
+                return
+            # Even a first part may be too large, so one key is read alone.
+            one = await self.range(
+                request.key,
+                range_end,
+                limit=1,
+                revision=revision,
+                serializable=serializable,
+                keys_only=keys_only,
+                timeout=timeout,
+            )
+            if one.kvs:
+                request.key = one.kvs[0].key + b"\0"
+                yield list(one.kvs)
+            if not one.more:
+                return
 
+    async def _parts(
+        self, request: pb.RangeRequest, timeout: float | None
+    ) -> AsyncGenerator[list[KeyValue]]:
         def accept(answer: Any) -> None:
             if answer.range_response.HasField("header"):
                 self.verify(_RANGE_STREAM, answer.range_response.header)

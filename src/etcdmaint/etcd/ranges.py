@@ -106,6 +106,7 @@ class RangeReader:
                     serializable=self._serializable,
                     keys_only=self._keys_only,
                     timeout=self._timeout,
+                    bounded=keys > 1,
                 )
             except MessageTooLarge:
                 if keys == 1:

@@ -183,7 +183,7 @@ class ConnectionOptions:
         """Find the cluster; the caller closes it. Raises EtcdError subclasses."""
         return await self.connect(
             self.target.seeds,
-            self.target.access,
+            replace(self.target.access, read_timeout=self.command_timeout),
             # It may take half as long again, and is to be done within --dial-timeout.
             timeout=self.dial_timeout * 2 / 3,
             metrics_port=self.target.metrics_port,
