@@ -6,6 +6,7 @@ so the next round can be larger.
 
 from __future__ import annotations
 
+import asyncio
 import math
 from bisect import bisect_left
 from collections import deque
@@ -95,6 +96,7 @@ class PortionedPurge(Portions[PendingDeletion]):
             await self._compact()
             self._neighbors = Neighbors(each.revision for each in self.objects)
             await self.deleter.read_neighbors(self._neighbors)
+            await asyncio.to_thread(self._neighbors.copied, 0, 0)  # the first call sorts all values
             await self._refresh()
         self._plan_round(min(reserve, purge_reserve(self._usage)))
         if not await self._write_in_portions(self.objects):

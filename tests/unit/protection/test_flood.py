@@ -60,6 +60,7 @@ def test_objects_that_only_replace_others_are_no_flood(seed, sees_deletions):
 def test_only_a_flood_that_consists_of_large_objects_needs_room_for_copies(writer, objects, large):
     inflow, now, _ = watch([1100] * 10, seconds=10)
     inflow.add(now, [Change("scanner", writer, 10**6)] * objects, 1)
+    inflow.add(now, [Change("shop", "trivy", 100)] * 100, 1)
     assert inflow.flood(now, 0).copied == large * 360 * 10**6
 
 

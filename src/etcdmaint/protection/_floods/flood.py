@@ -202,7 +202,8 @@ class Inflow:
         added = gains.get(source.namespace, 0) if source.writer and source.namespace else anywhere
         largest = max(each.size for each in self._recent)
         own = (each for each in self._recent if source.writer in ("", each.writer))
-        mean = fmean([each.size for each in own if each.size > 0] or [0])
+        inside = (each for each in own if source.namespace in ("", each.namespace))
+        mean = fmean([each.size for each in inside if each.size > 0] or [0])
         return Flood(
             source, self.rate(at), live, self._quota, scale * added, scale * anywhere, largest, mean
         )
