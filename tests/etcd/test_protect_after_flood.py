@@ -159,7 +159,7 @@ async def test_the_compaction_of_another_client_shows_from_its_start_to_its_end(
 def test_large_objects_up_to_the_brakes_line_can_be_compacted_with_the_advised_batch_limit(
     etcd_cluster_factory,
 ):
-    """It stands for objects of 1 MB at 2 GiB. With etcd's default batch, the compaction can fill etcd."""
+    """It stands for objects of 1 MB at 2 GiB. bench_flood has etcd's default batch, at that size."""
     quota, flood = 64 << 20, Flood(Source("reports"), 10**6, 0, 2 << 30, mean=10**6)
     flags = ["--compaction-batch-limit=12", "--backend-batch-limit=1"]
     (member,) = etcd_cluster_factory(size=1, extra_arguments=flags).members
