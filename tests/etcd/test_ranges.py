@@ -166,6 +166,12 @@ async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_
         [b"/%s/%03d" % (name, n) for n in range(count)] for name, count in ((b"a", 200), (b"b", 11))
     )
     plant(cluster, [(key, b"") for key in small])
+
+    def transactions():
+        counts = cluster.members[0].metrics().items()
+        return sum(n for name, n in counts if 'started_total{grpc_method="Txn"' in name)
+
+    before = transactions()
     async with client_of(cluster) as client:
         for key in large:
             header = await client.put(key, bytes(4_000_000))
@@ -175,6 +181,17 @@ async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_
             assert max(chunk.size for chunk in chunks) <= 32 << 20
         whole = await client.range(*ALL, timeout=30)
         assert ([each.key for each in whole.kvs], whole.header) == (small + large, header)
+        some = await client.range(*ALL, limit=210, timeout=30)
+        assert (some.kvs, some.count, some.more) == (whole.kvs[:210], 211, True)
+    # On etcd 3.4, a transaction that only reads can raise NOSPACE.
+    assert transactions() == before
+
+
+async def test_one_value_may_be_larger_than_a_part(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1, extra_arguments=["--max-request-bytes=40000000"])
+    async with reader_of(cluster, timeout=60) as reader:
+        await reader.client.put(b"a", bytes(33 << 20), timeout=60)
+        assert [len(each.value) for each in await read(reader)] == [33 << 20]
 
 
 async def test_a_command_reads_with_its_command_timeout(etcd_cluster_factory):

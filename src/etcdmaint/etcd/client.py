@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
+from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from etcdmaint import errors
@@ -188,7 +190,15 @@ class MemberClient(Caller):
         except errors.MessageTooLarge:
             if bounded:
                 raise
-        # The channel allows a transaction a larger answer.
+        read = partial(self.range, serializable=serializable, keys_only=keys_only, timeout=timeout)
+        whole = await read(key, range_end, revision=revision, count_only=True)
+        keys, revision = min(limit or whole.count, whole.count), revision or whole.header.revision
+        if half := keys // 2:
+            first = await read(key, range_end, limit=half, revision=revision)
+            behind = first.kvs[-1].key + b"\0"
+            rest = await read(behind, range_end, limit=keys - half, revision=revision)
+            return replace(whole, kvs=first.kvs + rest.kvs, more=rest.more)
+        # A transaction may have a larger answer. It is the last resort: etcd 3.4 checks its quota for it.
         reading = pb.TxnRequest(success=[pb.RequestOp(request_range=request)])
         answer = await self.unary(_TXN, reading, timeout)
         answer.responses[0].response_range.header.CopyFrom(answer.header)
