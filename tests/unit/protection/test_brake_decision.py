@@ -165,6 +165,6 @@ def test_a_longer_lease_brakes_a_slow_flood_earlier(takeover, action):
 def test_large_objects_are_braked_while_their_compaction_has_room(size, live, action):
     """At 2 GiB, one compaction grows the file by 5 % of the quota at 200 KB, and by up to 17 % at 1 MB."""
     quota, used = 2 << 30, int(live * (2 << 30))
-    flood = Flood(Source(REPORTS, "scanner", "trivy"), 10**6, used, quota, used / 2, 0, size)
+    flood = Flood(Source(REPORTS, "scanner", "trivy"), 10**6, used, quota, used / 2, mean=size)
     observed = Observation(quota, ByteRange(used, used, used), flood=flood, is_growing=True)
     assert decide(observed).action is action
