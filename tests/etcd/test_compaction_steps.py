@@ -166,7 +166,7 @@ async def test_where_no_step_fits_nothing_is_compacted_until_nospace_is_armed(cl
     (member,) = cluster.members
     while (missing := int(0.98 * QUOTA) - committed_size(member)) > 0:
         # A write copies the last page, so the values get smaller towards the end.
-        member.gateway.put(b"/other/%d" % missing, bytes(max(4000, min(missing // 10, 100_000))))
+        member.gateway.put(b"/other/%d" % missing, bytes(max(4000, min(missing // 30, 50_000))))
     with pytest.raises(ClusterNotHealthy, match="no room for the pages that a compaction copies"):
         await compact(cluster)
     assert len(compactions(member)) == 0
