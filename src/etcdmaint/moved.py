@@ -186,7 +186,7 @@ NAMES = {
 _METHODS = {
     "Growth": (
         "etcdmaint.protection._released.growth",
-        "copy_room has_time_for is_crowded is_much_between plan_ahead step written_since",
+        "has_time_for is_much_between plan_ahead step",
     ),
 }
 """For a class that remains: the module whose subclass of that name has the methods that have left it."""

@@ -25,6 +25,8 @@ from tests.bench.bench_real_size import GIB, client_of
 from tests.bench.page import table
 from tests.cluster import objects
 from tests.cluster.flooding import REPORTS, Scene, repeating
+from tests.controlplane.gateway import UNANSWERED
+from tests.controlplane.kubeapi import ApiError
 from tests.etcd.compacting import compacted_to
 from tests.life.story import default_setup
 from tests.node.guide import commands
@@ -141,7 +143,7 @@ def unattended(scene, writer, outcomes):
             try:
                 compacted = compacted + 1 if last and is_compacted(member, last) else 0
                 status, reason = member.status(), scene.protected().get("reason")
-            except Exception as error:  # the only member is being defragmented
+            except (*UNANSWERED, ApiError) as error:  # the only member is being defragmented
                 print(f"{now:.0f} s: {error!r}", file=sys.stderr)
                 continue
             peak, in_use = max(peak, status.db_size), status.db_size_in_use / QUOTA

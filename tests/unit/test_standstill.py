@@ -61,7 +61,7 @@ def test_passes(server):
 def test_without_the_server():
     assert False
 
-@pytest.mark.skip
+@pytest.mark.skip(reason="a skipped test must not count as a use of the server")
 def test_shows_nothing(server):
     pass
 

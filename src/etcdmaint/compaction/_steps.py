@@ -64,7 +64,7 @@ def next_step(
 
 def _backlog(wanted: int, history: History, live: int, pages: list[MemberMetrics]) -> Backlog:
     puts = max((page.puts or 0 for page in pages), default=0)
-    snapshots = any(page.snapshot_streams or page.raft_snapshots_in_flight for page in pages)
+    snapshots = any(page.has_snapshot for page in pages)
     return Backlog(
         wanted,
         history.kept,

@@ -142,6 +142,11 @@ class MemberMetrics:
     lease_checkpoints: bool | None = None
 
     @property
+    def has_snapshot(self) -> bool:
+        """Whether a snapshot is on its way, to a client or between members."""
+        return bool(self.snapshot_streams or self.raft_snapshots_in_flight)
+
+    @property
     def is_compacting(self) -> bool:
         """Whether the page shows a compaction that has not finished."""
         return (self.compactions_begun or 0) > (self.compactions or 0)

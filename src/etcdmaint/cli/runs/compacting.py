@@ -74,7 +74,7 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:
             print_note(f"warning: etcd member {member} may not have freed the pages yet: {error}")
             return
         page = await cluster.metrics(member.id, timeout)
-        if page and (page.snapshot_streams or page.raft_snapshots_in_flight):
+        if page and page.has_snapshot:
             print_note(f"warning: etcd member {member} frees no page while its snapshot is read")
         if page and 0 < (page.quota or 0) <= (page.file_bytes or 0):
             print_note(

@@ -65,7 +65,7 @@ class Backends:
     def reads_snapshot(self, member_id: int) -> bool:
         """Whether a client or another member was reading a snapshot from this one."""
         metrics = self.metrics(member_id)
-        return bool(metrics and (metrics.snapshot_streams or metrics.raft_snapshots_in_flight))
+        return bool(metrics and metrics.has_snapshot)
 
     def is_copying(self, member_id: int) -> bool:
         """Whether a compaction of any client runs on a member, or has just ended."""

@@ -177,12 +177,23 @@ class Growth:
 
     def has_grown_since(self, revision: int) -> bool:
         """Whether enough was written behind a revision to be worth a compaction."""
-        return self.written - self._written_at(revision) >= _LEAST_GAIN * self._quota
+        return self.written_since(revision) >= _LEAST_GAIN * self._quota
 
-    def has_filled_since(self, revision: int) -> bool:
-        """Whether more was written behind a revision than is left below 90 %, and than half the room."""
-        room = max(float(HEADROOM_LIMIT) * self._quota, (self._quota + self._used) / 2) - self._used
-        return bool(self._quota) and self.written - self._written_at(revision) > room
+    @property
+    def copy_room(self) -> float:
+        """The bytes that an unchecked compaction may copy: up to the usual limit, or half of what is left."""
+        free = self._quota - self._used
+        return max(float(HEADROOM_LIMIT) * self._quota - self._used, free / 2)
+
+    def is_crowded(self, compacted: int, share: float = 1.0) -> bool:
+        """Whether this share of the writes behind a revision is more than a compaction may copy."""
+        if not (self._quota and self._samples):
+            return False
+        return share * self.written_since(compacted) > self.copy_room
+
+    def written_since(self, revision: int) -> float:
+        """Return the bytes written behind a revision, as far as the samples go back."""
+        return self.written - self._written_at(revision)
 
     def leaves_the_round(self, retention: Retention, key_revision: int) -> bool:
         """Whether to wait for the regular compactor, if compact_rev_key was written at this revision.

@@ -224,7 +224,7 @@ class Prevention:
     def _gains_little(self) -> bool:
         """Whether new objects fill etcd, or have done so and little was written since."""
         until = self._flood_until
-        return self._is_flood or (until > 0 and not self.growth.has_filled_since(until))
+        return self._is_flood or (until > 0 and not self.growth.is_crowded(until))
 
     @property
     def _is_flood(self) -> bool:

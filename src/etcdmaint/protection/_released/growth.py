@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 
-from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction import growth
 from etcdmaint.protection._early_compaction.decision import Observation, step_size
@@ -15,22 +14,6 @@ _PAUSE_SECONDS, _INTERVALS, _LEAST_SHARE = 0.5, 3, 0.01
 
 class Growth(growth.Growth):
     """`moved.with_moved_methods` gives these methods to the base class."""
-
-    @property
-    def copy_room(self) -> float:
-        """The bytes that an unchecked compaction may copy: up to the usual limit, or half of what is left."""
-        free = self._quota - self._used
-        return max(float(HEADROOM_LIMIT) * self._quota - self._used, free / 2)
-
-    def is_crowded(self, compacted: int, share: float = 1.0) -> bool:
-        """Whether this share of the writes behind a revision is more than a compaction may copy."""
-        if not (self._quota and self._samples):
-            return False
-        return share * self.written_since(compacted) > self.copy_room
-
-    def written_since(self, revision: int) -> float:
-        """Return the bytes written behind a revision, as far as the samples go back."""
-        return self.written - self._written_at(revision)
 
     def plan_ahead(self, retention: Retention, compacted: int) -> GrowthSample | None:
         """Return the newest sample that is not compacted, and older than the history to keep."""
