@@ -7,20 +7,10 @@ behind any long read, so it is asked only until it has once been found idle.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.errors import PermissionDenied, RevisionCompacted, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.observation import Observation
-
-
-@dataclass(frozen=True, slots=True)
-class _Found:
-    """When a member was first seen to compact, and its metrics then."""
-
-    at: float
-    metrics: MemberMetrics | None
 
 
 class Compactions:
@@ -29,10 +19,11 @@ class Compactions:
     def __init__(self, lock: RunLock) -> None:
         self._lock = lock
         self._deps = lock.deps
-        self._found: dict[int, _Found] = {}
+        self._found: dict[int, MemberMetrics | None] = {}
+        """The members that compact, with their metrics when that was first seen."""
         self._passed: set[int] = set()
         """The members whose further compactions are not waited for."""
-        self._waited = 0.0
+        self._waited = self._counted_until = 0.0
         self._stale = False
 
     async def wait_left(self, observation: Observation, member_id: int) -> float | None:
@@ -45,11 +36,14 @@ class Compactions:
         else:
             busy = self._shows_one(member_id, metrics)
         if busy:
-            self._found.setdefault(member_id, _Found(now, metrics))
-            first = min(each.at for each in self._found.values())
-            return self._deps.timing.settle_limit - self._waited - (now - first)
-        if found := self._found.pop(member_id, None):
-            self._waited, self._stale = self._waited + now - found.at, True
+            if not self._found:
+                self._counted_until = now
+            self._found.setdefault(member_id, metrics)
+            return self._deps.timing.settle_limit - self._waited - (now - self._counted_until)
+        if member_id in self._found:
+            del self._found[member_id]
+            self._waited += now - self._counted_until
+            self._counted_until, self._stale = now, True
         return None
 
     async def refresh_sizes(self) -> bool:
@@ -65,7 +59,7 @@ class Compactions:
         self._passed.clear()
 
     def _shows_one(self, member_id: int, now: MemberMetrics) -> bool:
-        then = found.metrics if (found := self._found.get(member_id)) else None
+        then = self._found.get(member_id)
         # On a busy etcd one compaction follows the other, and waiting for a gap would never end.
         if (
             then

@@ -1,0 +1,29 @@
+"""How long a run waits for the compactions that it finds."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from etcdmaint.defrag._compactions import Compactions
+from etcdmaint.defrag.run import Timing
+from etcdmaint.etcd.metrics import MemberMetrics
+from tests.unit.clock import FakeClock
+
+
+@pytest.mark.parametrize(
+    ("looks", "waited"),
+    [
+        pytest.param([(1, True), (1, False), (2, False), (2, True), (2, True)], 20, id="in turn"),
+        pytest.param([(1, True), (2, True), (1, False), (2, True)], 30, id="overlapping"),
+        pytest.param([(1, True), (2, True), (2, False), (1, False), (3, True)], 30, id="nested"),
+    ],
+)
+async def test_each_second_of_waiting_counts_once_whichever_member_is_next(looks, waited):
+    clock = FakeClock(stepped=True)
+    timing = Timing(settle_limit=300.0)
+    compactions = Compactions(Mock(deps=Mock(clock=clock, timing=timing, presence=None)))
+    for member_id, busy in looks:
+        await clock.advance(10)
+        metrics = {member_id: MemberMetrics(compactions_begun=1, compactions=0 if busy else 1)}
+        left = await compactions.wait_left(Mock(metrics=metrics), member_id)
+    assert left == 300 - waited
