@@ -175,6 +175,9 @@ NAMES = {
         "etcdmaint.rollout.observation": "NOT_ASKED NOT_READ",
         "etcdmaint.rollout.report": "is_warning",
     },
+    "etcdmaint.protection._early_compaction.election": {
+        "etcdmaint.protection._released.election": "compact_early"
+    },
     "etcdmaint.protection._floods.braking": {
         "etcdmaint.protection._released.braking": (
             "BRAKE_FROM RENEW_FROM LEAST_SHARE can_test_user given_up is_due scope_of"
@@ -184,6 +187,7 @@ NAMES = {
 """For a module that remains: the names that have left it, by their present module."""
 
 _METHODS = {
+    "EarlyCompactor": ("etcdmaint.protection._released.election", "compact"),
     "Growth": (
         "etcdmaint.protection._released.growth",
         "has_time_for is_much_between plan_ahead step",

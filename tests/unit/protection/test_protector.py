@@ -69,7 +69,7 @@ async def test_a_step_that_large_values_keep_small_is_followed_by_the_next_at_on
     monkeypatch, size, hurries
 ):
     won = AsyncMock(return_value=True)
-    monkeypatch.setattr(early_compaction.EarlyCompactor, "compact", won)
+    monkeypatch.setattr(early_compaction.EarlyCompactor, "hold_round", won)
     monkeypatch.setattr(prevention, "wait_for_compaction", AsyncMock())
     monkeypatch.setattr(prevention, "read_compacted", AsyncMock(return_value=0))
     monkeypatch.setattr(prevention, "read_key", AsyncMock(return_value=(None, 100)))
@@ -112,7 +112,8 @@ async def test_the_copies_of_another_compactor_are_not_taken_for_writes(
 
 async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(monkeypatch):
     compact, find_cause = AsyncMock(side_effect=PermissionDenied("no role")), AsyncMock()
-    monkeypatch.setattr(early_compaction, "compact_early", compact)
+    monkeypatch.setattr(early_compaction, "require_same_data", AsyncMock())
+    monkeypatch.setattr(early_compaction, "run_early_round", compact)
     monkeypatch.setattr(prevention, "read_compacted", AsyncMock(return_value=0))
     monkeypatch.setattr(prevention, "read_key", AsyncMock(return_value=(None, 100)))
     monkeypatch.setattr(prevention, "read_changes", read := AsyncMock(return_value=([], 100)))

@@ -30,14 +30,18 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Compare, DeleteOp
 from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
+from etcdmaint.moved import moved_names, with_moved_methods
 
-_COMPARISON = 1.0
+__getattr__ = moved_names(__name__)
+
+COMPARISON = 1.0
 """Seconds. A member that is being defragmented is silent, and must not delay the round."""
 # Seconds.
 _RETRY = 10.0
 _RIGHTS_INTERVAL = 600.0
 
 
+@with_moved_methods
 class EarlyCompactor:
     """Compacts one cluster, and keeps checks that load it from being repeated at every sample."""
 
@@ -61,32 +65,25 @@ class EarlyCompactor:
             pause = _RIGHTS_INTERVAL if isinstance(error, RevisionCompacted) else _RETRY
             self._rights_at = self._clock.monotonic() + pause
 
-    async def compact(
+    async def hold_round(
         self,
         cluster: ClusterClient,
         member: MemberClient,
         revision: int,
         silent: Collection[int],
-        key_version: int | None = None,
-        *,
-        announce: bool = True,
+        key_version: int,
     ) -> bool:
-        """As `compact_early`. A refusal is raised again for ten seconds, without asking etcd."""
+        """Start a compaction to this revision; False if compact_rev_key no longer has this version.
+
+        Raises EtcdError and MembersDiffer. A refusal is raised again for ten seconds, without asking etcd.
+        """
         now = self._clock.monotonic()
         if self._refusal is not None and now < self._retry_at:
             raise self._refusal.with_traceback(None)
         thorough = now - self._compared_at > RECOUNT_AFTER
         try:
-            won = await compact_early(
-                cluster,
-                member,
-                revision,
-                timeout=self._timeout,
-                silent=silent,
-                thorough=thorough,
-                key_version=key_version,
-                announce=announce,
-            )
+            await require_same_data(cluster, timeout=COMPARISON, skip=silent, thorough=thorough)
+            won = await run_early_round(member, revision, key_version, thorough, self._timeout)
         except (MembersDiffer, PermissionDenied) as error:
             self._refusal, self._retry_at = error, self._clock.monotonic() + _RETRY
             raise
@@ -95,39 +92,23 @@ class EarlyCompactor:
         return won
 
 
-async def compact_early(
-    cluster: ClusterClient,
-    member: MemberClient,
-    revision: int,
-    *,
-    timeout: float,
-    silent: Collection[int] = (),
-    thorough: bool = True,
-    key_version: int | None = None,
-    announce: bool = True,
+async def run_early_round(
+    member: MemberClient, revision: int, key_version: int, check_right: bool, timeout: float
 ) -> bool:
-    """Start a compaction to this revision; False if another compactor came first.
-
-    With `key_version`, that is also any compactor that has written the key since it had this version.
-    Without `announce`, the key is not written.
-    `thorough`: also count the members' keys, and check the right to compact. A client that wins the election
-    without that right would keep the others from compacting. Raises EtcdError and MembersDiffer.
-    """
-    await require_same_data(cluster, timeout=_COMPARISON, skip=silent, thorough=thorough)
+    """Return whether the round was won. A winner without the right to compact keeps the others from it."""
     key, head = await read_key(member, timeout=timeout)
-    if revision > head or key_version not in (None, key.version if key else 0):
+    if revision > head or key_version != (key.version if key else 0):
         return False
-    if not announce or (advertised(key, head) or 0) >= revision:
+    if (advertised(key, head) or 0) >= revision:
         # The key must not go back. The winner that wrote it may have died before it compacted.
         with contextlib.suppress(RevisionCompacted):
             await member.compact(revision, timeout=timeout)
             return True
         return False
-    if thorough:
+    if check_right:
         with contextlib.suppress(RevisionCompacted):
             await member.compact(ALWAYS_COMPACTED, timeout=timeout)
-    state = State(key.version if key else 0, revision)
-    held = await run_round(member, state, timeout=timeout)
+    held = await run_round(member, State(key_version, revision), timeout=timeout)
     if held.error is not None:
         raise held.error
     return held.result in (Result.WON, Result.RAW)

@@ -270,7 +270,7 @@ class Prevention:
             return False
         silent = {each.id for each in cluster.members} - self._sampler.sizes.keys()
         member, sizes = cluster.client(self._followed), self._sampler.sizes[self._followed]
-        if not await self.compactor.compact(cluster, member, revision, silent, version):
+        if not await self.compactor.hold_round(cluster, member, revision, silent, version):
             return False
         began, baseline = self._clock.monotonic(), sizes.db_size_in_use - self.growth.written
         # History is gone, and that is reported whatever becomes of the wait.

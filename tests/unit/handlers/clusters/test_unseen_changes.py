@@ -37,11 +37,11 @@ async def test_protection_reads_its_object_first_and_needs_no_answer(change, mon
     CHANGES[change](world.api, world.api.objects[KEY])
     sampler = Mock(sizes={0: Mock()})
     early = prevention.Prevention(it.protector._deps, sampler)
-    early.compactor = Mock(compact=AsyncMock(return_value=False))
+    early.compactor = Mock(hold_round=AsyncMock(return_value=False))
     await early._run(Mock(members=()), it.etcd.target, 5, 0)
     rescues = not (await it.protector._deps.environment.look()).paused
     goes_on = change == "nothing" or change.startswith("API")
-    assert (early.compactor.compact.called, rescues) == (goes_on, goes_on)
+    assert (early.compactor.hold_round.called, rescues) == (goes_on, goes_on)
 
 
 async def test_a_regular_compaction_reads_the_pause_first():

@@ -1,0 +1,73 @@
+"""How an earlier release started an early compaction, also without the election."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from etcdmaint.compaction.election import read_key
+from etcdmaint.errors import RevisionCompacted
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.health.consistency import require_same_data
+from etcdmaint.protection._early_compaction import election
+
+
+class EarlyCompactor(election.EarlyCompactor):
+    """`moved.with_moved_methods` gives this method to the base class."""
+
+    async def compact(
+        self,
+        cluster: ClusterClient,
+        member: MemberClient,
+        revision: int,
+        silent: Collection[int],
+        key_version: int | None = None,
+        *,
+        announce: bool = True,
+    ) -> bool:
+        """As `hold_round`, with the choices of `compact_early`."""
+        if key_version is None:
+            key, _ = await read_key(member, timeout=self._timeout)
+            key_version = key.version if key else 0
+        if announce:
+            return await self.hold_round(cluster, member, revision, silent, key_version)
+        return await compact_early(
+            cluster,
+            member,
+            revision,
+            timeout=self._timeout,
+            silent=silent,
+            key_version=key_version,
+            announce=False,
+        )
+
+
+async def compact_early(
+    cluster: ClusterClient,
+    member: MemberClient,
+    revision: int,
+    *,
+    timeout: float,
+    silent: Collection[int] = (),
+    thorough: bool = True,
+    key_version: int | None = None,
+    announce: bool = True,
+) -> bool:
+    """Start a compaction to this revision; False if another compactor came first.
+
+    With `key_version`, that is also any compactor that has written the key since it had this version.
+    Without `announce`, the key is not written. `thorough`: also count the members' keys, and check the
+    right to compact. Raises EtcdError and MembersDiffer.
+    """
+    await require_same_data(cluster, timeout=election.COMPARISON, skip=silent, thorough=thorough)
+    key, head = await read_key(member, timeout=timeout)
+    version = key.version if key else 0
+    if revision > head or key_version not in (None, version):
+        return False
+    if announce:
+        return await election.run_early_round(member, revision, version, thorough, timeout)
+    try:
+        await member.compact(revision, timeout=timeout)
+    except RevisionCompacted:
+        return False
+    return True
