@@ -2,9 +2,11 @@
 
 import importlib
 from functools import partial
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from etcdmaint.errors import PermissionDenied
 from tests.etcd.compacting import compacted_to, connect, read_key
 from tests.unit.clock import FakeClock
 
@@ -30,3 +32,14 @@ async def test_it_compacts_once_and_writes_the_key_unless_told_not_to(
         assert [await compact(head), await compact(head)] == [True, False]
     assert compacted_to(server) == head
     assert read_key(server).value == (b"%d" % head if announce else b"")
+
+
+@pytest.mark.parametrize("announce", [True, False])
+async def test_a_refusal_is_repeated_without_asking_etcd(announce):
+    offered = importlib.import_module("etcdmaint.protection.early_compaction")
+    compactor, member = offered.EarlyCompactor(FakeClock(stepped=True), 5), AsyncMock()
+    member.range.side_effect = PermissionDenied("no role")
+    for _ in range(3):
+        with pytest.raises(PermissionDenied):
+            await compactor.compact(Mock(members=()), member, 5, (), announce=announce)
+    assert member.range.await_count == 1

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from functools import partial
 
 from etcdmaint.compaction.election import read_key
 from etcdmaint.errors import RevisionCompacted
@@ -25,20 +26,12 @@ class EarlyCompactor(election.EarlyCompactor):
         *,
         announce: bool = True,
     ) -> bool:
-        """As `hold_round`, with the choices of `compact_early`."""
-        if key_version is None:
-            key, _ = await read_key(member, timeout=self._timeout)
-            key_version = key.version if key else 0
-        if announce:
-            return await self.hold_round(cluster, member, revision, silent, key_version)
-        return await compact_early(
-            cluster,
-            member,
-            revision,
-            timeout=self._timeout,
-            silent=silent,
-            key_version=key_version,
-            announce=False,
+        """As `compact_early`. A refusal is raised again for ten seconds, without asking etcd."""
+        start = partial(compact_early, cluster, member, revision, timeout=self._timeout)
+        return await self._sparingly(
+            lambda thorough: start(
+                silent=silent, thorough=thorough, key_version=key_version, announce=announce
+            )
         )
 
 
