@@ -23,7 +23,8 @@ class Compactions:
         """The members that compact, with their metrics when that was first seen."""
         self._passed: set[int] = set()
         """The members whose further compactions are not waited for."""
-        self._waited = self._counted_until = 0.0
+        self._waited = 0.0
+        self._waiting_since: float | None = None
         self._stale = False
 
     async def wait_left(self, observation: Observation, member_id: int) -> float | None:
@@ -35,16 +36,20 @@ class Compactions:
             busy = await self._ask(member_id)
         else:
             busy = self._shows_one(member_id, metrics)
+        if self._waiting_since is not None:
+            self._waited += now - self._waiting_since
+        self._waiting_since = now if busy else None
         if busy:
-            if not self._found:
-                self._counted_until = now
             self._found.setdefault(member_id, metrics)
-            return self._deps.timing.settle_limit - self._waited - (now - self._counted_until)
+            return self._deps.timing.settle_limit - self._waited
         if member_id in self._found:
             del self._found[member_id]
-            self._waited += now - self._counted_until
-            self._counted_until, self._stale = now, True
+            self._stale = True
         return None
+
+    def stop_waiting(self) -> None:
+        """Count no more time, because the run does something else although a member may still compact."""
+        self._waiting_since = None
 
     async def refresh_sizes(self) -> bool:
         """Have the members count the pages that an awaited compaction has freed; whether there was one."""

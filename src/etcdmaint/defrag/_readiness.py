@@ -39,6 +39,8 @@ class Readiness:
             compaction_wait=await self.compactions.wait_left(observation, row.member_id),
         )
         decision = decide(moment)
+        if decision.action is not Action.WAIT:
+            self.compactions.stop_waiting()
         if decision.action is Action.BEGIN and moment.due and row.role is Role.LEADER:
             decision = await self._of_leader(observation, moment)
         return decision
