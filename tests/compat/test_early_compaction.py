@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.errors import PermissionDenied
+from etcdmaint.protection._released import election
 from tests.etcd.compacting import compacted_to, connect, read_key
 from tests.unit.clock import FakeClock
 
@@ -35,11 +36,12 @@ async def test_it_compacts_once_and_writes_the_key_unless_told_not_to(
 
 
 @pytest.mark.parametrize("announce", [True, False])
-async def test_a_refusal_is_repeated_without_asking_etcd(announce):
+async def test_a_refusal_is_repeated_without_asking_etcd(monkeypatch, announce):
+    monkeypatch.setattr(election, "require_same_data", AsyncMock())
     offered = importlib.import_module("etcdmaint.protection.early_compaction")
     compactor, member = offered.EarlyCompactor(FakeClock(stepped=True), 5), AsyncMock()
     member.range.side_effect = PermissionDenied("no role")
     for _ in range(3):
         with pytest.raises(PermissionDenied):
-            await compactor.compact(Mock(members=()), member, 5, (), announce=announce)
+            await compactor.compact(Mock(), member, 5, (), announce=announce)
     assert member.range.await_count == 1

@@ -16,7 +16,7 @@ from etcdmaint.target import Target
 from tests.controlplane import scale
 from tests.controlplane.gateway import text
 from tests.etcd.commandline import endpoints
-from tests.etcd.compacting import compactions, connect
+from tests.etcd.compacting import compactions, connect, rpcs
 from tests.etcd.dialling import seeds
 from tests.etcd.planting import client_of, plant
 from tests.etcd.test_room import SMALL, committed_size
@@ -130,10 +130,12 @@ async def test_history_after_the_large_values_is_not_taken_in_their_small_steps(
 
 async def test_steps_wait_until_no_snapshot_is_read(cluster, monkeypatch):
     await fill(cluster, 0.7)
-    (member,), waits = cluster.members, asyncio.Event()
+    (member,), waits, probes = cluster.members, asyncio.Event(), []
 
     async def wait(_):
-        waits.set()
+        probes.append(rpcs(member, "Compact", "OutOfRange"))
+        if len(probes) == 3:
+            waits.set()
 
     monkeypatch.setattr(_stepping._Store, "wait_for_snapshot", wait)
     async with asyncio.TaskGroup() as group:
@@ -141,6 +143,7 @@ async def test_steps_wait_until_no_snapshot_is_read(cluster, monkeypatch):
             group.create_task(compact(cluster))
             await asyncio.wait_for(waits.wait(), 60)
             assert len(compactions(member)) == 0
+            assert probes[0] == probes[2] > 0, "only before the wait"
     assert committed_size(member) < 0.95 * QUOTA
 
 

@@ -18,7 +18,7 @@ from etcdmaint.protection.protector import Protection, Protector, rescue_depende
 from etcdmaint.target import Target
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
-from tests.etcd.compacting import compacted_to, connect, read_key
+from tests.etcd.compacting import compacted_to, connect, read_key, rpcs
 from tests.etcd.planting import plant
 from tests.etcd.protecting import (
     QUOTA,
@@ -184,6 +184,23 @@ def test_a_user_who_may_not_compact_is_told_before_the_outage(etcd_cluster_facto
     with protect(cluster, "--user=root:hunter2", "--allow-plaintext-password") as root:
         wait_said(root, "The rescue is on")
     assert compacted_to(cluster.members[0]) <= 0
+
+
+@pytest.mark.parametrize("version", ["3.7", "3.4", *soak("3.5", "3.6")])
+def test_an_idle_cluster_gets_no_probe_that_delays_its_writes(etcd_cluster_factory, version):
+    cluster = etcd_cluster_factory(size=1, version=version)
+    with protect(cluster) as service:
+        wait_said(service, "Early compaction is on")
+    (member,) = cluster.members
+    assert rpcs(member, "HashKV", "OutOfRange") > rpcs(member, "Compact", "OutOfRange") == 0
+
+
+def test_a_user_whom_an_older_etcd_lets_compact_needs_no_root_for_it(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1, version="3.5.21")
+    cluster.enable_auth("hunter2", {"app": ("hunter2", ["writer"])})
+    login = "--user=app:hunter2", "--allow-plaintext-password"
+    with protect(cluster, "--no-rescue", *login) as app:
+        wait_said(app, "Early compaction is on")
 
 
 @pytest.mark.parametrize("version", ["3.5.21", *soak("3.4")])

@@ -7,6 +7,7 @@ round, and every step walks all keys. So where steps are slow, that compactor st
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Collection
 from dataclasses import replace
 from functools import partial
 from typing import Final, Protocol
@@ -145,8 +146,7 @@ class SteppedCompaction:
     async def _plan(self, history: History, voters: dict[int, MemberClient]) -> int:
         """Return how many revisions to compact now; 0 if etcd has to be measured again first."""
         wanted = self._revision - self.compacted
-        _, alarms = await ask_any(self._cluster, lambda voter: voter.alarms(timeout=self._timeout))
-        if any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms):
+        if await self._is_full():
             # No client has room to lose.
             return wanted
         usage = await self._store.usage()
@@ -155,13 +155,13 @@ class SteppedCompaction:
         # As a purge, a compaction is the way to a smaller file, so it may use a part of the usual reserve.
         self._reserve = self._reserve or min(purge_reserve(usage), max(0, usage.spare) // 2)
         room = usage.spare - self._reserve
-        pages = [page for each in voters if (page := await self._cluster.metrics(each))]
+        pages = await self._pages(voters)
         backlog = _backlog(wanted, history, usage.values.count, pages)
         member = next(iter(voters.values()))
         step = await self._step(member, usage, room, backlog)
         if step < wanted and pages and backlog.snapshot:
             # No step would free a page for the next one.
-            await self._store.wait_for_snapshot()
+            await self._wait_for_snapshot(voters)
             return 0
         if self._steps >= self._next_reading and step * _FEW_STEPS < wanted and room > 0:
             deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
@@ -185,6 +185,21 @@ class SteppedCompaction:
                 "`etcdmaint defrag --all`, or raise --quota-backend-bytes. Then run this command again.",
             )
         return step
+
+    async def _is_full(self) -> bool:
+        _, alarms = await ask_any(self._cluster, lambda voter: voter.alarms(timeout=self._timeout))
+        return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
+
+    async def _pages(self, voters: Collection[int]) -> list[MemberMetrics]:
+        return [page for each in voters if (page := await self._cluster.metrics(each))]
+
+    async def _wait_for_snapshot(self, voters: Collection[int]) -> None:
+        """Wait until none is read, etcd is full, or another client has compacted. This sends no probe."""
+        compacted = self.compacted
+        while not (await self.is_done() or self.compacted != compacted or await self._is_full()):
+            await self._store.wait_for_snapshot()
+            if not any(page.has_snapshot for page in await self._pages(voters)):
+                return
 
     async def _passes_bulk(self, member: MemberClient, usage: QuotaUsage, backlog: Backlog) -> bool:
         """Whether the next revision has deleted many keys, and the values beside just those fit."""

@@ -31,6 +31,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Compare, DeleteOp
 from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
 from etcdmaint.moved import moved_names, with_moved_methods
+from etcdmaint.protection._root import require_root
 
 __getattr__ = moved_names(__name__)
 
@@ -58,12 +59,12 @@ class EarlyCompactor:
         try:
             never = Compare.mod_revision(KEY, -1)
             await member.txn([never], [DeleteOp(KEY)], timeout=self._timeout)
-            await member.compact(ALWAYS_COMPACTED, timeout=self._timeout)
+            await _require_right_to_compact(member, self._timeout)
+            self._rights_at = self._clock.monotonic() + _RIGHTS_INTERVAL
         except (PermissionDenied, AuthenticationRequired):
             raise
-        except EtcdError as error:
-            pause = _RIGHTS_INTERVAL if isinstance(error, RevisionCompacted) else _RETRY
-            self._rights_at = self._clock.monotonic() + pause
+        except EtcdError:
+            self._rights_at = self._clock.monotonic() + _RETRY
 
     async def hold_round(
         self,
@@ -114,9 +115,17 @@ async def run_early_round(
             return True
         return False
     if check_right:
-        with contextlib.suppress(RevisionCompacted):
-            await member.compact(ALWAYS_COMPACTED, timeout=timeout)
+        await _require_right_to_compact(member, timeout)
     held = await run_round(member, State(key_version, revision), timeout=timeout)
     if held.error is not None:
         raise held.error
     return held.result in (Result.WON, Result.RAW)
+
+
+async def _require_right_to_compact(member: MemberClient, timeout: float) -> None:
+    try:
+        await require_root(member, timeout)
+    except PermissionDenied:
+        # Older releases let others compact too. Asking that makes writes wait for any long read.
+        with contextlib.suppress(RevisionCompacted):
+            await member.compact(ALWAYS_COMPACTED, timeout=timeout)

@@ -6,7 +6,6 @@ sizes, the alarm and a ticket that is still held show a successor what remains t
 
 from __future__ import annotations
 
-import contextlib
 import math
 import uuid
 from collections.abc import Awaitable, Callable
@@ -27,9 +26,7 @@ from etcdmaint.defrag.turns import read_turns
 from etcdmaint.errors import (
     EtcdError,
     ForeignDefragmentation,
-    FutureRevision,
     MemberUnreachable,
-    RPCTimeout,
 )
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health.observation import observe
@@ -39,6 +36,7 @@ from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.live_data import LiveData, too_large
 from etcdmaint.protection._rescue.obstacles import LiveSize
 from etcdmaint.protection._rescue.rescue import Rescue, Rescued, _left_out
+from etcdmaint.protection._root import require_root
 from etcdmaint.protection.incidents import RESCUED
 from etcdmaint.quantities import format_size
 
@@ -48,7 +46,6 @@ _ROOT_INTERVAL = 60.0
 _OBSTACLE_INTERVAL = 3.0
 _LONGEST_COMPACTION = 3600.0
 """Seconds. Giving up earlier would only queue another walk of the keys behind this one."""
-_NEVER_REACHED = 1 << 62
 """A revision for which HashKV checks the caller's role as Defragment does, and reads nothing."""
 _SUPPLY_BYTES = 128 << 10
 """More than writing all tickets adds to the file."""
@@ -98,8 +95,7 @@ class Healer:
     async def check_rights(self, member: MemberClient) -> None:
         """Raise PermissionDenied unless this user may defragment. etcd 3.4 and 3.5.21 let anyone compact."""
         if self._deps.clock.monotonic() >= self._root_at:
-            with contextlib.suppress(FutureRevision, RPCTimeout):
-                await member.hash_kv(_NEVER_REACHED, timeout=self._timeout)
+            await require_root(member, self._timeout)
             self._root_at = self._deps.clock.monotonic() + _ROOT_INTERVAL
 
     async def prepare(
