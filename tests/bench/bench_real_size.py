@@ -3,7 +3,7 @@
 Half of the quota is live keys of 1.2 KB. A client rewrites a value of 250 KB, with a heartbeat beside each
 write. `etcdmaint protect` runs with the operator's defaults. The writer gets faster until etcd refuses it,
 the rescue is timed, and then the first load runs without protection. No peer does this job.
-ETCDMAINT_BEFORE adds the same loads with an earlier release.
+ETCDMAINT_BEFORE adds the same rates with an earlier release, each for one quota.
 """
 
 import asyncio
@@ -180,7 +180,8 @@ def measure(size, folder, name, python):
         print(f"{size}: {live / size.quota:.0%} of the quota is live", flush=True)
         with protect(python, cluster, "--keep=75s", "--keep-when-critical=10s") as guard:
             wait_said(guard, "The rescue is on")
-            rate, seconds = size.rate, size.seconds
+            rate = size.rate
+            seconds = size.seconds if python == sys.executable else size.quota / MIB / rate
             while True:
                 load = asyncio.run(write(member, rate, seconds))
                 rows.append(row(cluster, size, live, name, load))
