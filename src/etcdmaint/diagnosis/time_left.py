@@ -1,4 +1,4 @@
-"""Gives the time until etcd reaches its quota, where the writes or the operator's samples show it. Pure."""
+"""Gives the time until etcd reaches its quota, where the writes or the operator's samples show it."""
 
 from __future__ import annotations
 

@@ -77,8 +77,9 @@ class _Plan:
 @click.option(
     "--policy",
     is_flag=True,
-    help="Also have etcd compacted every 5m, and defragmented each night and above 80% of its quota. A new "
-    "connection also gets quota protection, which shortens history when it would fill etcd.",
+    help="Also have etcd compacted every 5m. Members with space to give back are defragmented at night, "
+    "and above 80% of the quota. A new connection also gets quota protection, which shortens "
+    "history when it would fill etcd.",
 )
 @click.option(
     "--renew",
