@@ -15,6 +15,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import (
     ConnectionLost,
     FutureRevision,
+    MessageTooLarge,
     NotEtcd,
     PermissionDenied,
     RevisionCompacted,
@@ -157,6 +158,11 @@ async def test_large_values_take_the_memory_of_a_few(cluster: EtcdCluster) -> No
     assert max(sizes) <= 16_000_000
 
 
+def calls(cluster, method):
+    counts = cluster.members[0].metrics().items()
+    return sum(n for name, n in counts if f'started_total{{grpc_method="{method}"' in name)
+
+
 @pytest.mark.parametrize("version", ["3.7", "3.5"])
 async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_factory, version):
     """By then, etcd and the reader take hundreds of keys at once. Even ten of these values are too many."""
@@ -167,11 +173,7 @@ async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_
     )
     plant(cluster, [(key, b"") for key in small])
 
-    def transactions():
-        counts = cluster.members[0].metrics().items()
-        return sum(n for name, n in counts if 'started_total{grpc_method="Txn"' in name)
-
-    before = transactions()
+    before = calls(cluster, "Txn")
     async with client_of(cluster) as client:
         for key in large:
             header = await client.put(key, bytes(4_000_000))
@@ -179,12 +181,16 @@ async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_
             chunks = [chunk async for chunk in reader.read(*ALL, header.revision)]
             assert [each.key for chunk in chunks for each in chunk.entries] == small + large
             assert max(chunk.size for chunk in chunks) <= 32 << 20
+        if version == "3.7":
+            assert calls(cluster, "RangeStream") == 1, "another would meet the same values"
+            parts = [part async for part in client.range_stream(*ALL, timeout=30)]
+            assert [each.key for part in parts for each in part] == small + large
         whole = await client.range(*ALL, timeout=30)
         assert ([each.key for each in whole.kvs], whole.header) == (small + large, header)
         some = await client.range(*ALL, limit=210, timeout=30)
         assert (some.kvs, some.count, some.more) == (whole.kvs[:210], 211, True)
     # On etcd 3.4, a transaction that only reads can raise NOSPACE.
-    assert transactions() == before
+    assert calls(cluster, "Txn") == before
 
 
 async def test_one_value_may_be_larger_than_a_part(etcd_cluster_factory):
@@ -192,6 +198,31 @@ async def test_one_value_may_be_larger_than_a_part(etcd_cluster_factory):
     async with reader_of(cluster, timeout=60) as reader:
         await reader.client.put(b"a", bytes(33 << 20), timeout=60)
         assert [len(each.value) for each in await read(reader)] == [33 << 20]
+
+
+async def test_a_range_that_has_shrunk_since_it_was_refused_needs_no_transaction(
+    etcd_cluster_factory, monkeypatch
+):
+    cluster = etcd_cluster_factory(size=1)
+    async with client_of(cluster) as client:
+        await client.put(b"a", b"stays")
+        unary, refusals = client.unary, [MessageTooLarge("the deleted values")]
+
+        async def refuse_once(*arguments):
+            if refusals:
+                raise refusals.pop()
+            return await unary(*arguments)
+
+        monkeypatch.setattr(client, "unary", refuse_once)
+        found = await client.range(*ALL)
+    assert ([each.value for each in found.kvs], found.count, found.more) == ([b"stays"], 1, False)
+    assert calls(cluster, "Txn") == 0
+
+
+async def test_a_request_that_is_too_large_itself_is_refused(etcd_cluster_factory):
+    async with client_of(etcd_cluster_factory(size=1)) as client:
+        with pytest.raises(MessageTooLarge):
+            await client.range(b"k" * 2_200_000)
 
 
 async def test_a_command_reads_with_its_command_timeout(etcd_cluster_factory):

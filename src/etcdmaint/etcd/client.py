@@ -8,7 +8,7 @@ no good, once, and one that a change of leader has dropped. This module must not
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
-from contextlib import aclosing, asynccontextmanager, suppress
+from contextlib import aclosing, asynccontextmanager
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -17,6 +17,7 @@ from etcdmaint import errors
 from etcdmaint.etcd import messages
 from etcdmaint.etcd.calls import Answers, Caller, MemberIdentity, Rpc, RpcObserver
 from etcdmaint.etcd.proto import etcd_pb2 as pb
+from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import (
     Alarm,
     AlarmKind,
@@ -174,6 +175,7 @@ class MemberClient(Caller):
 
         `revision` 0 is the newest, `limit` 0 is none. Serializable reads are answered by the member
         alone, perhaps stale, and by learners as well. `bounded`: raise MessageTooLarge beyond 32 MiB.
+        Otherwise such a range is read in parts, between which a compaction can raise RevisionCompacted.
         """
         request = pb.RangeRequest(
             key=key,
@@ -188,7 +190,7 @@ class MemberClient(Caller):
         try:
             return messages.range_result(await self.unary(_RANGE, request, timeout))
         except errors.MessageTooLarge:
-            if bounded:
+            if bounded or count_only:  # For a count, the request itself is too large.
                 raise
         read = partial(self.range, serializable=serializable, keys_only=keys_only, timeout=timeout)
         whole = await read(key, range_end, revision=revision, count_only=True)
@@ -198,6 +200,9 @@ class MemberClient(Caller):
             behind = first.kvs[-1].key + b"\0"
             rest = await read(behind, range_end, limit=keys - half, revision=revision)
             return replace(whole, kvs=first.kvs + rest.kvs, more=rest.more)
+        if range_end and limit != 1:
+            # What was too large may have been deleted since.
+            return replace(whole, kvs=(await read(key, range_end, limit=1, revision=revision)).kvs)
         # A transaction may have a larger answer. It is the last resort: etcd 3.4 checks its quota for it.
         reading = pb.TxnRequest(success=[pb.RequestOp(request_range=request)])
         answer = await self.unary(_TXN, reading, timeout)
@@ -213,11 +218,12 @@ class MemberClient(Caller):
         serializable: bool = False,
         keys_only: bool = False,
         timeout: float | None = None,
+        bounded: bool = False,
     ) -> AsyncGenerator[list[KeyValue]]:
         """KV/RangeStream, of etcd 3.7 (else RPCUnsupported): all of a range, some keys at a time.
 
-        `timeout` is for each part. Close it (`aclosing`). If a part is too large, a new stream goes on with
-        small ones. With `revision` 0, that can see later writes.
+        `timeout` is for each part. Close it (`aclosing`). `bounded`: raise MessageTooLarge for a part beyond
+        32 MiB. Otherwise the rest is read in pages, which with `revision` 0 can see later writes.
         """
         request = pb.RangeRequest(
             key=key,
@@ -226,29 +232,25 @@ class MemberClient(Caller):
             serializable=serializable,
             keys_only=keys_only,
         )
-        while True:
-            with suppress(errors.MessageTooLarge):
-                async with aclosing(self._parts(request, timeout)) as parts:
-                    async for found in parts:
-                        request.key = found[-1].key + b"\0"
-                        yield found
-                        del found
-                return
-            # Even a first part may be too large, so one key is read alone.
-            one = await self.range(
-                request.key,
-                range_end,
-                limit=1,
-                revision=revision,
+        try:
+            async with aclosing(self._parts(request, timeout)) as parts:
+                async for found in parts:
+                    key = found[-1].key + b"\0"
+                    yield found
+                    del found
+        except errors.MessageTooLarge:
+            if bounded:
+                raise
+            reader = RangeReader(
+                self,
                 serializable=serializable,
+                timeout=timeout or self.timeout,
+                low_memory=True,
                 keys_only=keys_only,
-                timeout=timeout,
             )
-            if one.kvs:
-                request.key = one.kvs[0].key + b"\0"
-                yield list(one.kvs)
-            if not one.more:
-                return
+            async with aclosing(reader.read(key, range_end, revision)) as chunks:
+                async for chunk in chunks:
+                    yield chunk.entries
 
     async def _parts(
         self, request: pb.RangeRequest, timeout: float | None

@@ -23,6 +23,8 @@ _FIRST_PAGE_KEYS = 8
 # Bytes and keys of a page: about twice what kube-apiserver asks for at once; and for who must be small.
 _PAGE = (2 << 20, 1_000)
 _SMALL_PAGE = (512 << 10, 250)
+# So many values of etcd's largest default size still fit into an answer.
+_CAREFUL_PAGE_KEYS = 16
 _NO_END = b"\0"
 
 
@@ -72,6 +74,7 @@ class RangeReader:
 
         Close it (`aclosing`). Raises RevisionCompacted, also in the middle, and other EtcdErrors.
         """
+        refused = 0
         if self._streams:
             parts = self.client.range_stream(
                 start,
@@ -80,19 +83,27 @@ class RangeReader:
                 serializable=self._serializable,
                 keys_only=self._keys_only,
                 timeout=self._timeout,
+                bounded=True,
             )
             try:
                 async with aclosing(parts):
                     async for entries in parts:
+                        # etcd at most doubles the keys of a part.
+                        start, refused = entries[-1].key + b"\0", 2 * len(entries)
                         yield _chunk(entries)
                 return
             except RPCUnsupported:
                 self._streams = False
-        async with aclosing(self._pages(start, end, revision)) as chunks:
+            except MessageTooLarge:
+                pass  # A new stream would grow into the same large values.
+        async with aclosing(self._pages(start, end, revision, refused)) as chunks:
             async for chunk in chunks:
                 yield chunk
 
-    async def _pages(self, start: bytes, end: bytes, revision: int) -> AsyncGenerator[Chunk]:
+    async def _pages(
+        self, start: bytes, end: bytes, revision: int, refused: int
+    ) -> AsyncGenerator[Chunk]:
+        """Read pages. They stay small for the next `refused` keys, which were too large for one answer."""
         window = Window(start, end, _PART_KEYS)
         most_bytes, most_keys = self._page
         keys = _FIRST_PAGE_KEYS
@@ -111,12 +122,14 @@ class RangeReader:
             except MessageTooLarge:
                 if keys == 1:
                     raise
-                keys = max(keys // 8, 1)
+                refused, keys = max(refused, keys), max(min(keys // 8, _CAREFUL_PAGE_KEYS), 1)
                 continue
             if answer.kvs:
                 chunk = _chunk(list(answer.kvs))
                 window.passed([entry.key for entry in answer.kvs], answer.count)
-                keys = max(1, min(most_bytes * len(answer.kvs) // chunk.size, 4 * keys, most_keys))
+                refused -= len(answer.kvs)
+                most = _CAREFUL_PAGE_KEYS if refused > 0 else most_keys
+                keys = max(1, min(most_bytes * len(answer.kvs) // chunk.size, 4 * keys, most))
                 yield chunk
                 # Not held while the next one is waited for.
                 del chunk
