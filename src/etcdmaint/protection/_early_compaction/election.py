@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import math
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Collection
 
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.election import (
@@ -38,7 +38,7 @@ __getattr__ = moved_names(__name__)
 COMPARISON = 1.0
 """Seconds. A member that is being defragmented is silent, and must not delay the round."""
 # Seconds.
-_RETRY = 10.0
+RETRY = 10.0
 _RIGHTS_INTERVAL = 600.0
 
 
@@ -64,7 +64,7 @@ class EarlyCompactor:
         except (PermissionDenied, AuthenticationRequired):
             raise
         except EtcdError:
-            self._rights_at = self._clock.monotonic() + _RETRY
+            self._rights_at = self._clock.monotonic() + RETRY
 
     async def hold_round(
         self,
@@ -76,25 +76,17 @@ class EarlyCompactor:
     ) -> bool:
         """Start a compaction to this revision; False if compact_rev_key no longer has this version.
 
-        Raises EtcdError and MembersDiffer.
+        Raises EtcdError and MembersDiffer. A refusal is raised again for ten seconds, without asking etcd.
         """
-
-        async def attempt(thorough: bool) -> bool:
-            await require_same_data(cluster, timeout=COMPARISON, skip=silent, thorough=thorough)
-            return await run_early_round(member, revision, key_version, thorough, self._timeout)
-
-        return await self._sparingly(attempt)
-
-    async def _sparingly(self, attempt: Callable[[bool], Awaitable[bool]]) -> bool:
-        """Make an attempt, and a thorough one now and then. A refusal is repeated without asking etcd."""
         now = self._clock.monotonic()
         if self._refusal is not None and now < self._retry_at:
             raise self._refusal.with_traceback(None)
         thorough = now - self._compared_at > RECOUNT_AFTER
         try:
-            won = await attempt(thorough)
+            await require_same_data(cluster, timeout=COMPARISON, skip=silent, thorough=thorough)
+            won = await run_early_round(member, revision, key_version, thorough, self._timeout)
         except (MembersDiffer, PermissionDenied) as error:
-            self._refusal, self._retry_at = error, self._clock.monotonic() + _RETRY
+            self._refusal, self._retry_at = error, self._clock.monotonic() + RETRY
             raise
         if won and thorough:
             self._compared_at = now

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from functools import partial
 
 from etcdmaint.compaction.election import read_key
-from etcdmaint.errors import RevisionCompacted
+from etcdmaint.errors import PermissionDenied, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.health.consistency import require_same_data
+from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
 from etcdmaint.protection._early_compaction import election
 
 
@@ -27,12 +26,27 @@ class EarlyCompactor(election.EarlyCompactor):
         announce: bool = True,
     ) -> bool:
         """As `compact_early`. A refusal is raised again for ten seconds, without asking etcd."""
-        start = partial(compact_early, cluster, member, revision, timeout=self._timeout)
-        return await self._sparingly(
-            lambda thorough: start(
-                silent=silent, thorough=thorough, key_version=key_version, announce=announce
+        now = self._clock.monotonic()
+        if self._refusal is not None and now < self._retry_at:
+            raise self._refusal.with_traceback(None)
+        thorough = now - self._compared_at > RECOUNT_AFTER
+        try:
+            won = await compact_early(
+                cluster,
+                member,
+                revision,
+                timeout=self._timeout,
+                silent=silent,
+                thorough=thorough,
+                key_version=key_version,
+                announce=announce,
             )
-        )
+        except (MembersDiffer, PermissionDenied) as error:
+            self._refusal, self._retry_at = error, self._clock.monotonic() + election.RETRY
+            raise
+        if won and thorough:
+            self._compared_at = now
+        return won
 
 
 async def compact_early(
