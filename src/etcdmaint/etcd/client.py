@@ -17,7 +17,6 @@ from etcdmaint import errors
 from etcdmaint.etcd import messages
 from etcdmaint.etcd.calls import Answers, Caller, MemberIdentity, Rpc, RpcObserver
 from etcdmaint.etcd.proto import etcd_pb2 as pb
-from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import (
     Alarm,
     AlarmKind,
@@ -223,7 +222,7 @@ class MemberClient(Caller):
         """KV/RangeStream, of etcd 3.7 (else RPCUnsupported): all of a range, some keys at a time.
 
         `timeout` is for each part. Close it (`aclosing`). `bounded`: raise MessageTooLarge for a part beyond
-        32 MiB. Otherwise the rest is read in pages, which with `revision` 0 can see later writes.
+        32 MiB. Otherwise a new stream goes on with small parts. With `revision` 0, that can see later writes.
         """
         request = pb.RangeRequest(
             key=key,
@@ -232,25 +231,32 @@ class MemberClient(Caller):
             serializable=serializable,
             keys_only=keys_only,
         )
-        try:
-            async with aclosing(self._parts(request, timeout)) as parts:
-                async for found in parts:
-                    key = found[-1].key + b"\0"
-                    yield found
-                    del found
-        except errors.MessageTooLarge:
-            if bounded:
-                raise
-            reader = RangeReader(
-                self,
+        while True:
+            try:
+                async with aclosing(self._parts(request, timeout)) as parts:
+                    async for found in parts:
+                        request.key = found[-1].key + b"\0"
+                        yield found
+                        del found
+                return
+            except errors.MessageTooLarge:
+                if bounded:
+                    raise
+            # Even a first part may be too large, so one key is read alone.
+            one = await self.range(
+                request.key,
+                range_end,
+                limit=1,
+                revision=revision,
                 serializable=serializable,
-                timeout=timeout or self.timeout,
-                low_memory=True,
                 keys_only=keys_only,
+                timeout=timeout,
             )
-            async with aclosing(reader.read(key, range_end, revision)) as chunks:
-                async for chunk in chunks:
-                    yield chunk.entries
+            if one.kvs:
+                request.key = one.kvs[0].key + b"\0"
+                yield list(one.kvs)
+            if not one.more:
+                return
 
     async def _parts(
         self, request: pb.RangeRequest, timeout: float | None
