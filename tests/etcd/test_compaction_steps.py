@@ -1,6 +1,7 @@
 """The compaction of a migration, a rewrite or a purge, on an etcd in which it would copy too much at once."""
 
 import asyncio
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -145,6 +146,21 @@ async def test_steps_wait_until_no_snapshot_is_read(cluster, monkeypatch):
             assert len(compactions(member)) == 0
             assert probes[0] == probes[2] > 0, "only before the wait"
     assert committed_size(member) < 0.95 * QUOTA
+
+
+async def test_the_wait_for_a_snapshot_ends_when_there_is_room(cluster, monkeypatch):
+    """The room is made up. It stands for the defragmentation of another, fuller member."""
+    await fill(cluster, 0.7)
+    (member,), wait, measure = cluster.members, AsyncMock(), _stepping._Store.usage
+
+    async def usage(store):
+        return QuotaUsage(QUOTA, 2 << 30, 1 << 30) if wait.await_count > 2 else await measure(store)
+
+    monkeypatch.setattr(_stepping._Store, "wait_for_snapshot", wait)
+    monkeypatch.setattr(_stepping._Store, "usage", usage)
+    with cluster.hold_snapshot(member):
+        await asyncio.wait_for(compact(cluster), 60)
+    assert (wait.await_count, len(compactions(member))) == (3, 1)
 
 
 async def test_a_compaction_may_take_more_than_half_of_the_rest_if_nothing_else_fits(

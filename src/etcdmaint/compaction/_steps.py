@@ -161,7 +161,7 @@ class SteppedCompaction:
         step = await self._step(member, usage, room, backlog)
         if step < wanted and pages and backlog.snapshot:
             # No step would free a page for the next one.
-            await self._wait_for_snapshot(voters)
+            await self._wait_for_snapshot(voters, usage.spare)
             return 0
         if self._steps >= self._next_reading and step * _FEW_STEPS < wanted and room > 0:
             deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
@@ -193,12 +193,13 @@ class SteppedCompaction:
     async def _pages(self, voters: Collection[int]) -> list[MemberMetrics]:
         return [page for each in voters if (page := await self._cluster.metrics(each))]
 
-    async def _wait_for_snapshot(self, voters: Collection[int]) -> None:
-        """Wait until none is read, etcd is full, or another client has compacted. This sends no probe."""
+    async def _wait_for_snapshot(self, voters: Collection[int], spare: int) -> None:
+        """Wait without a probe until none is read, etcd is full, or another client has made room."""
         compacted = self.compacted
         while not (await self.is_done() or self.compacted != compacted or await self._is_full()):
             await self._store.wait_for_snapshot()
-            if not any(page.has_snapshot for page in await self._pages(voters)):
+            is_read = any(page.has_snapshot for page in await self._pages(voters))
+            if not is_read or (await self._store.usage()).spare > spare:
                 return
 
     async def _passes_bulk(self, member: MemberClient, usage: QuotaUsage, backlog: Backlog) -> bool:

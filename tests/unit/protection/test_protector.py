@@ -10,7 +10,7 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.turn_limit import Probe, Probes
-from etcdmaint.errors import NotEtcd, PermissionDenied, RPCTimeout, WrongMember
+from etcdmaint.errors import FutureRevision, NotEtcd, PermissionDenied, RPCTimeout, WrongMember
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Member
@@ -129,6 +129,22 @@ async def test_a_compaction_that_is_refused_does_not_load_etcd_at_every_sample(m
     assert reasons == ["Protected"] + 15 * ["PermissionDenied"]
     assert urgent == [False] + 15 * [True]
     assert (find_cause.await_count, read.await_count, compact.await_count) == (1, 1, 2)
+
+
+@pytest.mark.parametrize(
+    ("answer", "pause", "questions", "probes"),
+    [(FutureRevision, 600, 2, 0), (PermissionDenied, 600, 1, 2), (RPCTimeout, 10, 2, 0)],
+)
+async def test_only_a_user_without_root_tests_its_right_by_a_probe(
+    answer, pause, questions, probes
+):
+    clock, member = FakeClock(stepped=True), AsyncMock()
+    member.hash_kv.side_effect = answer("as etcd answers")
+    compactor = early_compaction.EarlyCompactor(clock, 5)
+    for _ in range(4):
+        await compactor.check_rights(member)
+        await clock.advance(pause / 2)
+    assert (member.hash_kv.await_count, member.compact.await_count) == (questions, probes)
 
 
 @pytest.mark.parametrize("at_seed", [RPCTimeout("silent"), NotEtcd("nginx"), "another cluster"])

@@ -31,7 +31,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Compare, DeleteOp
 from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
 from etcdmaint.moved import moved_names, with_moved_methods
-from etcdmaint.protection._root import require_root
+from etcdmaint.protection._root import is_root
 
 __getattr__ = moved_names(__name__)
 
@@ -51,6 +51,7 @@ class EarlyCompactor:
         self._timeout = timeout
         self._compared_at = self._retry_at = self._rights_at = -math.inf
         self._refusal: EtcdmaintError | None = None
+        self._is_root = True
 
     async def check_rights(self, member: MemberClient) -> None:
         """Raise PermissionDenied unless this user may compact, and write the key. It changes nothing."""
@@ -59,7 +60,12 @@ class EarlyCompactor:
         try:
             never = Compare.mod_revision(KEY, -1)
             await member.txn([never], [DeleteOp(KEY)], timeout=self._timeout)
-            await _require_right_to_compact(member, self._timeout)
+            # A probe makes writes wait for any long read, and root needs none. Older releases let others
+            # compact too. They count each refused question as a fault of their own, so it is asked once.
+            self._is_root = self._is_root and await is_root(member, self._timeout)
+            if not self._is_root:
+                with contextlib.suppress(RevisionCompacted):
+                    await member.compact(ALWAYS_COMPACTED, timeout=self._timeout)
             self._rights_at = self._clock.monotonic() + _RIGHTS_INTERVAL
         except (PermissionDenied, AuthenticationRequired):
             raise
@@ -107,17 +113,9 @@ async def run_early_round(
             return True
         return False
     if check_right:
-        await _require_right_to_compact(member, timeout)
+        with contextlib.suppress(RevisionCompacted):
+            await member.compact(ALWAYS_COMPACTED, timeout=timeout)
     held = await run_round(member, State(key_version, revision), timeout=timeout)
     if held.error is not None:
         raise held.error
     return held.result in (Result.WON, Result.RAW)
-
-
-async def _require_right_to_compact(member: MemberClient, timeout: float) -> None:
-    try:
-        await require_root(member, timeout)
-    except PermissionDenied:
-        # Older releases let others compact too. Asking that makes writes wait for any long read.
-        with contextlib.suppress(RevisionCompacted):
-            await member.compact(ALWAYS_COMPACTED, timeout=timeout)

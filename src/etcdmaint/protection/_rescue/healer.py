@@ -6,6 +6,7 @@ sizes, the alarm and a ticket that is still held show a successor what remains t
 
 from __future__ import annotations
 
+import contextlib
 import math
 import uuid
 from collections.abc import Awaitable, Callable
@@ -27,6 +28,7 @@ from etcdmaint.errors import (
     EtcdError,
     ForeignDefragmentation,
     MemberUnreachable,
+    RPCTimeout,
 )
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health.observation import observe
@@ -46,7 +48,6 @@ _ROOT_INTERVAL = 60.0
 _OBSTACLE_INTERVAL = 3.0
 _LONGEST_COMPACTION = 3600.0
 """Seconds. Giving up earlier would only queue another walk of the keys behind this one."""
-"""A revision for which HashKV checks the caller's role as Defragment does, and reads nothing."""
 _SUPPLY_BYTES = 128 << 10
 """More than writing all tickets adds to the file."""
 
@@ -95,7 +96,8 @@ class Healer:
     async def check_rights(self, member: MemberClient) -> None:
         """Raise PermissionDenied unless this user may defragment. etcd 3.4 and 3.5.21 let anyone compact."""
         if self._deps.clock.monotonic() >= self._root_at:
-            await require_root(member, self._timeout)
+            with contextlib.suppress(RPCTimeout):
+                await require_root(member, self._timeout)
             self._root_at = self._deps.clock.monotonic() + _ROOT_INTERVAL
 
     async def prepare(
