@@ -71,6 +71,12 @@ def rpcs(member: Member, method: str, code: str = "OK") -> int:
     )
 
 
+def started_rpcs(member: Member, method: str) -> int:
+    """How many calls of a method the member has received, whatever became of them."""
+    start = f'grpc_server_started_total{{grpc_method="{method}"'
+    return int(sum(n for sample, n in member.metrics().items() if sample.startswith(start)))
+
+
 def all_rpcs(cluster: EtcdCluster, method: str, code: str = "OK") -> int:
     """The same, over all members."""
     return sum(rpcs(member, method, code) for member in cluster.members)

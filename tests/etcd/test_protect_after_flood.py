@@ -21,7 +21,7 @@ from etcdmaint.target import Target
 from tests.cluster.operators import until
 from tests.controlplane import scale
 from tests.controlplane.bulk import BulkWriter
-from tests.etcd.compacting import compacted_to, compactions, connect
+from tests.etcd.compacting import compacted_to, compactions, connect, started_rpcs
 from tests.etcd.protecting import QUOTA
 from tests.etcd.test_compaction_steps import expire_events_between_secrets
 
@@ -77,8 +77,7 @@ class Store:
             await self.wait(15)
 
     def compact_requests(self):
-        counts = self.member.metrics().items()
-        return sum(n for name, n in counts if 'started_total{grpc_method="Compact"' in name)
+        return started_rpcs(self.member, "Compact")
 
     def compact_regularly(self, revision):
         """Return the share of the quota that the file takes afterwards."""

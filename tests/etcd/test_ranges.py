@@ -35,6 +35,7 @@ from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.tls import ClusterTls
 from tests.sampling import soak
 
+from .compacting import started_rpcs
 from .planting import client_of, plant, values
 
 pytestmark = pytest.mark.etcd
@@ -158,11 +159,6 @@ async def test_large_values_take_the_memory_of_a_few(cluster: EtcdCluster) -> No
     assert max(sizes) <= 16_000_000
 
 
-def calls(cluster, method):
-    counts = cluster.members[0].metrics().items()
-    return sum(n for name, n in counts if f'started_total{{grpc_method="{method}"' in name)
-
-
 @pytest.mark.parametrize("version", ["3.7", "3.5"])
 async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_factory, version):
     """By then, etcd and the reader take hundreds of keys at once. Even ten of these values are too many."""
@@ -173,7 +169,7 @@ async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_
     )
     plant(cluster, [(key, b"") for key in small])
 
-    before = calls(cluster, "Txn")
+    before = started_rpcs(cluster.members[0], "Txn")
     async with client_of(cluster) as client:
         for key in large:
             header = await client.put(key, bytes(4_000_000))
@@ -182,7 +178,9 @@ async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_
             assert [each.key for chunk in chunks for each in chunk.entries] == small + large
             assert max(chunk.size for chunk in chunks) <= 32 << 20
         if version == "3.7":
-            assert calls(cluster, "RangeStream") == 1, "another would meet the same values"
+            assert started_rpcs(cluster.members[0], "RangeStream") == 1, (
+                "another would meet the same values"
+            )
             parts = [part async for part in client.range_stream(*ALL, timeout=30)]
             assert [each.key for part in parts for each in part] == small + large
         whole = await client.range(*ALL, timeout=30)
@@ -190,7 +188,7 @@ async def test_large_values_behind_small_ones_come_in_small_chunks(etcd_cluster_
         some = await client.range(*ALL, limit=210, timeout=30)
         assert (some.kvs, some.count, some.more) == (whole.kvs[:210], 211, True)
     # On etcd 3.4, a transaction that only reads can raise NOSPACE.
-    assert calls(cluster, "Txn") == before
+    assert started_rpcs(cluster.members[0], "Txn") == before
 
 
 async def test_one_value_may_be_larger_than_a_part(etcd_cluster_factory):
@@ -216,7 +214,7 @@ async def test_a_range_that_has_shrunk_since_it_was_refused_needs_no_transaction
         monkeypatch.setattr(client, "unary", refuse_once)
         found = await client.range(*ALL)
     assert ([each.value for each in found.kvs], found.count, found.more) == ([b"stays"], 1, False)
-    assert calls(cluster, "Txn") == 0
+    assert started_rpcs(cluster.members[0], "Txn") == 0
 
 
 async def test_a_request_that_is_too_large_itself_is_refused(etcd_cluster_factory):

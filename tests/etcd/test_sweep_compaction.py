@@ -9,6 +9,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from tests.controlplane import scale
 
 from . import sweeping
+from .compacting import started_rpcs
 from .sweeping import MIB, QUICK
 
 pytestmark = pytest.mark.etcd
@@ -32,11 +33,6 @@ def compacting(factory, seconds, version="3.7"):
     return cluster
 
 
-def compact_calls(cluster):
-    page = cluster.members[0].gateway.metrics()
-    return sum(n for name, n in page.items() if "started_total" in name and '"Compact"' in name)
-
-
 @pytest.mark.parametrize(
     ("version", "metrics"),
     [("3.7", True), ("3.7", False), ("3.4", True), ("3.5", True)],
@@ -54,7 +50,7 @@ async def test_a_run_without_patience_awaits_the_compaction_that_makes_its_membe
     result = await sweeping.run(world, sweeping.request(patience=0.0))
     assert result.state.defragmented == 1, result.state
     assert cluster.members[0].status().db_size < MIB
-    assert (compact_calls(cluster) == 1) == metrics
+    assert (started_rpcs(cluster.members[0], "Compact") == 1) == metrics
 
 
 async def test_the_wait_is_bounded_and_the_result_says_so(etcd_cluster_factory):
