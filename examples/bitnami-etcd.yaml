@@ -17,6 +17,8 @@ spec:
       name: etcd-root
     allowPlaintextPassword: true # anyone on the Pod network's path can read it
   maxTurn: 121s # what the chart's liveness probe allows: 5 failures, 30s apart
+  # Each round writes a key, so a quiet watcher of an idle etcd must reload now and then. Leave this
+  # out if etcd has its own auto-compaction.
   compaction:
     interval: 1h # the chart does not compact; remove this if your clients read older revisions
 ---

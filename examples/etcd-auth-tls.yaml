@@ -35,5 +35,7 @@ spec:
       name: etcd-root
   volumeSize: 20Gi # members without room for the copy are skipped
   quotaBackendBytes: 8Gi # only for members that do not tell their quota
+  # Each round writes a key, so a quiet watcher of an idle etcd must reload now and then. Leave this
+  # out if etcd has its own auto-compaction.
   compaction:
     interval: 5m

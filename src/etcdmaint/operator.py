@@ -1,7 +1,7 @@
 """Composes the operator: what gets what, what starts before what, and what ends the process.
 
-Probes, watches and quota protection run in every replica. The other controllers run while it holds the Lease,
-and are built anew for each such term. What they do is in handlers/.
+Probes, watches, compaction and quota protection run in every replica. The other controllers run while it holds
+the Lease, and are built anew for each such term. What they do is in handlers/.
 """
 
 from __future__ import annotations
@@ -29,6 +29,7 @@ from etcdmaint.errors import LeadershipLost
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.file_limit import raise_file_limit
 from etcdmaint.handlers._ended_brakes import warn_of_ended_brakes
+from etcdmaint.handlers.clusters._contenders import ClusterContenders, ConnectionContenders
 from etcdmaint.handlers.clusters.cluster import ClusterController
 from etcdmaint.handlers.clusters.compaction import show_compactors
 from etcdmaint.handlers.clusters.connection import ConnectionController
@@ -139,13 +140,13 @@ class _Term:
         deps: Dependencies,
         options: OperatorOptions,
         protections: tuple[ConnectionProtection, ClusterProtection],
+        compactors: Compactors,
     ) -> None:
         deps = replace(deps, queue=RunQueue(options.max_concurrent_runs))
         self.defrags = DefragController(deps)
         self.defrags.holds_burst = lambda key: any(each.holds_burst(key) for each in protections)
-        self.compactors = Compactors(deps.clock, count_round)
         policies = PolicyController(deps, self.defrags)
-        measured = (deps, self.compactors, policies, options.connection_intervals)
+        measured = (deps, compactors, policies, options.connection_intervals)
         connections, clusters = ConnectionController(*measured), ClusterController(*measured)
         policies.know_clusters(connections, clusters)
         floods = ConnectionFloods(deps, protections[0])
@@ -240,16 +241,21 @@ class Operator:
             ConnectionProtection(self._deps, options.connection_intervals),
             ClusterProtection(self._deps, options.connection_intervals),
         )
-        self._term = _Term(self._deps, options, self._protections)
+        self._compactors = Compactors(clock, count_round)
+        contending = (self._deps, self._compactors, options.connection_intervals)
+        self._contenders = ConnectionContenders(*contending), ClusterContenders(*contending)
+        self._term = _Term(self._deps, options, self._protections, self._compactors)
         metrics.StateCollector(self._show_state)
 
     def _controllers(self) -> tuple[Controller[Any], ...]:
-        return (*self._protections, *(self._term.controllers if self._term.begun else ()))
+        leading = self._term.controllers if self._term.begun else ()
+        return (*self._protections, *self._contenders, *leading)
 
     def _show_state(self) -> None:
-        for controller in (*self._protections, *self._term.controllers):
+        standing_by = () if self._term.begun else self._contenders
+        for controller in (*self._protections, *standing_by, *self._term.controllers):
             controller.show_metrics()
-        show_compactors(self._term.compactors)
+        show_compactors(self._compactors)
 
     def _unreachable(self) -> str | None:
         # Leader and standby ask for the Lease all the time, and for nothing else whatever happens.
@@ -272,6 +278,9 @@ class Operator:
             self._start("vacancy", self._follow_vacancy()),
         ]
         protecting = [self._start("protection", each.run()) for each in self._protections]
+        protecting += [
+            self._start("compaction", each.run()) for each in (self._compactors, *self._contenders)
+        ]
         watching = self._start("kopf", self._run_kopf())
         self.live["kopf"] = lambda: "has ended" if watching.done() else None
         try:
@@ -311,8 +320,7 @@ class Operator:
         term.begun = True
         for protection in self._protections:
             protection.set_leaderless(False)
-        working = [self._start("compactors", term.compactors.run())]
-        working += [self._start("ended brakes", warn_of_ended_brakes(self._api, self._clock))]
+        working = [self._start("ended brakes", warn_of_ended_brakes(self._api, self._clock))]
         working += [self._start(each.resource.plural, each.run()) for each in term.controllers]
         holding = self._start("lease", self._elector.hold())
         stopping = asyncio.create_task(self._stop.wait(), name="stop")
@@ -324,7 +332,7 @@ class Operator:
                 await self._drain(holding)
         finally:
             await _cancel(*working, holding, stopping)
-            self._term = _Term(self._deps, self._options, self._protections)
+            self._term = _Term(self._deps, self._options, self._protections, self._compactors)
 
     def _start(self, name: str, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """A part of the operator, which never ends by itself: if it does, the process ends."""

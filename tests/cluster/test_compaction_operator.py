@@ -19,6 +19,7 @@ from tests.cluster.objects import (
     runs,
 )
 from tests.cluster.operators import OperatorProcess, until
+from tests.cluster.replicas import Replica, sample
 from tests.cluster.test_operator_cozystack import Cozystack
 from tests.cluster.test_policy import ask as ask_policy
 from tests.controlplane.apiserver import ControlPlane
@@ -94,12 +95,12 @@ def test_two_connections_to_one_etcd_take_part_in_its_election_from_first_to_las
 
     until(lambda: compacting(plane, namespace, "other") == "WonLast", "compacted")
     until(lambda: compacting(plane, namespace) == "OtherWonLast", "told of the other")
-    assert rounds(operator, "bootstrap") == 1
+    assert rounds(operator, "bootstrap") == 0
     assert member.metric(COMPACTED) > 0
     status = connection(plane, namespace, "other")["status"]
     assert status["compaction"]["revision"] > 0
     assert status["compaction"]["lastWonAt"] <= status["compaction"]["lastSeenAt"]
-    assert int(key_of(etcd)["version"]) >= status["compaction"]["clock"] >= 2
+    assert int(key_of(etcd)["version"]) >= status["compaction"]["clock"] >= 1
     series = [x for x in operator.metrics().splitlines() if x.startswith("etcdmaint_compaction_cl")]
     assert len(series) == 2
 
@@ -148,10 +149,10 @@ def test_an_etcdcluster_of_another_operator_is_compacted_by_its_annotation(
     """C31, C36: from when it asks until it asks no more; nothing of it is written."""
     cozystack = Cozystack(plane, namespace, etcd_cluster_factory)
     operator = start_operator(etcd_address_map=cozystack.address_map(tmp_path))
-    assert rounds(operator, "bootstrap") == 0
+    assert rounds(operator, "won") == 0
     ask_for = {"metadata": {"annotations": {"etcdmaint.io/compaction-interval": "10s"}}}
     cozystack.patch("etcdclusters", "etcd", ask_for)
-    until(lambda: rounds(operator, "bootstrap"), "takes part")
+    until(lambda: rounds(operator, "won"), "takes part")
     ask_for["metadata"]["annotations"]["etcdmaint.io/compaction-interval"] = "0"
     cozystack.patch("etcdclusters", "etcd", ask_for)
     until(lambda: "etcdmaint_compaction_clock{" not in operator.metrics(), "let go")
@@ -160,6 +161,28 @@ def test_an_etcdcluster_of_another_operator_is_compacted_by_its_annotation(
     metadata = plane.api.request("GET", path)["metadata"]
     assert "finalizers" not in metadata
     assert operator.complaints() == []
+
+
+def test_a_replica_without_the_lease_compacts_and_writes_no_status(
+    plane, namespace, etcd_cluster_factory, tmp_path
+):
+    """C7."""
+    etcd = etcd_cluster_factory(size=1)
+    connect(plane, namespace, etcd, compaction={"interval": "10s"})
+    before = connection(plane, namespace)
+    held = {"holderIdentity": "another", "leaseDurationSeconds": 3600}
+    leases = f"/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
+    plane.api.request("POST", leases, {"metadata": {"name": "etcdmaint"}, "spec": held})
+    flags = ["operator", f"--namespace={namespace}", f"--lease-namespace={namespace}"]
+    standby = Replica("standby", flags, tmp_path, plane.kubeconfig())
+    try:
+        standby.start()
+        until(lambda: sample(standby.get("/metrics")[1], "etcdmaint_compaction_revision"), "won")
+        assert etcd.members[0].metric(COMPACTED) > 0
+        assert not standby.leads()
+        assert connection(plane, namespace) == before
+    finally:
+        standby.end()
 
 
 def fill_with_history(etcd: EtcdCluster) -> None:
@@ -192,7 +215,7 @@ def test_a_cluster_full_of_history_is_healed_by_the_operator_alone(
     etcd = etcd_cluster_factory(quota_backend_bytes=16 * MIB)
     operator = start_operator(connection_intervals={"interval": 2.0, "retry": 2.0})
     connect(plane, namespace, etcd, compaction={"interval": "10s"})
-    until(lambda: rounds(operator, "bootstrap"), "takes part")
+    until(lambda: rounds(operator, "won"), "takes part")
     fill_with_history(etcd)
     # Who refuses a write raises the alarm, and need not wait for it.
     until(lambda: "NOSPACE" in etcd.etcdctl("alarm", "list").stdout, "the alarm is armed")

@@ -231,10 +231,8 @@ def test_a_tenant_that_uses_every_field_affects_no_other_namespace(
     assert defragmentations(neighbours) == [1]
     for where, name, won in ((tenant, "twin", 1), (neighbour, "etcd", 0)):
         labels = f'cluster="{ids[0]}",kind="EtcdConnection",name="{name}",namespace="{where}"'
-        assert (
-            operator.metric(f'etcdmaint_compaction_rounds_total{{{labels},result="bootstrap"}}')
-            == won
-        )
+        rounds = operator.metric(f'etcdmaint_compaction_rounds_total{{{labels},result="won"}}')
+        assert min(rounds, 1) == won
     assert traces() == before
 
 

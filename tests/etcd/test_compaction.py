@@ -107,14 +107,14 @@ async def test_a_compactor_compacts_once_an_interval_and_says_so(
     async with compacting(cluster, 0.5) as (compactor, rounds):
         await until(lambda: len(rounds) >= 6, "six rounds")
         progress = compactor.progress
-        assert rounds[:6] == ["bootstrap", *["won"] * 5]
+        assert rounds[:6] == ["won"] * 6
         assert progress.won_last is True
         assert not progress.stalled
         await until(lambda: compacted_to(member) >= progress.revision, "applied there too")
         # The next round may begin while they are counted, with its Txn.
         await until(
-            lambda: all_rpcs(cluster, "Compact") == all_rpcs(cluster, "Txn") - 1,
-            "a Compact for each Txn but the first",
+            lambda: all_rpcs(cluster, "Compact") == all_rpcs(cluster, "Txn"),
+            "a Compact for each Txn",
         )
 
 
@@ -284,12 +284,12 @@ async def test_a_user_who_may_write_but_not_compact_leaves_the_election_to_other
     async with compacting(cluster, 0.3, access=access) as (compactor, rounds):
         await until(lambda: len(rounds) >= 4, "four rounds")
         if version == "3.5.21":
-            assert rounds[:4] == ["bootstrap", "won", "won", "won"]
+            assert rounds[:4] == ["won"] * 4
         else:
-            assert rounds[:4] == ["bootstrap", "error", "error", "error"]
+            assert rounds[:4] == ["error"] * 4
             assert isinstance(compactor.progress.error, PermissionDenied)
             assert compactor.state.barred
-            assert read_key(member).version == 2
+            assert read_key(member).version == 1
 
 
 async def test_a_user_without_rights_on_the_key_is_told_each_interval_and_heals(

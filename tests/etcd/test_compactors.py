@@ -30,7 +30,7 @@ async def test_endpoints_in_any_order_lead_to_one_compactor(
         (compactor,) = {compactors.join(each) for each in participants}
         first, second, third = participants
         await until(lambda: len(rounds) >= 3, "three rounds")
-        assert rounds[:3] == ["bootstrap", "won", "won"]
+        assert rounds[:3] == ["won"] * 3
         compactors.leave(first)
         await first.cluster.close()
         known = compactor.progress.revision

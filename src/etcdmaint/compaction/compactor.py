@@ -8,6 +8,7 @@ it learns of the others' rounds at once.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 import math
 from collections.abc import Awaitable, Callable, Iterator
@@ -27,7 +28,7 @@ from etcdmaint.compaction.election import (
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.errors import EtcdError, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.cluster import ClusterClient, voters_of
+from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
 from etcdmaint.etcd.types import KeyValue, format_id
 from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
 
@@ -53,8 +54,8 @@ class Participant:
     """A request for compaction, and its connection; `user` is etcd's, "" for none.
 
     `owner` names the object that asks. Only participants with the same owner and cluster ID share a compactor,
-    whose interval is the shortest of theirs. A round is left out if `has_room` or `is_wanted`
-    returns False.
+    whose interval is the shortest of theirs. A round is left out if `has_room`, or the `is_wanted` of
+    any of them, returns False.
     """
 
     cluster: ClusterClient
@@ -104,13 +105,23 @@ class Compactor:
 
     async def _hold_rounds(self) -> None:
         while True:
+            if not self.state.revision:
+                await self._note_state()
             self._changed.clear()
             if not await wait_for_event(self._clock, self.progress.interval, self._changed):
                 async with self._in_round:
                     await self._hold_round()
 
+    async def _note_state(self) -> None:
+        """Read the key and the revision, so that the next round can compact. Otherwise it only reads them."""
+        with contextlib.suppress(EtcdError):
+            _, (kv, head) = await ask_any(self.in_use.cluster, read_key)
+            self.state = State(kv.version if kv else 0, head)
+
     async def _hold_round(self) -> None:
-        if self.in_use.is_wanted and not await self.in_use.is_wanted():
+        if not all(
+            await asyncio.gather(*(p.is_wanted() for p in self.participants if p.is_wanted))
+        ):
             return
         try:
             if self.in_use.has_room and not await self.in_use.has_room():

@@ -45,6 +45,7 @@ class Progress:
     error: EtcdmaintError | None = None
     """Why the last round failed."""
     _expected_from: float = field(init=False)
+    _swapped: bool = field(init=False, default=False)
 
     def __post_init__(self) -> None:
         self._expected_from = self.clock.monotonic()
@@ -58,6 +59,11 @@ class Progress:
     def stalled(self) -> bool:
         """Whether nothing was compacted for more than two intervals."""
         return self.clock.monotonic() - self._expected_from > longest_gap(self.interval)
+
+    @property
+    def wins_in_vain(self) -> bool:
+        """Whether it has stalled although it won its last round. The others then take the key for a success."""
+        return self.stalled and self._swapped
 
     def change_interval(self, interval: float) -> None:
         """Expect the next compaction by the new interval."""
@@ -82,7 +88,7 @@ class Progress:
 
     def round_over(self, held: Round) -> None:
         """Take in how a round of this compactor ended."""
-        self.error, self.nospace = held.error, held.nospace
+        self.error, self.nospace, self._swapped = held.error, held.nospace, held.swapped
         lost = held.result is Result.LOST
         if held.swapped:
             self.key_version = held.state.version

@@ -76,20 +76,32 @@ async def compacting(
 # Rounds
 
 
-async def test_each_interval_has_one_round_and_the_first_only_looks() -> None:
+async def test_each_interval_has_one_round_and_the_first_compacts_to_the_revision_of_the_start() -> (
+    None
+):
     """C4, C5, C6: each compacts to the revision of the round before."""
     store = WatchedStore(revision=10)
     async with compacting(store) as (world, compactor):
         await world.clock.advance(INTERVAL - 1)
-        assert (world.rounds, compactor.state) == ([], State())
+        assert (world.rounds, compactor.state) == ([], State(0, 10))
         await world.clock.advance(1)
-        assert (world.rounds, compactor.progress.revision) == (["bootstrap"], 0)
+        assert (world.rounds, compactor.progress.revision) == (["won"], 10)
         for _ in range(3):
             store.write(5)
             await world.clock.advance(INTERVAL)
-        assert world.rounds == ["bootstrap", "won", "won", "won"]
-        assert [revision for revision, _ in store.compactions] == [11, 17, 23]
+        assert world.rounds == ["won", "won", "won", "won"]
+        assert [revision for revision, _ in store.compactions] == [10, 11, 17, 23]
         assert compactor.progress.revision == 23
+
+
+async def test_if_the_key_cannot_be_read_at_the_start_the_first_round_compacts_nothing() -> None:
+    """C5."""
+    store = WatchedStore(revision=10)
+    store.refuse = lambda rpc: NoLeader("away") if rpc == "range" else None
+    async with compacting(store) as (world, _):
+        store.refuse = lambda _: None
+        await world.clock.advance(INTERVAL)
+        assert (world.rounds, store.compactions) == (["bootstrap"], [])
 
 
 @pytest.mark.parametrize("turns", [0, 1, 2, 3, 5, 8, 13])
@@ -133,7 +145,7 @@ async def test_a_round_that_fails_is_one_of_many(caplog: pytest.LogCaptureFixtur
         assert len(caplog.records) == 2
         store.refuse = lambda _: None
         await world.clock.advance(INTERVAL)
-        assert world.rounds == ["bootstrap", "won", "error", "error", "won"]
+        assert world.rounds == ["won", "won", "error", "error", "won"]
         assert compactor.progress.error is None
 
 
@@ -157,7 +169,7 @@ async def test_a_round_that_could_not_be_sent_is_held_with_the_next_member() -> 
     dead.refuse = lambda _: MemberUnreachable("down")
     async with compacting(dead, store) as (world, _):
         await world.clock.advance(2 * INTERVAL)
-        assert world.rounds == ["bootstrap", "won"]
+        assert world.rounds == ["won", "won"]
 
 
 async def test_after_a_failure_another_member_is_asked() -> None:
@@ -167,7 +179,7 @@ async def test_after_a_failure_another_member_is_asked() -> None:
         await world.clock.advance(INTERVAL / 2)
         hanging.refuse = lambda _: RPCTimeout("hangs")
         await world.clock.advance(3 * INTERVAL)
-        assert world.rounds == ["error", "bootstrap", "won"]
+        assert world.rounds == ["error", "won", "won"]
 
 
 async def test_a_compaction_that_could_not_be_sent_is_not_a_second_election() -> None:
@@ -175,24 +187,24 @@ async def test_a_compaction_that_could_not_be_sent_is_not_a_second_election() ->
     broken, other = WatchedStore(revision=10), WatchedStore(revision=10)
     broken.refuse = lambda rpc: MemberUnreachable("gone") if rpc == "compact" else None
     async with compacting(broken, other) as (world, compactor):
-        await world.clock.advance(2 * INTERVAL)
-        assert (world.rounds, other.txns) == (["bootstrap", "error"], [])
-        assert compactor.state == State(2, broken.revision)
+        await world.clock.advance(INTERVAL)
+        assert (world.rounds, other.txns) == (["error"], [])
+        assert compactor.state == State(1, broken.revision)
 
 
 async def test_a_younger_store_begins_anew_and_has_the_time_for_it() -> None:
-    """C15, C19: one round to see that it was restored, one to look, one to compact; that is no stall."""
+    """C15, C19: one round sees that it was restored, and the next compacts; that is no stall."""
     store = WatchedStore(revision=1000)
     async with compacting(store) as (world, compactor):
         await world.clock.advance(3 * INTERVAL)
         assert compactor.progress.revision > 1000
         store.revision, store.kv, store.compacted = 500, None, 0
         await world.clock.advance(INTERVAL)
-        assert (compactor.state, compactor.progress.revision) == (State(), 0)
+        assert (compactor.state, compactor.progress.revision) == (State(0, 500), 0)
         for _ in range(20):
             await world.clock.advance(INTERVAL / 10)
             assert not compactor.progress.stalled
-        assert world.rounds[-2:] == ["bootstrap", "won"]
+        assert world.rounds[-2:] == ["won", "won"]
         assert 500 < compactor.progress.revision < 510
 
 
@@ -207,7 +219,7 @@ async def test_one_owner_has_one_compactor_for_a_cluster_by_whatever_name_it_is_
         third = world.join(other, cluster_id=0xBEEF)
         assert world.of(first) is world.of(second) is not world.of(third)
         await world.clock.advance(INTERVAL)
-        assert world.rounds == ["bootstrap", "bootstrap"]
+        assert world.rounds == ["won", "won"]
 
 
 async def test_two_owners_with_one_cluster_id_keep_their_own_connection_and_interval() -> None:
@@ -231,14 +243,14 @@ async def test_the_shortest_interval_holds_and_then_the_next_shortest() -> None:
         fast, middle = world.join(store, interval=60), world.join(store, interval=300)
         assert compactor.progress.interval == 60
         await world.clock.advance(60)
-        assert world.rounds == ["bootstrap", "won"]
+        assert world.rounds == ["won", "won"]
         world.compactors.leave(fast)
         assert compactor.progress.interval == 300
         middle.interval = 900
         world.compactors.join(middle)
         assert compactor.progress.interval == 600
         await world.clock.advance(600)
-        assert world.rounds == ["bootstrap", "won", "won"]
+        assert world.rounds == ["won", "won", "won"]
         assert world.of(slow) is world.of(middle) is compactor
 
 
@@ -290,10 +302,10 @@ async def test_a_fault_with_one_cluster_stays_with_it() -> None:
         world.join(bad, cluster_id=1)
         world.join(good, cluster_id=2)
         await world.clock.advance(2 * INTERVAL)
-        assert world.rounds == ["bootstrap", "won"]
+        assert world.rounds == ["won", "won"]
         bad.refuse = lambda _: None
         await world.clock.advance(2 * INTERVAL)
-        assert world.rounds.count("bootstrap") == 2
+        assert bad.compactions
 
 
 # The watch

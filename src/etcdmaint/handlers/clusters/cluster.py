@@ -5,11 +5,9 @@ Nothing is ever written to the object: neither a status nor a finalizer. Events 
 
 from __future__ import annotations
 
-from etcdmaint.api.fields import parse_compaction_interval
-from etcdmaint.api.names import COMPACTION_INTERVAL_ANNOTATION
-from etcdmaint.api.objects import part_of
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.errors import InvalidInput
+from etcdmaint.handlers.clusters._compaction_interval import interval_of
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObjectController
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 
@@ -42,11 +40,8 @@ class ClusterController(ClusterObjectController):
 
     def _interval(self, it: ClusterObject) -> float:
         """Seconds between two compactions, 0 for none; what cannot be read is told once."""
-        text = part_of(it.obj, "metadata", "annotations").get(COMPACTION_INTERVAL_ANNOTATION, "0")
         try:
-            interval = parse_compaction_interval(
-                text, f"metadata.annotations[{COMPACTION_INTERVAL_ANNOTATION}]"
-            )
+            interval = interval_of(self.resource, it.obj)
         except InvalidInput as error:
             if it.fault != str(error):
                 it.fault = str(error)

@@ -21,7 +21,6 @@ from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
-from etcdmaint.observability.observers import forget_rounds
 
 _AT_ONCE = 32
 
@@ -62,9 +61,15 @@ class ClusterObjectController(Controller[ClusterObject]):
         )
         etcd = EtcdMonitor(self._deps, ref, self._intervals)
         reason = str((told or {}).get("reason"))
-        is_wanted = partial(self._is_wanted, ref.uid)
+        is_wanted = partial(self._may_compact, ref.uid)
         compaction = CompactionRequest(self._deps, self._compactors, ref, etcd, reason, is_wanted)
         return ClusterObject(ref, obj, etcd=etcd, compaction=compaction)
+
+    async def _may_compact(self, uid: str) -> bool:
+        if not await self._is_wanted(uid):
+            return False
+        it = self._tracked[uid]
+        return it.compaction.is_current(it.obj)
 
     async def measure(self, it: ClusterObject) -> Measurement:
         """Measure the cluster of one object; at most 32 of a namespace are measured at the same time."""
@@ -73,8 +78,7 @@ class ClusterObjectController(Controller[ClusterObject]):
 
     async def release(self, it: ClusterObject) -> None:
         """Take part in the cluster's compaction no more, and close the connection."""
-        it.compaction.stop()
-        forget_rounds(*it.ref.key)
+        it.compaction.release()
         await it.etcd.close()
 
     def show_metrics(self) -> None:

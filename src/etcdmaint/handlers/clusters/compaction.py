@@ -18,12 +18,14 @@ from etcdmaint.compaction.progress import Progress, longest_gap
 from etcdmaint.errors import EtcdmaintError, PermissionDenied, SpaceExceeded
 from etcdmaint.etcd.cluster import ask_any
 from etcdmaint.etcd.types import format_id
+from etcdmaint.handlers.clusters._compaction_interval import wanted_interval
 from etcdmaint.handlers.clusters.etcd_monitor import EtcdMonitor
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
+from etcdmaint.observability.observers import forget_rounds
 from etcdmaint.quantities import format_duration
 
 STALLED: Final = "CompactionStalled"
@@ -34,7 +36,7 @@ class CompactionRequest:
     """What one object asks for, and the compactor that works because of it.
 
     `told`: the reason of the object's condition Compacting, as an earlier process left it.
-    `is_wanted`: as in `Participant`.
+    `is_wanted`: as in `Participant`. `posts_events` is for the replica that leads.
     """
 
     def __init__(
@@ -45,6 +47,8 @@ class CompactionRequest:
         etcd: EtcdMonitor,
         told: str,
         is_wanted: Callable[[], Awaitable[bool]] | None = None,
+        *,
+        posts_events: bool = True,
     ) -> None:
         self.compactor: Compactor | None = None
         self._deps = deps
@@ -52,6 +56,7 @@ class CompactionRequest:
         self._ref = ref
         self._etcd = etcd
         self._is_wanted = is_wanted
+        self._posts_events = posts_events
         self._participant: Participant | None = None
         self._asked_at: float | None = None
         self._told = told if told in (STALLED, TOO_SHORT) else ""
@@ -83,8 +88,20 @@ class CompactionRequest:
             condition = _too_short(interval)
         else:
             condition = self._compact(interval)
-        self._tell(condition)
+        if self._posts_events:
+            self._tell(condition)
         return condition
+
+    def is_current(self, obj: Json) -> bool:
+        """Whether the object still asks for the interval that is in use. `reconcile` can lag behind an edit."""
+        joined = self._participant
+        return joined is not None and joined.interval == wanted_interval(self._ref.resource, obj)
+
+    def release(self) -> None:
+        """Stop, and remove the object's count of rounds unless this process still holds rounds for it."""
+        self.stop()
+        if not any(each.owner == self._ref.key for each in self._compactors):
+            forget_rounds(*self._ref.key)
 
     def stop(self) -> None:
         """The object asks no more, or is gone."""
@@ -171,7 +188,9 @@ def condition_of(progress: Progress, user: str) -> Condition:
         return Condition(True, "Compacting", f"{takes_part} No compactor has written the key yet.")
     if progress.won_last:
         return Condition(True, "WonLast", f"{takes_part} It won the last interval.")
-    return Condition(True, "OtherWonLast", f"{takes_part} Another compactor won the last interval.")
+    return Condition(
+        True, "OtherWonLast", f"{takes_part} Another compactor or replica won the last interval."
+    )
 
 
 def _stalled(interval: float, error: EtcdmaintError | None, user: str) -> Condition:

@@ -15,7 +15,6 @@ from etcdmaint.api.connection import (
     ETCD_CONNECTIONS,
     CompactionStatus,
     ConnectionCondition,
-    EtcdConnection,
     EtcdConnectionStatus,
     ForecastStatus,
     SizeSample,
@@ -27,6 +26,7 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.forecast import forecast_file, forecast_in_use, with_sample
 from etcdmaint.errors import EtcdError, InvalidInput
 from etcdmaint.etcd.access import Tls
+from etcdmaint.handlers.clusters._compaction_interval import interval_of
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObjectController
 from etcdmaint.handlers.clusters.compaction import TOO_SHORT
 from etcdmaint.handlers.clusters.floods import FloodController
@@ -78,8 +78,7 @@ class ConnectionController(ClusterObjectController):
         return self._intervals.interval if found.answered else self._intervals.retry
 
     async def _compact(self, it: ClusterObject, found: Measurement) -> None:
-        compaction = EtcdConnection.parse(it.obj).spec.compaction
-        interval = compaction.interval if compaction else 0.0
+        interval = interval_of(self.resource, it.obj)
         found.compacting = await it.compaction.reconcile(it.obj, interval)
         if it.compaction.compactor is not None:
             progress = it.compaction.compactor.progress
