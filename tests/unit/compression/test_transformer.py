@@ -6,8 +6,7 @@ import logging
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager
+from concurrent.futures import ThreadPoolExecutor
 from typing import NoReturn
 
 import pytest
@@ -399,42 +398,38 @@ def test_what_inflates_nothing_needs_no_turn() -> None:
             subject.from_storage(frame.encode(text(4000))[:-1], KEY, timeout=0)
 
 
-def test_never_more_than_the_cap_inflate_at_once() -> None:
-    """R77, R81, R84: counted inside, by many threads, also when streams are bad."""
-    limiter = InflationLimiter(4)
-    inside = most = 0
-    guard = threading.Lock()
+@pytest.mark.parametrize("with_metrics", [False, True])
+@pytest.mark.parametrize("timeout", [None, 60])
+def test_never_more_than_the_cap_inflate_at_once(with_metrics, timeout, monkeypatch) -> None:
+    """R77, R81, R84: one more has to wait, and a bad stream gives its slot back too."""
+    metrics = Recorded() if with_metrics else None
+    reader = Transformer(SELECTED, Identity(), metrics=metrics, limiter=InflationLimiter(4))
+    good, bad = frame.encode(text(2000)), sealed(b"\x90\x4e\xff")
+    together, inflate = threading.Barrier(5, timeout=60), frame._inflate
 
-    @contextmanager
-    def counted() -> Iterator[None]:
-        nonlocal inside, most
-        with limiter:
-            with guard:
-                inside += 1
-                most = max(most, inside)
+    def held(*arguments):
+        if threading.current_thread().name.startswith("reader"):
+            together.wait()  # until all four are inside
+            together.wait()  # until the fifth has tried
+        return inflate(*arguments)
+
+    monkeypatch.setattr(frame, "_inflate", held)
+    with ThreadPoolExecutor(4, "reader") as pool:
+        for value in bad, good, good:
+            reads = [
+                pool.submit(reader.from_storage, value, KEY, timeout=timeout) for _ in range(4)
+            ]
+            together.wait()
             try:
-                yield
+                with pytest.raises(TimeoutError):
+                    reader.from_storage(good, KEY, timeout=0)
             finally:
-                with guard:
-                    inside -= 1
-
-    good, bad = frame.encode(text(200_000)), sealed(b"\x90\x4e\xff")
-
-    def work() -> None:
-        for _ in range(15):
-            assert frame.decode(good, counted()) == text(200_000)
-            with pytest.raises(frame.MalformedFrame):
-                frame.decode(bad, counted())
-
-    threads = [threading.Thread(target=work) for _ in range(24)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert 1 <= most <= 4
-    assert inside == 0
-    for _ in range(4):
-        limiter.within(0).__enter__()
+                together.wait()
+            for read in reads:
+                if value is bad:
+                    assert isinstance(read.exception(), frame.MalformedFrame)
+                else:
+                    assert read.result() == (text(2000), False)
 
 
 POLICY = Policy.load(

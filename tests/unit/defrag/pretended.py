@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.defrag.lock import LOCK_KEY, LockValue
-from etcdmaint.defrag.record import Outcome, RunGone, RunState
+from etcdmaint.defrag.record import Outcome, Role, RunGone, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import MemberTurn, RunDependencies, RunRequest
 from etcdmaint.defrag.sweep import Sweep
@@ -288,6 +288,9 @@ class World:
         assert not process.state.phase.terminal, f"sent when all was over\n{told}"
         row = next(row for row in process.state.rows if row.member_id == member.id)
         assert row.in_flight, f"sent before the intent was written\n{told}"
+        # An election after the last look cannot be known, and a leader may be defragmented on purpose.
+        leads = member.id == self.leader == process.seen_leader
+        assert not leads or row.role is Role.LEADER, f"the leader was taken for a follower\n{told}"
         member.asked += 1
         member.sender = process
         member.by_lock = lock is not None and lock.epoch == process.epoch
@@ -340,6 +343,8 @@ class Process:
     vanished: bool = False
     """Its object is not there any more."""
     still_until: float = 0.0
+    seen_leader: int = 0
+    """Who led when it last began to ask all members."""
     liveness: Probes = field(default_factory=lambda: Probes(found=()))
     on_turn: Callable[[MemberTurn], None] | None = None
     on_record: Callable[[RunState], None] | None = None
@@ -495,6 +500,7 @@ class PretendedCluster:
 
     async def statuses(self, timeout: float) -> dict[int, MemberStatus | Exception]:
         found: dict[int, MemberStatus | Exception] = {}
+        self._process.seen_leader = self._world.leader
         for member_id in self._world.members:
             try:
                 found[member_id] = await self.client(member_id).status(timeout=timeout)
