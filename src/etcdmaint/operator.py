@@ -52,6 +52,7 @@ from etcdmaint.kube.auth.access import ApiAccess, load_access
 from etcdmaint.kube.client import KubeApi
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.leases import Elector, LeaseTiming, own_identity
+from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.kube.targets.clusters import Clusters
 from etcdmaint.kube.targets.probes import CONTROL_PLANE_NAMESPACE
 from etcdmaint.observability import metrics
@@ -216,6 +217,7 @@ class Operator:
     def _build(self, address_map: AddressMap, lease_timing: LeaseTiming) -> None:
         options, api, clock = self._options, self._api, self._clock
         self._events = EventSink(api, clock, instance=self._identity)
+        resolver = ClusterResolver(api, clock)
         self._deps = Dependencies(
             api=api,
             clusters=Clusters(api, address_map, _control_plane_namespaces(options)),
@@ -228,7 +230,9 @@ class Operator:
                 take_over=options.take_over,
                 accept_older_crd=options.accept_older_crd,
                 other_controller_wait=options.other_controller_wait,
+                resolver=resolver,
             ),
+            resolver=resolver,
             clock=clock,
             observer=count_rpc,
             instrumentation=Defragmentations(),

@@ -140,6 +140,7 @@ class EtcdDefragStatus(ResourceStatus):
 
     phase: Word[Phase] | None = None
     dry_run: bool | None = None
+    cluster_kind: Word[ClusterKind] | None = None
     started_at: Time | None = None
     completed_at: Time | None = None
     defragmented: Count | None = None

@@ -17,7 +17,7 @@ from functools import partial
 
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import asks_for_dry_run
-from etcdmaint.api.objects import ClusterKey, cluster_of, part_of
+from etcdmaint.api.objects import ClusterKey, part_of
 from etcdmaint.api.vocabulary import Phase, Severity
 from etcdmaint.defrag.record import RunGone
 from etcdmaint.defrag.rule import Rule
@@ -37,7 +37,7 @@ from etcdmaint.handlers.runtime.environment import DefragEnvironment, write_reco
 from etcdmaint.handlers.runtime.other_controller import OTHER_CONTROLLER, status_writer
 from etcdmaint.handlers.runtime.shared_object import SharedObject
 from etcdmaint.handlers.runtime.status import member_at_stake, phase_of, read_state, rows_lack_ids
-from etcdmaint.kube.client import Json, NotFound
+from etcdmaint.kube.client import Json, NotFound, Unavailable
 from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
@@ -95,7 +95,7 @@ class DefragController(Controller[SharedObject]):
         """Remember a success: it ends the alert for a failed run that is kept for longer."""
         it = self._tracked.get(uid)
         if it is not None and not asks_for_dry_run(it.obj):
-            status, cluster = EtcdDefragStatus.of(it.obj), cluster_of(it.obj)
+            status, cluster = EtcdDefragStatus.of(it.obj), self._deps.resolver.key(it.obj)
             if status.phase is Phase.COMPLETE and (ended := self._ended(it.obj, status)):
                 self._successes[cluster] = max(ended, self._successes.get(cluster, ended))
         super().on_delete(uid)
@@ -159,6 +159,8 @@ class DefragController(Controller[SharedObject]):
         """Whether the run is left to another controller, for now or for good. No status is written then."""
         deps, deferral = self._deps, None
         if _is_unfinished(it):
+            with contextlib.suppress(Unavailable):  # the run asks again before it begins
+                await deps.resolver.resolve(it.obj)
             deferral = await deps.authority.defer_run(it.obj, it.other_writer)
         if it.defer(deferral, deps.events):
             deps.instrumentation.deferred(OTHER_CONTROLLER)
@@ -174,7 +176,8 @@ class DefragController(Controller[SharedObject]):
         about = {"object": str(it.ref)}
         try:
             defrag = EtcdDefrag.parse(it.obj)
-            environment = DefragEnvironment(self._deps, it.ref, defrag)
+            cluster = self._deps.resolver.reference(it.obj)
+            environment = DefragEnvironment(self._deps, it.ref, defrag, cluster)
             ids = await self._member_ids(it, environment) if rows_lack_ids(it.obj) else {}
             sweep = self._sweep(it, defrag, environment, run.stop)
             state = (await sweep.run(read_state(it.obj, ids))).state
@@ -191,7 +194,7 @@ class DefragController(Controller[SharedObject]):
     def _sweep(
         self, it: Tracked, defrag: EtcdDefrag, environment: DefragEnvironment, stop: asyncio.Event
     ) -> Sweep:
-        own, spec = self._deps, defrag.spec
+        own, spec, cluster = self._deps, defrag.spec, environment.cluster_ref
         request = RunRequest(
             name=str(it.ref),
             uid=it.ref.uid,
@@ -201,7 +204,7 @@ class DefragController(Controller[SharedObject]):
             dry_run=defrag.dry_run,
             allow_unsafe_version=defrag.allow_unsafe_version,
             created=defrag.created.isoformat(),
-            cluster_ref=f"{it.ref.namespace}/{spec.cluster_ref.kind}/{spec.cluster_ref.name}",
+            cluster_ref=f"{it.ref.namespace}/{cluster.kind}/{cluster.name}",
             age=own.api.age(it.obj),
             unattended=True,
             waits_for_room=bool(controller_of(it.obj)),
@@ -215,7 +218,7 @@ class DefragController(Controller[SharedObject]):
             stop=stop,
             timing=own.timing,
             instrumentation=own.instrumentation,
-            holds_burst=partial(self.holds_burst, cluster_of(it.obj)),
+            holds_burst=partial(self.holds_burst, (it.ref.namespace, cluster.name, cluster.kind)),
         )
         return Sweep(deps, queue=own.queue, observer=own.observer)
 
@@ -255,7 +258,7 @@ class DefragController(Controller[SharedObject]):
         newest: dict[tuple[Phase, ClusterKey], datetime] = {}
         longest: dict[ClusterKey, timedelta] = {}
         for it in self:
-            status, cluster = EtcdDefragStatus.of(it.obj), cluster_of(it.obj)
+            status, cluster = EtcdDefragStatus.of(it.obj), self._deps.resolver.key(it.obj)
             phase = status.phase or Phase.NEW
             phases[phase] += 1
             orphans += self.listed and it.task is None and not (phase.terminal or it.deleting)

@@ -17,7 +17,7 @@ from typing import Any, Final
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.objects import ClusterKey, cluster_of, part_of
+from etcdmaint.api.objects import ClusterKey, part_of
 from etcdmaint.api.policy import (
     DEFRAG_POLICIES,
     EtcdDefragPolicy,
@@ -78,6 +78,8 @@ class PolicyState(SharedObject):
     """The UIDs of runs whose deletion was asked for."""
     abandoned: set[str] = field(default_factory=set)
     """The UIDs of the runs in its namespace that another controller has given up. They hold up no other."""
+    cluster: ClusterKey | None = None
+    """The one that its samples and decisions are about."""
 
 
 class PolicyController(Controller[PolicyState]):
@@ -88,6 +90,7 @@ class PolicyController(Controller[PolicyState]):
     def __init__(self, deps: Dependencies, defrags: Controller[Any]) -> None:
         super().__init__(deps)
         self._defrags = defrags
+        self._cluster_of = deps.resolver.key
         self._runs = RunIndex()
         self._clusters: dict[str, Controller[Any]] = {}
         self._cluster_ids: dict[ClusterKey, int] = {}
@@ -106,7 +109,7 @@ class PolicyController(Controller[PolicyState]):
     def _on_cluster(self, cluster: Tracked, exists: bool) -> None:
         spec = generation_of(cluster.obj)
         for it in self:
-            if cluster_of(it.obj) == cluster.ref.key:
+            if self._cluster_of(it.obj) == cluster.ref.key:
                 if it.cluster_generation != spec:
                     it.cluster_generation, it.samples = spec, ()  # perhaps of another etcd
                 it.changed.set()
@@ -131,7 +134,7 @@ class PolicyController(Controller[PolicyState]):
 
     def watches(self, cluster: ObjectRef) -> bool:
         """Whether a policy acts on the state of this cluster, so that it is to be measured (P20)."""
-        return any(_when(it) is not None and cluster_of(it.obj) == cluster.key for it in self)
+        return any(_when(it) is not None and self._cluster_of(it.obj) == cluster.key for it in self)
 
     def on_measured(self, cluster: ObjectRef, found: Measurement, *, compacted: bool) -> None:
         """A cluster was measured: the policies that name it judge their conditions anew."""
@@ -146,7 +149,7 @@ class PolicyController(Controller[PolicyState]):
         )
         for it in self:
             when = _when(it)
-            if when is not None and cluster_of(it.obj) == cluster.key:
+            if when is not None and self._cluster_of(it.obj) == cluster.key:
                 it.samples = (*it.samples, sample)[-2:]
                 it.hint = "" if compacted or when.get("noSpace") is False else _UNCOMPACTED
                 it.changed.set()
@@ -157,7 +160,7 @@ class PolicyController(Controller[PolicyState]):
         self._left.pop(run.ref.uid, None)
         # A deleted one without our finalizer is not carried on, whoever else holds the object.
         if exists and (has_finalizer(run.obj) or not run.deleting):
-            self._runs.put(run.obj)
+            self._runs.put(run.obj, self._cluster_of(run.obj))
             if isinstance(run, SharedObject) and run.deferral:
                 self._runs.fresh.discard(run.ref.uid)  # it has no status, and takes no place
                 if run.deferral.seconds is None and run.ref.uid in self._runs.unfinished:
@@ -183,8 +186,11 @@ class PolicyController(Controller[PolicyState]):
         waits, it.waits = it.waits, None
         if it.deleting:
             return None
+        cluster = await self._deps.resolver.resolve(it.obj, max_age=self._deps.list_interval)
+        if it.cluster != cluster:
+            it.cluster, it.samples = cluster, ()
         # Before the clusters are known, a policy for a missing one would look ready.
-        clusters = self._clusters.get(cluster_of(it.obj)[-1])
+        clusters = self._clusters.get(cluster[-1])
         if not self._defrags.listed or (clusters is not None and clusters.starting):
             return _FIRST_LIST
         # A list does not say who has written the status.
@@ -231,7 +237,7 @@ class PolicyController(Controller[PolicyState]):
             decision = decide(self._situation(it, policy, refusal, attempt))
             if decision.run is not None:
                 # At once: the same measurement has other policies decide on the same cluster.
-                self._claims[it.ref.uid] = cluster_of(it.obj)
+                self._claims[it.ref.uid] = self._cluster_of(it.obj)
             it.waits = decision.waits and min(it.waits or decision.waits, decision.waits)
             gone = [
                 run for run in self._runs.own.get(it.ref.uid, {}) if not self._defrags.knows(run)
@@ -247,6 +253,11 @@ class PolicyController(Controller[PolicyState]):
                 # Last: a webhook that is down must not keep the next run from being made.
                 for run in decision.expired:
                     await self._delete(it, run.obj)
+                for run in decision.withdrawn:
+                    if await self._delete(it, run.obj):
+                        why = "is suspended" if policy.suspended else "makes only dry runs"
+                        told = f"Deleted EtcdDefrag {run.name} before it began: the policy {why}."
+                        self._deps.events.post(it.ref, Severity.NORMAL, "WithdrewRun", told)
                 return decision.pause
             refusal = await self._refusal(it)
             if generation_of(it.obj) != it.generation:
@@ -261,7 +272,7 @@ class PolicyController(Controller[PolicyState]):
         refusal: Condition | None,
         attempt: Attempt | None,
     ) -> Situation:
-        now, key = self._deps.api.server_now(), cluster_of(it.obj)
+        now, key = self._deps.api.server_now(), self._cluster_of(it.obj)
         cluster_id = self._cluster_ids.get(key)
         coming = [
             other.ref.namespace
@@ -348,32 +359,39 @@ class PolicyController(Controller[PolicyState]):
 
     async def _make(self, it: PolicyState, policy: EtcdDefragPolicy, run: NewRun) -> Attempt:
         """Make the run. Raises KubeError, and is to be repeated then."""
-        self._claims[it.ref.uid] = cluster_of(it.obj)
+        self._claims[it.ref.uid] = self._cluster_of(it.obj)
         # The watch may have told it without fields that only the newer CRD has: `dryRun` above all.
         current = await read_exactly(self._deps.api, it.ref)
-        if _asked(EtcdDefragPolicy.parse(current)) != _asked(policy):
+        cluster = await self._deps.resolver.resolve(current)
+        if _asked(EtcdDefragPolicy.parse(current)) != _asked(policy) or cluster != it.cluster:
             self.on_update(current)
             raise Conflict(f"EtcdDefragPolicy {it.ref} has changed meanwhile")
+        resolved = {"cluster_ref": self._deps.resolver.reference(current)}
+        policy = policy.model_copy(update={"spec": policy.spec.model_copy(update=resolved)})
         it.unwritten = (it.generation, run, None)
         attempt = await make(self._deps, policy, current["spec"], run, self._defrags.on_update)
         it.unwritten = (it.generation, run, attempt)
         return attempt
 
-    async def _delete(self, it: PolicyState, run: Mapping[str, Any]) -> None:
+    async def _delete(self, it: PolicyState, run: Mapping[str, Any]) -> bool:
+        """Delete the run unless it has changed since it was seen; whether that was done now."""
         metadata = run["metadata"]
         if metadata["uid"] in it.deleted or metadata.get("deletionTimestamp"):
-            return
+            return False
         ref = ObjectRef(ETCD_DEFRAGS, metadata["namespace"], metadata["name"], metadata["uid"])
         self._deps.leadership.assert_held()
         try:
             await self._deps.api.delete(ref, resource_version=metadata["resourceVersion"])
         except (NotFound, Conflict):
-            return
+            return False
         except (Forbidden, Rejected) as error:
             # A webhook, perhaps. A run that is kept must not keep the next one from being made.
             about = {"object": str(ref), "error": str(error)}
-            log.warning("cannot delete a finished run", extra=about)
+            log.warning("cannot delete a run", extra=about)
+            it.deleted.add(ref.uid)
+            return False
         it.deleted.add(ref.uid)
+        return True
 
     async def _write(
         self,

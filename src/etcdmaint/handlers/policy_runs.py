@@ -41,14 +41,14 @@ class RunIndex:
     fresh: set[str] = field(default_factory=set)
     """Those that nobody has looked at yet: they may begin at any moment."""
 
-    def put(self, obj: Json) -> None:
-        """The EtcdDefrag exists, as it is."""
+    def put(self, obj: Json, cluster: ClusterKey | None = None) -> None:
+        """The EtcdDefrag exists, as it is. `cluster` is what its clusterRef means."""
         uid, status = obj["metadata"]["uid"], EtcdDefragStatus.of(obj)
         phase = status.phase or Phase.NEW
         if phase.terminal:
             self.unfinished.pop(uid, None)
         else:
-            self.unfinished[uid] = cluster_of(obj)
+            self.unfinished[uid] = cluster or cluster_of(obj)
         (self.fresh.discard if phase else self.fresh.add)(uid)
         if policy := controller_of(obj):
             ended = format_time(status.completed_at) if status.completed_at else ""

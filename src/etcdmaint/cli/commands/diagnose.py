@@ -208,14 +208,16 @@ async def _read_cures(connection: ConnectionOptions) -> tuple[bool | None, str]:
     from etcdmaint.api.connection import ETCD_CONNECTIONS
     from etcdmaint.api.policy import DEFRAG_POLICIES
     from etcdmaint.kube.client import KubeError
+    from etcdmaint.kube.targets._resolver import ClusterResolver
 
-    protected, target = None, {"kind": ETCD_CONNECTIONS.kind, "name": ref.name}
+    protected, target = None, (ref.namespace, ref.name, ETCD_CONNECTIONS.kind)
     with suppress(KubeError, TimeoutError):
         async with asyncio.timeout(connection.command_timeout), connection.kubernetes.api() as api:
             spec = (await api.get(ETCD_CONNECTIONS, ref.namespace, ref.name))["spec"]
             protected = bool(spec.get("quotaProtection", {}).get("earlyCompaction"))
+            resolver = ClusterResolver(api)
             for each in await api.list(DEFRAG_POLICIES, ref.namespace):
-                if target.items() <= each["spec"]["clusterRef"].items():
+                if await resolver.resolve(each) == target:
                     return protected, each["metadata"]["name"]
     return protected, ""
 

@@ -62,6 +62,8 @@ class Decision:
     told: Attempt | None = None
     """What is to be counted, and told as an event."""
     expired: Sequence[OwnRun] = ()
+    withdrawn: Sequence[OwnRun] = ()
+    """Real runs that have not begun, while the policy allows none. They are deleted too."""
     waits: datetime | None = None
     """Since when a run has waited for a place among those of this operator."""
     pause: float = LONGEST_PAUSE
@@ -286,6 +288,8 @@ def _decision(
     fault = not active.status and active.reason != SUSPENDED
     due = status.next_schedule_time
     seconds = LONGEST_PAUSE if due is None else (due - it.now).total_seconds()
+    stopped = it.refusal is None and (it.policy.suspended or it.policy.dry_run)
+    waiting = (run for run in it.runs if run.phase in (Phase.NEW, Phase.PENDING) and not run.dry)
     return Decision(
         status=status,
         conditions={
@@ -295,6 +299,7 @@ def _decision(
         },
         # Of a policy that another operator acts on, nothing is deleted.
         expired=expired_runs(it) if it.refusal is None else (),
+        withdrawn=tuple(waiting) if stopped else (),
         pause=min(LONGEST_PAUSE, seconds) if seconds > 0 else 5.0,
     )
 

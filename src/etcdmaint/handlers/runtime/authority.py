@@ -20,19 +20,16 @@ from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.names import OTHER_CONTROLLER_LEASE, Resource
 from etcdmaint.api.objects import part_of
 from etcdmaint.api.policy import DEFRAG_POLICIES, EtcdDefragPolicyStatus
-from etcdmaint.api.vocabulary import Phase, PolicyCondition
+from etcdmaint.api.vocabulary import ClusterKind, Phase, PolicyCondition
 from etcdmaint.clock import Clock
 from etcdmaint.defrag.scheduling.schedule import parse_schedule
 from etcdmaint.errors import ClusterNotReady, InvalidInput
 from etcdmaint.handlers.runtime._summary import has_status
-from etcdmaint.handlers.runtime.other_controller import (
-    OTHER_CONTROLLER,
-    is_for_etcd_cluster,
-    status_writer,
-)
+from etcdmaint.handlers.runtime.other_controller import OTHER_CONTROLLER, status_writer
 from etcdmaint.handlers.runtime.status import read_state
 from etcdmaint.kube.client import Json, KubeApi, NotFound, Unavailable, read_time
 from etcdmaint.kube.resources import LEASES
+from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.quantities import format_duration
 
 _KEEP = 15.0
@@ -93,6 +90,7 @@ class Authority:
         take_over: bool = False,
         accept_older_crd: bool = False,
         other_controller_wait: float = 60.0,
+        resolver: ClusterResolver | None = None,
     ) -> None:
         self._api = api
         self._clock = clock
@@ -100,6 +98,7 @@ class Authority:
         self._take_over = take_over
         self._accept_older_crd = accept_older_crd
         self._other_controller_wait = other_controller_wait
+        self._resolver = resolver or ClusterResolver()
         self._schemas: dict[str, _Schema] = {}
         # Many objects ask at the same moment.
         self._asking = asyncio.Lock()
@@ -144,7 +143,7 @@ class Authority:
 
     def yields(self, obj: Json, writer: str) -> Deferral | None:
         """Leave an object for an EtcdCluster to the field manager `writer`, if that has written its status."""
-        if self._take_over or not writer or not is_for_etcd_cluster(obj):
+        if not writer or not self._is_shared(obj):
             return None
         return Deferral(
             f'The field manager "{writer}" has written the status, so this operator leaves the object to it. '
@@ -178,9 +177,13 @@ class Authority:
         silence = self._api.server_now() - written if written else _LONGEST_SILENCE
         return silence >= _LONGEST_SILENCE or (silence > _SILENCE and not await self._other_lease())
 
+    def _is_shared(self, obj: Json) -> bool:
+        """Whether the object may be left to the other operator."""
+        return not self._take_over and self._resolver.key(obj)[-1] == ClusterKind.ETCD_CLUSTER
+
     async def _wait(self, obj: Json) -> Deferral | None:
         """Give the other operator time to write the first status. Its Lease alone proves no such controller."""
-        if self._take_over or has_status(obj) or not is_for_etcd_cluster(obj):
+        if has_status(obj) or not self._is_shared(obj):
             return None
         left = self._other_controller_wait - self._api.age(obj)
         if left <= 0 or not (lease := await self._other_lease()):

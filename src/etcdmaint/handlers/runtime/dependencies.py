@@ -16,6 +16,7 @@ from etcdmaint.kube.client import Conflict, Json, KubeApi, merge_patch, read_exa
 from etcdmaint.kube.events import EventSink
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.kube.targets.clusters import Clusters
 from etcdmaint.target import Target
 
@@ -42,6 +43,7 @@ class Dependencies:
     """Seconds between two lists of a kind, which correct what watching missed."""
     connections: ConnectionPool = field(default_factory=ConnectionPool)
     lease_timing: LeaseTiming = field(default_factory=LeaseTiming)
+    resolver: ClusterResolver = field(default_factory=ClusterResolver)
 
     async def dial(
         self, target: Target, *, timeout: float, keepalive: float = 10.0

@@ -9,12 +9,15 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass, replace
 
-from etcdmaint.api.defrag import EtcdDefrag
+from etcdmaint.api.defrag import ClusterRef, EtcdDefrag
+from etcdmaint.api.metadata import asks_for_dry_run, is_paused
+from etcdmaint.api.objects import cluster_of, part_of
+from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.api.vocabulary import ClusterKind, Severity
 from etcdmaint.defrag.record import Phase, RunGone, RunState
 from etcdmaint.defrag.run import MemberTurn
 from etcdmaint.defrag.turn_limit import Probes
-from etcdmaint.errors import ClusterNotReady, StopRequested
+from etcdmaint.errors import ClusterNotFound, ClusterNotReady, StopRequested
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Member
 from etcdmaint.handlers.runtime.dependencies import Dependencies
@@ -42,6 +45,12 @@ class DefragEnvironment:
     deps: Dependencies
     ref: ObjectRef
     defrag: EtcdDefrag
+    resolved: ClusterRef | None = None
+
+    @property
+    def cluster_ref(self) -> ClusterRef:
+        """What the object's clusterRef means for this run."""
+        return self.resolved or self.defrag.spec.cluster_ref
 
     async def look(self) -> Target:
         """The cluster as it is now.
@@ -56,8 +65,17 @@ class DefragEnvironment:
                 asked = EtcdDefrag.parse(obj)
                 if (asked.spec, asked.dry_run) != (self.defrag.spec, self.defrag.dry_run):
                     raise StopRequested("the EtcdDefrag has changed meanwhile")
+                if (await deps.resolver.resolve(obj))[-1] != self.cluster_ref.kind:
+                    raise StopRequested("clusterRef means another kind by now")
+                if not asked.dry_run:
+                    await _check_policy(deps, obj)
             await deps.authority.check(self.defrag, obj)
-            target = await deps.clusters.find(self.ref.namespace, self.defrag.spec.cluster_ref)
+            target = await deps.clusters.find(self.ref.namespace, self.cluster_ref)
+        except ClusterNotFound as error:
+            told = (
+                f"{error}. The spec is immutable: for another clusterRef, create a new EtcdDefrag"
+            )
+            raise ClusterNotFound(told) from None
         except Forbidden as error:
             if error.status == 401:  # who we are is not known for the moment
                 raise
@@ -67,12 +85,12 @@ class DefragEnvironment:
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
         """As the member's Pod has them; unknown where it is not to be found, or may not be read."""
-        kind = self.defrag.spec.cluster_ref.kind
+        kind = self.cluster_ref.kind
         return await member_probes(self.deps, self.ref.namespace, kind, target, cluster, member)
 
     async def record(self, state: RunState) -> None:
         """Write the status of the object."""
-        await write_record(self.deps, self.ref, state)
+        await write_record(self.deps, self.ref, state, self.cluster_ref.kind)
 
     def event(self, severity: Severity, reason: str, message: str) -> None:
         """An Event on the object, and a line in the log."""
@@ -122,7 +140,9 @@ async def member_probes(
         return Probes()
 
 
-async def write_record(deps: Dependencies, ref: ObjectRef, state: RunState) -> None:
+async def write_record(
+    deps: Dependencies, ref: ObjectRef, state: RunState, cluster_kind: ClusterKind | None = None
+) -> None:
     """Write the status of an EtcdDefrag by compare-and-swap, unless it says so already.
 
     Raises RunGone when the object is not there any more, is another one, or was ended by another client
@@ -134,7 +154,10 @@ async def write_record(deps: Dependencies, ref: ObjectRef, state: RunState) -> N
         if phase.terminal and state.phase is not phase:
             raise RunGone(f"EtcdDefrag {ref} is {phase} already")
         _require_ours(deps, obj)
-        return write_state(obj, state, deps.clock.now())
+        status = write_state(obj, state, deps.clock.now())
+        if cluster_kind and cluster_kind != cluster_of(obj)[-1]:
+            status["clusterKind"] = cluster_kind.value
+        return status
 
     obj = await _read(deps, ref)
     try:
@@ -145,6 +168,22 @@ async def write_record(deps: Dependencies, ref: ObjectRef, state: RunState) -> N
         about = {"object": str(ref), "error": str(error)}
         log.warning("may not write the status of a run, and tries again", extra=about)
         raise
+
+
+async def _check_policy(deps: Dependencies, run: Json) -> None:
+    """Raise ClusterNotReady if the run's policy allows no real run by now. The policy then deletes it."""
+    for owner in run["metadata"].get("ownerReferences") or ():
+        if not owner.get("controller") or owner.get("kind") != DEFRAG_POLICIES.kind:
+            continue
+        ref = ObjectRef(DEFRAG_POLICIES, run["metadata"]["namespace"], owner["name"], owner["uid"])
+        try:
+            policy = await read_exactly(deps.api, ref)
+        except NotFound:
+            return  # the garbage collector deletes the run, or orphans it
+        paused = is_paused(policy["metadata"].get("annotations"))
+        if paused or part_of(policy, "spec").get("suspend") or asks_for_dry_run(policy):
+            told = f"EtcdDefragPolicy {ref.name} is suspended, or makes only dry runs"
+            raise ClusterNotReady("Paused", told)
 
 
 async def _read(deps: Dependencies, ref: ObjectRef) -> Json:

@@ -96,8 +96,8 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     kind:
                       description: >-
-                        The kind of the cluster: an EtcdCluster, which the etcd operator manages, or an
-                        EtcdConnection, which says how to reach any other etcd.
+                        The kind of the cluster. Where Cozystack's kind EtcdCluster is not installed, the name
+                        means an EtcdConnection.
                       type: string
                       enum: [EtcdCluster, EtcdConnection]
                       default: EtcdCluster
@@ -231,6 +231,10 @@ spec:
                 dryRun:
                   description: True if this is a dry run, by its spec or its annotation.
                   type: boolean
+                clusterKind:
+                  description: The kind of the run's cluster, if it differs from spec.clusterRef.kind.
+                  type: string
+                  enum: [EtcdCluster, EtcdConnection]
                 phase:
                   description: >-
                     Pending (it waits; the condition Progressing says for what), Running, and at the end

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Sequence
 
 from etcdmaint.api.compression import COMPRESSIONS
@@ -13,6 +14,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.connect._values.decision import ObjectChange
 from etcdmaint.cli.connect._values.report import actions_of, defragments, title
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
+from etcdmaint.kube.targets._resolver import ClusterResolver
 
 
 async def active_objects(
@@ -34,8 +36,9 @@ async def active_objects(
         if same_id or endpoints.intersection(each["spec"]["endpoints"]):
             clusters.add((each["metadata"]["namespace"], each["metadata"]["name"], each["kind"]))
             found += [f"{title(each)}: {path} is on for this etcd" for path in actions_of(each)]
+    resolver = ClusterResolver(api)
     for each in await others(DEFRAG_POLICIES):
-        if cluster_of(each) in clusters and defragments(each):
+        if defragments(each) and await resolver.resolve(each, max_age=math.inf) in clusters:
             found.append(f"{title(each)}: it defragments this etcd, as spec.dryRun is not true")
     for each in await others(COMPRESSIONS):
         if cluster_of(each) in clusters:

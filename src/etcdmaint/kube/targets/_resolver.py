@@ -1,0 +1,73 @@
+"""Which object the clusterRef of an EtcdDefrag or an EtcdDefragPolicy means.
+
+The CRDs default its kind to EtcdCluster. Where the API server does not serve that kind, the name means the
+EtcdConnection in the same namespace. Only a successful discovery shows that.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Any, Final
+
+from etcdmaint.api.defrag import ClusterRef
+from etcdmaint.api.objects import ClusterKey, cluster_of, part_of
+from etcdmaint.api.vocabulary import ClusterKind, Phase
+from etcdmaint.clock import Clock, SystemClock
+from etcdmaint.kube.client import KubeApi, KubeError, Unavailable
+from etcdmaint.kube.resources import ETCD_CLUSTERS
+
+_SERVED_KEEPS: Final = 15.0
+"""Seconds. Less than a run waits for a cluster that is missing."""
+
+
+class ClusterResolver:
+    """Remembers the last discovery. Without an API, every clusterRef means what it says."""
+
+    def __init__(self, api: KubeApi | None = None, clock: Clock | None = None) -> None:
+        self._api = api
+        self._clock = clock or SystemClock()
+        self._served = True
+        self._read_at = -math.inf
+
+    def key(self, obj: Mapping[str, Any]) -> ClusterKey:
+        """Return the object's cluster by the last discovery. A run that has begun keeps its own."""
+        namespace, name, kind = cluster_of(obj)
+        if not _depends_on_discovery(obj):
+            kind = part_of(obj, "status").get("clusterKind") or kind
+        elif not self._served:
+            kind = ClusterKind.ETCD_CONNECTION.value
+        return namespace, name, kind
+
+    def reference(self, obj: Mapping[str, Any]) -> ClusterRef:
+        """Return the same as a clusterRef, for an object whose spec is valid."""
+        _, name, kind = self.key(obj)
+        return ClusterRef(name=name, kind=ClusterKind(kind))
+
+    async def resolve(self, obj: Mapping[str, Any], *, max_age: float = 0.0) -> ClusterKey:
+        """Return the object's cluster by a discovery of at most so many seconds ago. Raises Unavailable."""
+        now = self._clock.monotonic()
+        keeps = max(max_age, _SERVED_KEEPS if self._served else 0.0)
+        if self._api and _depends_on_discovery(obj) and now - self._read_at >= keeps:
+            self._served, self._read_at = await _serves_etcd_clusters(self._api, obj), now
+        return self.key(obj)
+
+
+def _depends_on_discovery(obj: Mapping[str, Any]) -> bool:
+    phase = part_of(obj, "status").get("phase") or Phase.PENDING
+    return phase == Phase.PENDING and cluster_of(obj)[-1] == ClusterKind.ETCD_CLUSTER
+
+
+async def _serves_etcd_clusters(api: KubeApi, obj: Mapping[str, Any]) -> bool:
+    try:
+        # The object's own kind is in this group, so an empty list is no answer.
+        if served := (await api.document(f"/apis/{ETCD_CLUSTERS.api_version}")).get("resources"):
+            return any(each["name"] == ETCD_CLUSTERS.plural for each in served)
+        why = "the discovery lists no resources"
+    except KubeError as error:
+        why = str(error)
+    try:
+        await api.get(ETCD_CLUSTERS, *cluster_of(obj)[:2])
+    except KubeError:
+        raise Unavailable(f"cannot tell whether the kind EtcdCluster is installed: {why}") from None
+    return True
