@@ -118,6 +118,22 @@ def test_labels_annotations_and_environment_reach_every_pod(tmp_path):
         assert proxy["valueFrom"]["secretKeyRef"].get("optional", False) is in_kube_system
 
 
+def test_an_annotation_that_names_a_container_reaches_only_the_pods_that_have_it(tmp_path):
+    def profile(container):
+        return {f"container.apparmor.security.beta.kubernetes.io/{container}": "runtime/default"}
+
+    common = {"example.com/operator": "operator"}
+    own = common | profile("operator") | {"kubectl.kubernetes.io/default-container": "operator"}
+    given = values(tmp_path, podAnnotations=own, jobs={"podAnnotations": profile("connect")})
+    found = pods(rendered(tmp_path, given))
+    assert {name: pod["metadata"]["annotations"] for name, pod in found.items()} == {
+        "etcdmaint": own,
+        "x-etcdmaint-connector": common | profile("connect"),
+        "x-etcdmaint-renew": common | profile("connect"),
+        "x-etcdmaint-uninstall": common,
+    }
+
+
 def test_the_network_policy_selects_every_pod_that_has_its_own_network(tmp_path):
     manifests = rendered(tmp_path, values(tmp_path, networkPolicy={"enabled": True}))
     (policy,) = of_kind(manifests, "NetworkPolicy")

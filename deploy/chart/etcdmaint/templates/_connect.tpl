@@ -29,7 +29,7 @@
 {{- $_ := set $security "capabilities" (dict "drop" (list "ALL")) -}}
 {{- $_ = set $security "seccompProfile" (dict "type" "RuntimeDefault") -}}
 {{- $security = mergeOverwrite $security ($profile.securityContext | default dict) ($connect.securityContext | default dict) -}}
-metadata: {{- include "etcdmaint.jobPodMetadata" (list . (printf "%s-%s" (include "etcdmaint.fullname" .) $task)) | nindent 2 }}
+metadata: {{- include "etcdmaint.jobPodMetadata" (list . "connect" (printf "%s-%s" (include "etcdmaint.fullname" .) $task)) | nindent 2 }}
 spec:
   restartPolicy: Never
   serviceAccountName: {{ include "etcdmaint.fullname" . }}-{{ $task }}

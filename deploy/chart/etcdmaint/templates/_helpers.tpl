@@ -50,14 +50,25 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- include "etcdmaint.merged" (prepend (rest .) (include "etcdmaint.labels" (first .) | fromYaml)) -}}
 {{- end -}}
 
-{{/* The metadata of a Job's Pod. Takes the chart's context, and a name that keeps the operator's selectors off the Pod. */}}
+{{/*
+The metadata of a Job's Pod. Takes the chart's context, the container's name, and a name that keeps the operator's
+selectors off the Pod.
+*/}}
 {{- define "etcdmaint.jobPodMetadata" -}}
 {{- $values := (first .).Values -}}
 {{- $jobs := $values.jobs | default dict -}}
 {{- $own := dict "app.kubernetes.io/name" (last .) "app.kubernetes.io/instance" (first .).Release.Name -}}
 labels: {{- include "etcdmaint.merged" (list $values.commonLabels $values.podLabels $jobs.podLabels $own) | nindent 2 }}
-{{- if or $values.podAnnotations $jobs.podAnnotations }}
-annotations: {{- include "etcdmaint.merged" (list $values.podAnnotations $jobs.podAnnotations) | nindent 2 }}
+{{- $annotations := include "etcdmaint.merged" (list $values.podAnnotations $jobs.podAnnotations) | fromYaml }}
+{{- /* The API server refuses an AppArmor profile for a container that the Pod lacks. */}}
+{{- range $key, $value := $annotations }}
+{{- $ofAnother := and (regexMatch "^container[.][^/]+[.]kubernetes[.]io/" $key) (ne (base $key) (index $ 1)) }}
+{{- if or $ofAnother (and (eq $key "kubectl.kubernetes.io/default-container") (eq $value "operator")) }}
+{{- $_ := unset $annotations $key }}
+{{- end }}
+{{- end }}
+{{- with $annotations }}
+annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
 

@@ -121,7 +121,7 @@ spec:
   backoffLimit: 2
   activeDeadlineSeconds: {{ add (include "etcdmaint.seconds" .Values.uninstallHook.wait) 300 }}
   template:
-    metadata: {{- include "etcdmaint.jobPodMetadata" (list . $name) | nindent 6 }}
+    metadata: {{- include "etcdmaint.jobPodMetadata" (list . "strip-finalizers" $name) | nindent 6 }}
     spec:
       restartPolicy: Never
       serviceAccountName: {{ $name }}
