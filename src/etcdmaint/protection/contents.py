@@ -72,12 +72,11 @@ class Contents:
         if changed and now >= self._rest_until:
             self._in_use, since = sizes.db_size_in_use, now
         await self.values(cluster, target, time_left, since)
-        return self._sampler.live.size.most
+        # The samples since then have not finished.
+        outdated = self._tried_at - self._sampler.taken_at > _RETRY_SECONDS
+        return 0 if outdated else self._sampler.live.size.most
 
     async def live_bytes_since(self, cluster: ClusterClient, target: Target, since: float) -> int:
-        """Return the most that live data may take in a full etcd, by a sample that is not from before `since`.
-
-        A rescue that has room even for that needs no exact count.
-        """
+        """Return the most that live data may take, by a sample that is not from before `since`."""
         await self.values(cluster, target, 0.0, since)
         return self._sampler.live.size.most if self._sampler.taken_at >= since else 0

@@ -237,7 +237,7 @@ class Protector:
                 self.condition = Condition(False, NotProtected.PAUSED, why)
                 return IDLE_PAUSE
             if self._is_full:
-                return await self._heal(cluster, status, self.sampler.believed(target), allowed)
+                return await self._heal(cluster, status, target, allowed)
             await self._prevent(cluster, status, target, allowed)
         except SpaceExceeded:
             return _ALERT_PAUSE
@@ -297,11 +297,14 @@ class Protector:
         if allowed.rescue:
             contents, time_left = self._prevention.contents, self._prevention.growth.time_left
             estimate = partial(contents.live_bytes, cluster, target, sizes, time_left)
-            obstacle = await self._obstacles.ahead(cluster, member, target, estimate) or obstacle
+            ahead = await self._obstacles.ahead(cluster, member, target, estimate)
+            obstacle = ahead if ahead and ahead.status is False else obstacle or ahead
         actions = {"Early compaction": allowed.retention, "The rescue": allowed.rescue}
         told = [f"{name} is {'on' if on else 'off'}." for name, on in actions.items()]
         if allowed.rescue and not target.volume_size:
             told.append("Room on the disk is not checked.")
+        if obstacle and obstacle.status is None:
+            return replace(obstacle, message=" ".join((*told, obstacle.message)))
         return obstacle or Condition(True, "Protected", " ".join(told))
 
     async def _compact(
@@ -336,10 +339,10 @@ class Protector:
             self._note(kind, now, action=action)
 
     async def _heal(
-        self, cluster: ClusterClient, status: MemberStatus, target: Target, allowed: Protection
+        self, cluster: ClusterClient, status: MemberStatus, stated: Target, allowed: Protection
     ) -> float:
         kind, member_id = IncidentType.NO_SPACE, status.header.member_id
-        member = cluster.client(member_id)
+        member, target = cluster.client(member_id), self.sampler.believed(stated)
         if self._full_since is None:
             self._full_since = _outage_start(self.incidents, self._now())
             self._full_at = self._clock.monotonic()
@@ -353,25 +356,20 @@ class Protector:
         )
         if allowed.rescue:
             self._dialler.remember(cluster, target, self.sampler.sizes)
-            estimate = partial(
-                self._prevention.contents.live_bytes_since, cluster, target, self._full_at
-            )
+            keyspace = Keyspace(target.kubernetes_prefix.encode())
+            estimate = partial(self._healer.estimate_live, member, keyspace)
             earlier = (
                 self._full_since - each.last_seen_at for each in self.incidents if each.type is kind
             )
             again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in earlier)
             brake = await self._offered_brake(cluster, target)
+            share = brake.limit if brake else HEADROOM_LIMIT
             find_obstacle = partial(
-                self._obstacles.now,
-                cluster,
-                member,
-                target,
-                estimate,
-                again=again,
-                share=brake.limit if brake else HEADROOM_LIMIT,
+                self._obstacles.now, cluster, member, target, estimate, again=again, share=share
             )
+            find_remaining = partial(self._obstacles.remaining, stated, share)
             outcome = await self._healer.heal(
-                member, self.sampler.sizes[member_id], find_obstacle, brake
+                member, self.sampler.sizes[member_id], find_obstacle, brake, find_remaining
             )
         if outcome is None:
             return _ALERT_PAUSE

@@ -11,14 +11,16 @@ import math
 import uuid
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
+from functools import partial
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.compaction.manual import ManualCompaction
+from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._presence import CUT_OFF, CUT_OFF_CURE, Presence, is_running
 from etcdmaint.defrag.cluster_view import ClusterConnection, Connect
 from etcdmaint.defrag.lock import blocked_by, read_lock, shown
-from etcdmaint.defrag.record import Ending
+from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.defrag.tickets import TicketLock, read_tickets, refill
@@ -31,6 +33,7 @@ from etcdmaint.errors import (
     RPCTimeout,
 )
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health.observation import observe
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.protection._floods.late_brake import LateBrake
@@ -50,6 +53,8 @@ _LONGEST_COMPACTION = 3600.0
 """Seconds. Giving up earlier would only queue another walk of the keys behind this one."""
 _SUPPLY_BYTES = 128 << 10
 """More than writing all tickets adds to the file."""
+
+_FindRemaining = Callable[[ClusterClient, MemberClient, LiveSize], Awaitable[Condition | None]]
 
 _NO_TICKETS = Condition(
     False,
@@ -85,6 +90,8 @@ class Healer:
         self._live = LiveData(deps.clock, self._timeout)
         self._presence = Presence(deps.clock, deps.timing.absence_limit)
         self._failures = 0
+        self._in_vain = ""
+        """Says what this process has dropped during this outage, before it met an obstacle."""
         self._retry_at = self._supply_at = self._root_at = self._cut_off_at = -math.inf
         self._saw_outage = False
         self._unreported: _Unreported | None = None
@@ -113,7 +120,7 @@ class Healer:
             self._failures, self._retry_at = 0, -math.inf
         if clock.monotonic() < self._supply_at:
             return None
-        self._live = LiveData(clock, self._timeout)
+        self._live, self._in_vain = LiveData(clock, self._timeout), ""
         # A member that was left out arms NOSPACE again when it is back.
         unchanged = clock.monotonic() - self._presence.changed_at
         if unchanged > _LONGEST_BACKOFF and not self._presence.disarmed_without:
@@ -155,16 +162,22 @@ class Healer:
         action, left.action = left.action, ""
         return action and f"{action} The process that did this has not reported it."
 
+    async def estimate_live(self, member: MemberClient, keyspace: Keyspace) -> int:
+        """Under NOSPACE: return `LiveData.estimate`."""
+        return await self._live.estimate(member, keyspace)
+
     async def heal(
         self,
         member: MemberClient,
         sizes: MemberSizes,
         find_obstacle: Callable[[LiveSize], Awaitable[Condition | None]] | None = None,
         brake: LateBrake | None = None,
+        find_remaining: _FindRemaining | None = None,
     ) -> Condition | None:
         """Under NOSPACE: rescue if that may help now, and say how it ended. None while it waits.
 
         `find_obstacle` is asked before any history is dropped, and is given a way to measure the live data.
+        `find_remaining` is asked likewise before the first defragmentation.
         The rescue ends with the `brake`, if there is one.
         """
         self._saw_outage = True
@@ -181,7 +194,7 @@ class Healer:
         share = brake.limit if brake else HEADROOM_LIMIT
         if size := await self._live.too_large(member, sizes, tickets, share):
             obstacle = too_large(size, sizes.quota or 0, leases=self._live.leases)
-            return replace(obstacle, message=f"Not rescued: {obstacle.message}.")
+            return replace(obstacle, message=f"Not rescued: {obstacle.message}.{self._in_vain}")
         await self._check_cut_off()
         if deps.clock.monotonic() < self._retry_at:
             return None
@@ -190,8 +203,14 @@ class Healer:
             await self.check_rights(member)
             if blocked := await find_obstacle(lambda: self._live.measure(member)):
                 self._retry_at = deps.clock.monotonic() + _OBSTACLE_INTERVAL
-                return blocked
-        return await self._rescue(brake)
+                return replace(blocked, message=blocked.message + self._in_vain)
+        return await self._rescue(brake, find_remaining)
+
+    async def _require_no_obstacle(
+        self, find: _FindRemaining, cluster: ClusterClient, member: MemberClient
+    ) -> None:
+        if obstacle := await find(cluster, member, partial(self._live.measure, member)):
+            raise RunOver(Ending.UNSAFE, obstacle.reason, obstacle.message)
 
     async def _check_cut_off(self) -> None:
         """End the backoff once the members that arm NOSPACE from out of reach answer, or have stopped."""
@@ -212,7 +231,9 @@ class Healer:
             presence.cut_off.clear()
             self._failures, self._retry_at = 0, -math.inf
 
-    async def _rescue(self, brake: LateBrake | None) -> Condition | None:
+    async def _rescue(
+        self, brake: LateBrake | None, find: _FindRemaining | None
+    ) -> Condition | None:
         deps, taken = self._deps, self._tickets.taken
         request = replace(deps.request, uid=str(uuid.uuid4()))
         rescue = Rescue(
@@ -222,7 +243,9 @@ class Healer:
             connect=self._connect,
             tickets=self._tickets,
             brake=brake,
+            check=partial(self._require_no_obstacle, find) if find else None,
         )
+        self._live.end_rest()
         self._live.defragmented = False
         try:
             rescued = await rescue.carry_out(0.0)
@@ -246,11 +269,14 @@ class Healer:
             return Condition(False, MemberUnreachable.reason, why)
         elif rescued.disarmed:
             self._failures, self._retry_at, self._saw_outage = 0, -math.inf, False
+            self._live, self._in_vain = LiveData(deps.clock, self._timeout), ""
             return Condition(True, RESCUED, _done(rescued))
         if rescued.ending in (Ending.DONE, Ending.HELD, Ending.STOPPED):
             return None
         why = rescued.message.removesuffix("; nothing was touched")
-        return Condition(False, rescued.reason, f"Not rescued: {why}.")
+        if rescued.ending is Ending.UNSAFE and rescued.compacted:
+            self._in_vain = f" History was dropped up to revision {rescued.compacted}."
+        return Condition(False, rescued.reason, f"Not rescued: {why}.{self._in_vain}")
 
     def say(self, text: str) -> None:
         """Report a step of the rescue."""

@@ -75,9 +75,7 @@ class HistoryCut:
         elif keep:
             what = f"history up to revision {head}"
             self._reporter.say(f"{what} will be dropped in {format_duration(keep)}")
-            await self._keeping_ticket(
-                client, self._reporter.count_down(keep, f"{what} is dropped")
-            )
+            await self.keeping_ticket(client, self._reporter.count_down(keep, f"{what} is dropped"))
         self._head = head
 
     async def compact(self, connection: ClusterConnection) -> None:
@@ -99,10 +97,10 @@ class HistoryCut:
         # A full etcd 3.4 counts the pages that a compaction has freed only during the next one, or the
         # one after it if its last read was still open.
         for revision in range(max(1, head - 2) if version and version < (3, 5) else head, head + 1):
-            await self._keeping_ticket(client, self._history.compact(clients, revision))
+            await self.keeping_ticket(client, self._history.compact(clients, revision))
         self.done |= voters
 
-    async def _keeping_ticket(self, client: MemberClient, work: Awaitable[None]) -> None:
+    async def keeping_ticket(self, client: MemberClient, work: Awaitable[None]) -> None:
         """Wait for work that may outlast the takeover time. Raises LockLost.
 
         An automatic rescue that is asked to stop raises RunOver, and leaves the rest to another.
@@ -114,6 +112,6 @@ class HistoryCut:
             while not await wait_for_event(clock, timing.lock_margin / 2, stop):
                 with suppress(EtcdError):
                     await self._tickets.renew(client)
-            raise RunOver(Ending.STOPPED, StopRequested.reason, "stopped while etcd compacts")
+            raise RunOver(Ending.STOPPED, StopRequested.reason, "stopped before defragmenting")
 
         await _accompanied(work, renew())

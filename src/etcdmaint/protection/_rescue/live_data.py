@@ -1,5 +1,6 @@
 """Measures the live data of a full etcd, and tells whether another rescue can help after one that did not.
 
+Every value is read only once a rescue looks futile: by a quick sample, or because it has compacted in vain.
 That a rescue was not enough is read from etcd itself, so other replicas and restarted ones do not repeat it.
 """
 
@@ -13,19 +14,24 @@ from fractions import Fraction
 from etcdmaint.api.conditions import Condition
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.manual import read_compacted
+from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.tickets import Tickets, read_tickets
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.protection._reasons import NotProtected
+from etcdmaint.protection._rescue.deletions import Deletions
 from etcdmaint.quantities import format_size
+from etcdmaint.storage._quick_sample import sample_quickly
 from etcdmaint.storage.account import PACKED_LEASE_BYTES, count_leases
 from etcdmaint.storage.footprint import Footprint
 from etcdmaint.storage.scan import EVERYTHING
 
 _REST = 10
 """Counting reads every value, so it rests for this many times as long as it took."""
+_OUTDATED_BY = 0.1
+"""The rest ends once deletions leave this share of the bytes in doubt."""
 _PACKED = 0.98
 """At least this share of a file is in use after its defragmentation."""
 
@@ -61,8 +67,10 @@ class LiveData:
         self._tickets: Tickets | None = None
         self._overhead = 0.0
         """The size of a defragmented file for each live byte; 0 while no rescue has shown it."""
-        self._packed = self._revision = 0
-        self._rest_until = -math.inf
+        self._packed = self._revision = self._last_put = self._checked_revision = 0
+        self._deletions: Deletions | None = None
+        self._deleted = 0.0
+        self._rest_until = self._check_at = -math.inf
 
     async def too_large(
         self,
@@ -81,64 +89,100 @@ class LiveData:
         if tickets != self._tickets:
             await self._learn(member, sizes, tickets)
             self._tickets = tickets
-        if self._overhead:
+        if self._overhead and await self._remaining(member) * self._overhead > limit:
             await self.measure(member)
         size = round(self._lasting * self._overhead)
         return size if size > limit else 0
 
     @property
     def _lasting(self) -> int:
-        return self._packed + self.leases * PACKED_LEASE_BYTES
+        return round(self._packed * (1 - self._deleted)) + self.leases * PACKED_LEASE_BYTES
+
+    async def estimate(self, member: MemberClient, keyspace: Keyspace) -> int:
+        """Return the live data that a few requests show in the present store, and 1 if they show none.
+
+        Return 0 if it has to be measured, because a rescue has compacted already. Raises EtcdError.
+        """
+        if self._deletions is not None:
+            return await self._remaining(member)
+        if await self._compacted_by_rescue(member):
+            return 0
+        return max((await sample_quickly(member, keyspace)).size.least, 1)
 
     async def measure(self, member: MemberClient) -> int:
         """Return the size of a file with only the live data and the leases. Raises EtcdError.
 
-        It reads every value.
+        It reads every value, except during the rest after doing so.
         """
-        began = self._clock.monotonic()
-        if began >= self._rest_until:
+        if self._clock.monotonic() >= self._rest_until:
             revision = (await member.status(timeout=self._timeout)).header.revision
             if revision != self._revision:
                 await self._count(member, revision)
-            else:
-                # A lease without keys goes without a new revision.
-                await self._count_leases(member, began)
-        return self._lasting
+        return await self._remaining(member)
+
+    def end_rest(self) -> None:
+        """Have the next `measure` read every value, if the store has changed."""
+        self._rest_until = -math.inf
+
+    async def _remaining(self, member: MemberClient) -> int:
+        """Return the last measurement, without what has been deleted since."""
+        began = self._clock.monotonic()
+        if self._deletions is not None and began >= self._check_at:
+            revision = (await member.status(timeout=self._timeout)).header.revision
+            if revision != self._checked_revision:
+                self._deleted, most = await self._deletions.shares(member)
+                self._checked_revision = revision
+                if most - self._deleted > _OUTDATED_BY:
+                    self.end_rest()
+            # A lease without keys goes without a new revision.
+            self.leases = await count_leases(member, self._timeout)
+            self._check_at = self._after_rest(began)
+        return max(self._lasting, 1)
+
+    async def _compacted_by_rescue(self, member: MemberClient) -> int:
+        """Return the revision to which history is compacted if a rescue in this outage did that, else 0."""
+        compacted = await read_compacted(member, timeout=self._timeout)
+        then = await read_tickets(member, timeout=self._timeout, revision=compacted)
+        now = await read_tickets(member, timeout=self._timeout)
+        return compacted if then.held and then.supply_revision == now.supply_revision else 0
 
     async def _learn(self, member: MemberClient, sizes: MemberSizes, now: Tickets) -> None:
         """If a rescue has compacted, and nothing was written since, measure its result."""
         if now.held or sizes.db_size_in_use < _PACKED * sizes.db_size:
             return
-        compacted = await read_compacted(member, timeout=self._timeout)
         most = math.inf
-        if not self.defragmented:
-            then = await read_tickets(member, timeout=self._timeout, revision=compacted)
-            rescued = then.held and then.supply_revision == now.supply_revision
-            if not rescued or await self._count(member, 0) > compacted:
+        if self.defragmented:
+            await self._count(member, await read_compacted(member, timeout=self._timeout))
+        else:
+            if not (compacted := await self._compacted_by_rescue(member)):
+                return
+            await self.measure(member)
+            if self._last_put > compacted:
                 return
             # That rescue may have stopped before it defragmented. Pages that a compaction has left half
             # empty count as in use, so a file that is larger than its live data proves nothing.
             most = self._overhead or 1.0
-        await self._count(member, compacted)
         self._overhead = min(most, sizes.db_size / max(self._lasting, 1))
         self.defragmented = False
 
-    async def _count(self, member: MemberClient, revision: int) -> int:
-        """Count the live bytes at a revision; return the revision of the last put."""
+    async def _count(self, member: MemberClient, revision: int) -> None:
+        """Count the live bytes at a revision."""
         began, footprint, newest = self._clock.monotonic(), Footprint(), 0
+        deletions = Deletions((await member.status(timeout=self._timeout)).db_size_in_use)
         reader = RangeReader(member, low_memory=True)
         async with aclosing(reader.read(*EVERYTHING, revision)) as chunks:
             async for chunk in chunks:
                 footprint.add(chunk.entries)
+                deletions.add(chunk.entries)
                 newest = max([newest, *(entry.mod_revision for entry in chunk.entries)])
         for _ in footprint.pack():
             await asyncio.sleep(0)
-        self._packed, self._revision = footprint.estimate().likely, revision
-        await self._count_leases(member, began)
-        return newest
-
-    async def _count_leases(self, member: MemberClient, began: float) -> None:
-        """End the measurement that `began` at this time, and begin the rest after it."""
+        self._packed, self._last_put = footprint.estimate().likely, newest
+        self._revision = self._checked_revision = revision
+        self._deletions, self._deleted = deletions, 0.0
         self.leases = await count_leases(member, self._timeout)
+        self._rest_until = self._after_rest(began)
+
+    def _after_rest(self, began: float) -> float:
         ended = self._clock.monotonic()
-        self._rest_until = ended + _REST * (ended - began)
+        return ended + _REST * (ended - began)

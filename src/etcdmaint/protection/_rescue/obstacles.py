@@ -1,7 +1,8 @@
 """Finds what would keep an automatic rescue from healing a cluster.
 
-Before an outage, an obstacle ends the promise of the condition Protected. Under NOSPACE, it keeps the history
-from being dropped in vain. Both ask the same questions, about the members as they are after a compaction.
+Before an outage, an obstacle ends the promise of the condition Protected. Under NOSPACE, it holds back the
+compaction if it shows at once, and otherwise the defragmentation. All ask the same questions, about the members
+as they are after a compaction.
 """
 
 from __future__ import annotations
@@ -52,6 +53,8 @@ _VALID, _VALID_WHEN_BLOCKED = 300.0, 30.0
 _SHORTEST_PROBE = 1.0
 # A size that was computed must be this far above the limit: a defragmentation may pack it a little better.
 _UNCERTAINTY = 1.03
+# The share of the quota by which a compaction can enlarge the file, with values of 1 MB.
+_COPIED = 0.15
 # What the health check refuses for longer than an election or a restart takes.
 _LASTING = frozenset({"MemberNotStarted", "MembersDisagree", "DowngradeEnabled"})
 
@@ -79,14 +82,26 @@ class Obstacles:
     async def ahead(
         self, cluster: ClusterClient, member: MemberClient, target: Target, estimate: LiveSize
     ) -> Condition | None:
-        """Return why a rescue could not heal the cluster if it were full now, or None."""
+        """Return why a rescue could not heal the cluster if it were full now, or None.
+
+        The status is None if that depends on the live data, and there is no estimate.
+        """
         if down := self._sampler.down:
             why = f"A rescue would wait for the members that do not answer: {', '.join(down)}."
             return Condition(False, MemberUnreachable.reason, why)
-        seen = self._sampler.observation
+        seen, known = self._sampler.observation, True
+
+        async def size() -> int:
+            nonlocal known
+            known = bool(found := await estimate())
+            return max(found, 1)
+
         obstacle = self._of_cluster(target, seen.members) or await self._of_sizes(
-            cluster, member, target, seen.voters, [estimate]
+            cluster, member, target, seen.voters, [size]
         )
+        if not (obstacle or known):
+            why = "It is not known whether a rescue could help: no sample of the live data has finished."
+            return Condition(None, "LiveDataUnknown", why)
         return obstacle and replace(obstacle, message=f"A rescue cannot help: {obstacle.message}.")
 
     async def now(
@@ -101,19 +116,40 @@ class Obstacles:
         """Under NOSPACE: return why a rescue cannot heal the cluster, or None.
 
         `live` tell the size of the live data, each better than the one before and at a higher cost.
+        The next is asked only to confirm an obstacle.
         `again`: this outage follows closely on another, so its writer is still at work.
         `share`: how much of the quota the live data may take.
         """
-        sizes, members = self._sampler.sizes, self._sampler.observation.members
-        full = [each for each in members if each.id in sizes and _is_full(sizes[each.id])]
-        if not full:
+        if not (full := self._full):
             return None  # the alarm only has to be disarmed
         obstacle = self._of_cluster(target, full) or await self._of_sizes(
             cluster, member, target, full, live, share
         )
         if again and not obstacle and target.volume_size:
-            obstacle = self._of_next_fill(full, target.volume_size, await live[0]())
+            obstacle = self._of_next_fill(full, target.volume_size, 0)
+            for measure in live:
+                obstacle = obstacle and self._of_next_fill(
+                    full, target.volume_size, await measure()
+                )
         return obstacle and replace(obstacle, message=f"Not rescued: {obstacle.message}.")
+
+    async def remaining(
+        self,
+        target: Target,
+        share: Fraction,
+        cluster: ClusterClient,
+        member: MemberClient,
+        measure: LiveSize,
+    ) -> Condition | None:
+        """During a rescue: sample the members again, and return why defragmenting them cannot help, or None."""
+        await self._sampler.sample(cluster, target, everyone=True)
+        target = self._sampler.believed(target)
+        return await self._of_sizes(cluster, member, target, self._full, [measure], share)
+
+    @property
+    def _full(self) -> list[Member]:
+        sizes, members = self._sampler.sizes, self._sampler.observation.members
+        return [each for each in members if each.id in sizes and _is_full(sizes[each.id])]
 
     def _of_next_fill(self, members: Sequence[Member], volume: int, live: int) -> Condition | None:
         """Return an obstacle if the writes that a rescue lets in would fill a disk, and stop its member."""
@@ -166,25 +202,24 @@ class Obstacles:
     ) -> Condition | None:
         """Return an obstacle that remains after a compaction.
 
-        The bytes in use include the history. So the live data is measured only if those are too many.
+        The bytes in use include history and half-empty pages. Live data is measured only if they are too many.
         """
         members = [each for each in members if each.id in self._sampler.sizes]
         await self._read_limits(cluster, member, target, members)
 
-        def first_obstacle(size: float) -> Condition | None:
-            return next(
-                filter(None, (self._of_member(target, m, size, share) for m in members)), None
-            )
+        def first_obstacle(size: float, *, rough: bool = False) -> Condition | None:
+            found = (self._of_member(target, each, size, share, rough) for each in members)
+            return next(filter(None, found), None)
 
         obstacle = first_obstacle(math.inf)
         for measure in live:
             if obstacle is not None and (size := await measure()):
-                obstacle = first_obstacle(size)
+                obstacle = first_obstacle(size, rough=measure is not live[-1])
         self._blocked = obstacle is not None
         return obstacle
 
     def _of_member(
-        self, target: Target, member: Member, live: float, share: Fraction
+        self, target: Target, member: Member, live: float, share: Fraction, rough: bool
     ) -> Condition | None:
         now, limits = self._sampler.sizes[member.id], self._limits[member.id]
         quota, in_use = now.quota or 0, int(min(now.db_size_in_use, live))
@@ -194,7 +229,9 @@ class Obstacles:
             return too_large(in_use, quota, sampled=not self._sampler.alarms)
         status = self._sampler.observation.status(member.id)
         if target.volume_size and status is not None:
-            full = MemberSizes(max(now.db_size, quota), in_use, quota)
+            # A compaction that fills the disk stops the member, so it is not risked on a rough size.
+            copied = max(in_use, round(_COPIED * (quota or now.db_size))) if rough else in_use
+            full = MemberSizes(max(now.db_size, quota), copied, quota)
             wal = wal_size(status, limits.metrics, more=full.db_size - now.db_size)
             if lacking := lacking_room(full, target.volume_size, urgent=True, wal=wal):
                 return Condition(False, NoDiskSpace.reason, f"member {member}: {lacking}")

@@ -120,6 +120,8 @@ class Rescue:
     """Whether `look` takes another dry run, for the warnings that a person needs before the question."""
     brake: LateBrake | None = None
     """It is set as soon as NOSPACE is disarmed, which then needs less room."""
+    check: Callable[[ClusterClient, MemberClient], Awaitable[None]] | None = None
+    """It is awaited before members are defragmented, and raises RunOver if that cannot help."""
     _braked: str = field(default="", init=False)
     _sweeps: list[RunResult] = field(default_factory=list, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
@@ -270,6 +272,7 @@ class Rescue:
     async def _heal(self, connection: ClusterConnection, keep: float) -> Rescued:
         if not self._cut.revision and await self._is_full(connection):
             if await self._plan_without_compaction(connection):
+                await self._check(connection)
                 await self._sweep("defragmenting the members that have enough free space")
             else:
                 share = (
@@ -312,6 +315,8 @@ class Rescue:
         rule, due = self._rule_after_compaction(), present & self._cut.done - self._finished
         if not due and any(map(self._presence.expected, connection.down - self._finished)):
             return
+        if due and not self._finished:
+            await self._check(connection)
         target = await self.deps.environment.look()
         seen = Observation(
             members=connection.cluster.members, statuses={}, names=target.member_names
@@ -332,6 +337,12 @@ class Rescue:
                 passed = row.outcome is Outcome.DEFRAGMENTED or row.reason == "BelowThreshold"
                 if passed and row.member_id in due:
                     self._finished.add(row.member_id)
+
+    async def _check(self, connection: ClusterConnection) -> None:
+        if self.check is not None:
+            client = connection.client()
+            work = self.check(connection.cluster, client)
+            await (self._cut.keeping_ticket(client, work) if self._tickets.held else work)
 
     @property
     def _fullest_share(self) -> Fraction:

@@ -1,0 +1,208 @@
+"""What an automatic rescue reads of a full etcd before it compacts, and before it defragments."""
+
+import asyncio
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.defrag.run import Timing
+from etcdmaint.defrag.turn_limit import Probes
+from etcdmaint.errors import RPCTimeout
+from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.protection import protector
+from etcdmaint.protection._rescue import live_data, obstacles
+from etcdmaint.protection._rescue.healer import Healer
+from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.sampler import Sampler
+from etcdmaint.storage import value_sizes
+from etcdmaint.storage._live_sample import sample_live
+from etcdmaint.storage._quick_sample import sample_quickly
+from tests.unit.clock import FakeClock
+from tests.unit.defrag.pretended import QUOTA, Rival, now, timeless
+from tests.unit.protection import test_healer_model as model
+from tests.unit.protection.test_protector import (
+    GIB,
+    SHORT_PROBE,
+    TARGET,
+    cluster_of,
+    rescuer,
+    using,
+)
+from tests.unit.storage.stores import Ranges, drawn_store
+
+prepared = model.prepared
+
+
+class FullMember(Ranges):
+    """Each request takes a millisecond."""
+
+    revision = 1000
+    lease_count = AsyncMock(return_value=0)
+
+    async def range(self, *arguments, **options):
+        await asyncio.sleep(0.001)
+        found = await super().range(*arguments, **options)
+        return replace(found, more=len(found.kvs) < found.count)
+
+    async def status(self, **_):
+        in_use = sum(size for size, _ in self.written.values())
+        return Mock(header=Mock(revision=self.revision), db_size_in_use=in_use)
+
+    def delete(self, word):
+        self.keys = [key for key in self.keys if word not in key]
+        self.revision += 1
+
+
+def test_a_store_of_many_resources_is_not_read_before_its_compaction():
+    async def main():
+        keys = (b"/registry/a.io/kind%ds/a/%d" % divmod(n, 200) for n in range(14_000))
+        member = FullMember((key, 20_000) for key in keys)
+        assert await live_data.LiveData(FakeClock(), 5).estimate(member, Keyspace()) == 1
+        assert member.load["requests"] < 130
+        assert member.load["bytes"] < 25 << 20
+
+    timeless(main())
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_quick_sample_that_ends_is_the_usual_sample(seed):
+    async def main():
+        member = FullMember(drawn_store(seed))
+        assert await sample_quickly(member, Keyspace()) == await sample_live(member, Keyspace())
+
+    timeless(main())
+
+
+def test_a_quick_sample_waits_a_second_for_a_busy_member():
+    async def main():
+        began, member = now(), Mock(range=lambda *_, **__: asyncio.sleep(60))
+        assert not (await sample_quickly(member, Keyspace())).count
+        assert now() - began == pytest.approx(1)
+
+    timeless(main())
+
+
+@pytest.mark.parametrize(
+    ("key", "reads"), [(b"/app/%(kind)s/%(n)04d", False), (b"/app/%(n)04d/%(kind)s", True)]
+)
+def test_an_earlier_count_does_not_hold_back_the_rescue_after_a_deletion(key, reads):
+    """The numbers of keys show it, unless the flood lay between smaller values."""
+
+    async def main():
+        kinds = [(b"flood", 100_000), *9 * [(b"kept", 1000)]] * 100
+        member = FullMember(
+            (key % {b"kind": k, b"n": n}, size) for n, (k, size) in enumerate(kinds)
+        )
+        live = live_data.LiveData(Rival(model.full(), "clock"), 5)
+        before = await live.measure(member)
+        member.delete(b"flood")
+        member.load.clear()
+        await asyncio.sleep(0.02)
+        size = await live.estimate(member, Keyspace())
+        assert not member.load["bytes"]
+        assert (await live.measure(member) if reads else size) < 0.15 * before
+
+    timeless(main())
+
+
+async def judge_of(monkeypatch, in_use, target=TARGET, probes=None):
+    """Return the obstacles of a full member with a quota of 8 GiB, and its cluster."""
+    monkeypatch.setattr(obstacles, "read_turns", AsyncMock(return_value=()))
+    sizes = {"db_size": 8 * GIB, "db_size_in_use": int(in_use * GIB), "db_size_quota": 8 * GIB}
+    cluster = cluster_of(using(0, errors=("memberID:1 alarm:NOSPACE ",), **sizes))
+    environment = Mock(probes=AsyncMock(return_value=probes or Probes()))
+    deps = protector.rescue_dependencies(environment, Mock(), FakeClock(), None, Timing())
+    await (sampler := Sampler(deps.clock)).sample(cluster, target)
+    return obstacles.Obstacles(deps, sampler), cluster
+
+
+@pytest.mark.parametrize(
+    ("estimate", "volume", "live", "counted", "reason"),
+    [
+        (1, None, 7.9, False, None),
+        (7.8 * GIB, None, 7.9, True, "LiveDataTooLarge"),
+        (7.8 * GIB, None, 4, True, None),
+        (1, 40 * GIB, 4, False, None),
+        (1, 9.5 * GIB, 4, True, "NoDiskSpace"),
+        (1, 9.5 * GIB, 0.01, True, None),
+    ],
+)
+async def test_before_the_compaction_a_count_only_confirms_an_obstacle(
+    monkeypatch, estimate, volume, live, counted, reason
+):
+    target = replace(TARGET, volume_size=volume and int(volume))
+    judge, cluster = await judge_of(monkeypatch, 8, target)
+    count = AsyncMock(return_value=live * GIB)
+    found = await judge.now(cluster, None, target, AsyncMock(return_value=estimate), count)
+    assert (count.called, found and found.reason) == (counted, reason)
+
+
+@pytest.mark.parametrize(
+    ("in_use", "probes", "live", "counted", "reason"),
+    [
+        (4, None, 4, False, None),
+        (7.9, None, 4, True, None),
+        (7.9, None, 7.8, True, "LiveDataTooLarge"),
+        (4, SHORT_PROBE, 4, True, "TurnTooLong"),
+    ],
+)
+async def test_after_the_compaction_it_counts_only_if_the_bytes_in_use_do_not_fit(
+    monkeypatch, in_use, probes, live, counted, reason
+):
+    judge, _ = await judge_of(monkeypatch, 8, probes=probes)
+    _, compacted = await judge_of(monkeypatch, in_use)
+    count = AsyncMock(return_value=live * GIB)
+    found = await judge.remaining(TARGET, HEADROOM_LIMIT, compacted, None, count)
+    assert (count.called, found and found.reason) == (counted, reason)
+
+
+@pytest.mark.parametrize("keeps_history", [False, True])
+def test_an_obstacle_that_shows_late_stops_the_defragmentation(prepared, keeps_history):
+    async def find(*_):
+        await asyncio.sleep(2 * model.TAKEOVER)
+        return Condition(False, "TurnTooLong", "it takes too long")
+
+    async def main():
+        world = await prepared()
+        process = model.Replica(world, "a", holder="a")
+        if keeps_history:
+            process.target = replace(process.target, volume_size=20 * QUOTA)
+            for member in world.members.values():
+                member.in_use = QUOTA // 4
+        one = Healer(process.dependencies(patience=0.0), process.connect)
+        found = await one.heal(
+            model.client(process), MemberSizes(QUOTA, 0, QUOTA), None, None, find
+        )
+        assert found.reason == "TurnTooLong"
+        assert ("History was dropped" not in found.message) == keeps_history
+        assert [member.asked for member in world.members.values()] == [0, 0, 0]
+        assert world.ticket_holder is None
+
+    timeless(main())
+
+
+@pytest.mark.parametrize(
+    ("volume", "status", "reason"),
+    [(None, None, "LiveDataUnknown"), (8 * GIB, False, "NoDiskSpace")],
+)
+async def test_without_a_sample_the_bytes_in_use_are_not_called_live_data(
+    monkeypatch, volume, status, reason
+):
+    one, _ = rescuer(monkeypatch, FakeClock(stepped=True), live=0)
+    sizes = {"db_size": 7.8 * GIB, "db_size_in_use": 7.8 * GIB, "db_size_quota": 8 * GIB}
+    target = replace(TARGET, volume_size=volume)
+    await one.step(cluster_of(using(0, **sizes)), target, protector.Protection(rescue=True))
+    assert (one.condition.status, one.condition.reason) == (status, reason)
+
+
+async def test_an_old_sample_does_not_stand_in_for_one_that_has_not_finished(monkeypatch):
+    answers = [(Ranges(drawn_store(0)), None), RPCTimeout("busy")]
+    monkeypatch.setattr(value_sizes, "ask_any", AsyncMock(side_effect=answers))
+    contents, sizes = Contents(clock := FakeClock(stepped=True)), MemberSizes(QUOTA, QUOTA, QUOTA)
+    assert await contents.live_bytes(None, TARGET, sizes, 600)
+    await clock.advance(3600)
+    assert not await contents.live_bytes(None, TARGET, sizes, 600)
