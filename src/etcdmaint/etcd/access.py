@@ -19,8 +19,6 @@ from etcdmaint.etcd._absences import Absences
 from etcdmaint.etcd._last_seen import LastSeen
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 
-# What OpenSSL says of a key that is another certificate's, of the same kind (RSA, ECDSA) or of another.
-_MISMATCHES = frozenset({"KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"})
 _CONTEXTS: WeakKeyDictionary[Tls, ssl.SSLContext] = WeakKeyDictionary()
 """The operator reads Secrets and /metrics again and again, and a context takes milliseconds to make."""
 
@@ -77,16 +75,30 @@ class Tls:
             raise InvalidInput("certificate", "holds no PEM certificate")
         if b"PRIVATE KEY-----" not in self.key:
             raise InvalidInput("key", "holds no PEM private key")
-        try:
-            with _memory_file(self.certificate) as certificate, _memory_file(self.key) as key:
+        with _memory_file(self.certificate) as certificate, _memory_file(self.key) as key:
+            try:
                 # The password keeps OpenSSL from asking for one on the terminal.
                 context.load_cert_chain(certificate, key, password="-")  # noqa: S106  # it is none
-        except (ssl.SSLError, ValueError) as fault:
-            what = "it or the certificate is damaged, or it is encrypted"
-            if isinstance(fault, ssl.SSLError) and fault.reason in _MISMATCHES:
-                what = "does not belong to the certificate"
-            raise InvalidInput("key", what) from fault
+            except (OSError, ValueError) as fault:
+                raise InvalidInput("key", _fault_of_key(self.certificate, self.key)) from fault
         return context
+
+
+def _fault_of_key(certificate: bytes, key: bytes) -> str:
+    """Say why OpenSSL refuses the pair. If it reads pipes, Python reports only a failed seek."""
+    # Loaded only here: it costs 8 MiB.
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives.serialization import load_pem_private_key
+
+    with contextlib.suppress(TypeError, ValueError, UnsupportedAlgorithm, x509.InvalidVersion):
+        certified = x509.load_pem_x509_certificate(certificate).public_key()
+        if load_pem_private_key(key, None).public_key() != certified:
+            return "does not belong to the certificate"
+        return (
+            "OpenSSL cannot load it. It may be too short, or the certificate's chain may be damaged"
+        )
+    return "it or the certificate is damaged, or it is encrypted"
 
 
 @contextlib.contextmanager
@@ -94,7 +106,7 @@ def _memory_file(content: bytes) -> Iterator[str]:
     if hasattr(os, "memfd_create"):
         descriptor = end = os.memfd_create("pem", os.MFD_CLOEXEC)
     else:
-        # Not on Linux: a pipe is memory too. OpenSSL reads each file once, from start to end.
+        # macOS and the bundle's Python: a pipe is memory too. OpenSSL reads each file once.
         descriptor, end = os.pipe()
         os.set_blocking(end, False)
     try:

@@ -56,7 +56,12 @@ def test_a_password_is_not_taken_where_it_would_go_in_the_clear() -> None:
         ),
     ],
 )
-def test_rubbish_in_place_of_a_pem_is_named_by_its_field(tls, field, fault) -> None:
+@pytest.mark.parametrize("pipes", [False, True])
+def test_rubbish_in_place_of_a_pem_is_named_by_its_field(
+    tls, field, fault, pipes, monkeypatch
+) -> None:
+    if pipes:
+        monkeypatch.delattr(os, "memfd_create", raising=False)
     with pytest.raises(InvalidInput, match=fault) as refused:
         Tls(*tls).validate()
     assert refused.value.field == field
@@ -89,12 +94,12 @@ def test_key_material_reaches_pythons_ssl_without_a_file(monkeypatch, system) ->
 
     monkeypatch.setattr(ssl.SSLContext, "load_cert_chain", load)
     if system != "Linux":
-        monkeypatch.delattr(os, "memfd_create")
+        monkeypatch.delattr(os, "memfd_create", raising=False)
     before = set(os.listdir("/proc/self/fd"))
     context = Tls(AUTHORITY.certificate, CLIENT.certificate, CLIENT.key).context()
     assert context.verify_mode is ssl.CERT_REQUIRED
     assert context.check_hostname
-    kind = "/memfd:" if system == "Linux" else "pipe:"
+    kind = "/memfd:" if hasattr(os, "memfd_create") else "pipe:"
     assert [path.startswith(kind) for path in loaded] == [True, True]
     assert set(os.listdir("/proc/self/fd")) == before
 
