@@ -9,7 +9,7 @@ import threading
 from collections.abc import Generator
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, given, settings, strategies
 
 import etcdmaint
 from tests.etcd.commandline import PatientCommandLine
@@ -83,4 +83,7 @@ def pytest_collection() -> Generator[None, object, object]:
         return (yield)
     finally:
         gc.enable()
+        # At its first example, Hypothesis asks the collector who holds its generator, and warns if it finds
+        # no one. The collector does not see frozen objects.
+        given(strategies.none())(lambda _: None)()
         gc.freeze()

@@ -87,12 +87,16 @@ def pytest_fixture_post_finalizer(fixturedef, request):
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item):
+def pytest_runtest_makereport(item, call):
     """Note the longest pause so far: a later one cannot have caused this result."""
     pause = item.session.stash[_HEARTBEAT].longest_since(item.stash[_BEGAN])
     used = _servers_of(item).values()
     report = yield
-    report.stood_still = max([pause, *used])
+    # A warning is often given once in a process, so a second attempt would hide it. pytest's own are about
+    # what was left behind, which a timeout can cause.
+    error = call.excinfo and call.excinfo.value
+    warned = isinstance(error, Warning) and not isinstance(error, pytest.PytestWarning)
+    report.stood_still = 0.0 if warned else max([pause, *used])
     return report
 
 

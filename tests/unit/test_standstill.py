@@ -81,6 +81,10 @@ def test_the_server_still_works(server):
 
 def test_later(server):
     assert False
+
+def test_warned():
+    stand_still()
+    raise UserWarning
 """
 
 
@@ -95,12 +99,13 @@ def test_a_test_is_repeated_with_everything_anew_only_if_the_machine_stood_still
     env = os.environ | {"PYTEST_ADDOPTS": ""}
     done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, timeout=120)
     said = done.stdout
-    assert "5 failed, 4 passed, 1 skipped, 3 repeated" in said, said + done.stderr
+    assert "6 failed, 4 passed, 1 skipped, 3 repeated" in said, said + done.stderr
     assert re.findall(r"^____* (test_\w+) ___", said, re.MULTILINE) == [
         "test_a_fault",
         "test_always",
         "test_without_the_server",
         "test_before_the_pause",
         "test_later",
+        "test_warned",
     ]
     assert re.search(r"REPEATED .*::test_once: the machine stood still for \d+\.\d s\n", said)
