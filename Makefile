@@ -1,7 +1,7 @@
 # A fresh machine needs Python 3.11 or newer, make and git; the servers also need Linux. Go, the servers of the
 # control plane and the Python packages are found or built, and cached outside the checkout.
 
-PYTHON ?= $(shell for p in python3 python3.14 python3.13 python3.12 python3.11; do \
+PYTHON ?= $(shell for p in python3 python3.15 python3.14 python3.13 python3.12 python3.11; do \
 	command -v $$p >/dev/null 2>&1 && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && { echo $$p; break; }; done)
 VENV := .venv
 BIN := $(VENV)/bin
@@ -25,7 +25,7 @@ DOCTOR = $(NEEDS_PYTHON) -m scripts.doctor
 WITH_NODE := $(if $(filter 1,$(NODE)),node)
 LEFT_OUT := $(if $(WITH_NODE),,and not node)
 
-.PHONY: help install doctor programs node test test-all test-rest test-node soak unit check format demo bundle image deploy release publish publish-files bench fuzz docs clean
+.PHONY: help install doctor programs node test test-all test-rest test-node test-kind soak unit unit-shipped unit-newest check format demo bundle image deploy release publish publish-files bench fuzz docs clean
 
 help: ## Show what can be made
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -84,12 +84,21 @@ test-node: NODE = 1
 test-node: programs node ## Run only the tests that NODE=1 adds: the real node, the bundle and the image
 	@$(PYTEST) $(IN_PARALLEL) -m "node and not soak" tests/node tests/release
 
+test-kind: ## Follow docs/getting-started.md on a new kind cluster; it needs Docker, kind, kubectl and helm
+	@$(NEEDS_PYTHON) -m tests.node.on_kind
+
 soak: programs $(WITH_NODE) ## Run the long sweeps over faults, seeds and releases that `make test-all` takes samples of
 	@$(PYTEST) $(IN_PARALLEL) -m "soak $(LEFT_OUT)" tests
 
 # What pytest makes of the assertions is kept: making it anew takes an eighth of a run.
 unit: install ## Run only the quick tests that need no server
 	@$(PYTEST) -q -n auto -m "not slow and not soak" tests/unit
+
+unit-shipped: ## Run `make unit` on the Python of the image and the bundle
+unit-newest: ## Run `make unit` on the newest Python
+unit-shipped unit-newest: unit-%:
+	@python=$$($(NEEDS_PYTHON) -m scripts.other_python $*) && \
+		$(MAKE) -s unit PYTHON="$$python" VENV=".venv-$$(basename "$${python%/bin/*}")"
 
 check: install ## Lint, types, import rules
 	@$(BIN)/ruff check .
@@ -126,8 +135,8 @@ bundle: ## Make one archive with every command for hosts without Python, in dist
 flag = $(if $($(2)),--$(1)='$(subst ','\'',$($(2)))')
 PUBLISHING = $(call flag,registry,REGISTRY) $(call flag,project,PROJECT) $(call flag,tag,TAG) $(call flag,files,FILES)
 
-image: ## Build the operator's image; BUILDER=docker, podman or buildah builds deploy/Dockerfile instead
-	@$(NEEDS_PYTHON) -m scripts.distribution.image $(call flag,builder,BUILDER)
+image: ## Build the operator's image; OUTPUT=FILE saves it there; BUILDER=docker, podman or buildah builds deploy/Dockerfile instead
+	@$(NEEDS_PYTHON) -m scripts.distribution.image $(call flag,builder,BUILDER) $(call flag,output,OUTPUT)
 
 deploy: ## Build and push the image, install or upgrade the chart, and wait until etcd is protected: REGISTRY=… PROFILE=…
 	@$(NEEDS_PYTHON) -m scripts.distribution.deploy $(call flag,registry,REGISTRY) $(call flag,profile,PROFILE) \
@@ -155,4 +164,4 @@ docs: install ## Generate the reference pages
 		$(BIN)/python -m scripts.generate.$$page || exit; done
 
 clean: ## Remove what was made in the checkout
-	rm -rf $(VENV) build dist src/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) .venv-* build dist src/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -12,7 +12,7 @@ import platform
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -45,6 +45,11 @@ class Pin:
     build: str
     sha256: str
 
+    @property
+    def spec(self) -> str:
+        """How conda's clients name exactly this build."""
+        return f"{self.name}={self.version}={self.build}"
+
 
 def architecture() -> str:
     """This machine's architecture: amd64 or arm64."""
@@ -54,9 +59,9 @@ def architecture() -> str:
     raise CannotBundle("the bundle is built on Linux, on x86-64 or arm64")
 
 
-def pins(architecture: str) -> list[Pin]:
+def pins(architecture: str, file: Path = PINS) -> list[Pin]:
     """The packages for one architecture."""
-    rows = [line.split() for line in PINS.read_text().splitlines() if not line.startswith("#")]
+    rows = [line.split() for line in file.read_text().splitlines() if not line.startswith("#")]
     return [Pin(*row[1:]) for row in rows if row[0] == architecture]
 
 
@@ -76,12 +81,19 @@ def run(*command: str | Path, env: Mapping[str, str] | None = None) -> str:
     return done.stdout
 
 
-def fetch(architecture: str, downloads: Path) -> dict[Pin, Path]:
+def fetch(architecture: str, downloads: Path, wanted: Sequence[Pin] = ()) -> dict[Pin, Path]:
     """Return the folder of each unpacked package. None is installed, so none runs a script of its own."""
-    wanted = pins(architecture)
-    specs = [f"{pin.name}={pin.version}={pin.build}" for pin in wanted]
+    wanted = wanted or pins(architecture)
+    specs = [pin.spec for pin in wanted]
     _create(architecture, "--download-only", "--no-deps", *specs, CONDA_PKGS_DIRS=str(downloads))
     return {pin: verified_folder(pin, downloads) for pin in wanted}
+
+
+def install(architecture: str, wanted: Sequence[Pin], prefix: Path, downloads: Path) -> None:
+    """Install these packages and no others, once their hashes are verified."""
+    fetch(architecture, downloads, wanted)
+    specs = [pin.spec for pin in wanted]
+    _create(architecture, "--no-deps", *specs, prefix=prefix, CONDA_PKGS_DIRS=str(downloads))
 
 
 def verified_folder(pin: Pin, downloads: Path) -> Path:
@@ -93,7 +105,9 @@ def verified_folder(pin: Pin, downloads: Path) -> Path:
     raise CannotBundle(f"the package {stem} does not have the hash that {PINS.name} pins")
 
 
-def _create(architecture: str, *arguments: str, **variables: str) -> str:
+def _create(
+    architecture: str, *arguments: str, prefix: Path | None = None, **variables: str
+) -> str:
     client = shutil.which("micromamba") or shutil.which("conda")
     if not client:
         raise CannotBundle(
@@ -101,8 +115,18 @@ def _create(architecture: str, *arguments: str, **variables: str) -> str:
         )
     variables |= {"CONDA_SUBDIR": _PLATFORMS[architecture], "CONDA_OVERRIDE_GLIBC": GLIBC}
     with tempfile.TemporaryDirectory() as folder:
-        create = (client, "create", "--yes", "--json", "--prefix", f"{folder}/unused")
+        create = (client, "create", "--yes", "--json", "--prefix", prefix or f"{folder}/unused")
         return run(*create, *_CHANNEL, *arguments, env=variables)
+
+
+def solve(architecture: str, *specs: str) -> list[str]:
+    """Return the lines that pin the newest builds of these packages, and of what they need."""
+    solved = json.loads(_create(architecture, "--dry-run", *specs))["actions"]["LINK"]
+    return sorted(
+        "{} {name} {version} {build} {sha256}".format(architecture, **package)
+        for package in solved
+        if package["name"].removesuffix(f"_{_PLATFORMS[architecture]}") not in _UNUSED
+    )
 
 
 def main() -> None:
@@ -113,12 +137,7 @@ def main() -> None:
     ]
     for name, subdir in _PLATFORMS.items():
         specs = (f"python={PYTHON}", f"sysroot_{subdir}={GLIBC}", f"gcc_impl_{subdir}", "libstdcxx")
-        solved = json.loads(_create(name, "--dry-run", *specs))["actions"]["LINK"]
-        lines += sorted(
-            "{} {name} {version} {build} {sha256}".format(name, **package)
-            for package in solved
-            if package["name"].removesuffix(f"_{subdir}") not in _UNUSED
-        )
+        lines += solve(name, *specs)
     PINS.write_text("\n".join(lines) + "\n")
 
 

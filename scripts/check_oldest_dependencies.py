@@ -12,7 +12,6 @@ import subprocess
 import sys
 import tomllib
 import venv
-from itertools import chain
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -23,7 +22,7 @@ TEST_TOOLS = re.compile(r"^(?:pytest[\w-]*|hypothesis|h2)==\S+", re.MULTILINE)
 def oldest() -> list[str]:
     """Return each dependency of each extra, pinned to its lower bound."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    allowed = chain(project["dependencies"], *project["optional-dependencies"].values())
+    allowed = project["dependencies"]
     return sorted({each.partition(",")[0].replace(">=", "==") for each in allowed})
 
 

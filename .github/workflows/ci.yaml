@@ -51,3 +51,13 @@ jobs:
         with:
           init-shell: none
       - run: sudo env "PATH=$PATH" "ETCDMAINT_CACHE=$HOME/.cache/etcdmaint" CI=true make test-node
+
+  # The runner has Docker, kind, kubectl and Helm.
+  kind:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: make test-kind

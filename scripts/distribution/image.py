@@ -204,10 +204,14 @@ def main() -> int:
     parser.add_argument(
         "--builder", choices=image_builder.BUILD, help="build deploy/Dockerfile with this tool"
     )
+    parser.add_argument("--output", type=Path, help="copy the archive to this file")
     options = parser.parse_args()
     try:
         path = archive(options.builder)
-    except CannotBuild as error:
+        if options.output:
+            options.output.parent.mkdir(parents=True, exist_ok=True)
+            path = shutil.copyfile(path, options.output)
+    except (CannotBuild, OSError) as error:
         _say(f"image: {error}")
         return 1
     print(path if options.archive else f"{name()} is in {path}; docker load --input takes it")

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
+from scripts.distribution import image
 from tests.controlplane.processes import wait_until
+from tests.node.guide import commands
 from tests.node.node import ROOT, Node
 from tests.node.steps import (
     NAMESPACE,
@@ -58,3 +62,24 @@ def test_make_deploy_upgrades_the_chart_before_from_a_private_registry(connected
     assert connected.get("deployment", where, "etcdmaint")["spec"]["replicas"] == 1
     status = run(connected, "upgraded", rule={"freeSpaceAbove": "20Mi"})
     assert status["phase"] == "Complete", status
+
+
+def test_the_way_for_kind_needs_no_registry(connected, tmp_path):
+    """The node stands for kind's, and gets the archive by the command that `kind load` runs there."""
+    connected.run(
+        "helm", "uninstall", "etcdmaint", f"--namespace={NAMESPACE}", "--ignore-not-found"
+    )
+    connected.run("kubectl", "delete", WHERE, "edfp,ec", "--all")
+    connected.run("ctr", "--namespace=k8s.io", "images", "remove", image.name())
+    stand_ins = {
+        "kind create cluster": "true",
+        "kind load image-archive": "ctr --namespace=k8s.io images import --all-platforms --digests - <",
+        "build/": f"{tmp_path}/",
+    }
+    for command in commands("On kind or minikube"):
+        here = re.sub("|".join(stand_ins), lambda found: stand_ins[found[0]], command)
+        connected.run("sh", "-c", here, timeout=400.0)
+    assert "etcd-2 " in connected.follow("Connect")
+    pod = connected.get("deployment", f"--namespace={NAMESPACE}", "etcdmaint")["spec"]["template"]
+    (container,) = pod["spec"]["containers"]
+    assert (container["image"], container["imagePullPolicy"]) == (image.name(), "Never")

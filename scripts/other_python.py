@@ -1,0 +1,64 @@
+"""Install the Python that the image ships, or the newest one, into the cache, and print its path.
+
+Both come from conda-forge, pinned by hashes. `pin` writes requirements/newest-python.txt anew.
+Standard library only.
+"""
+
+from __future__ import annotations
+
+import argparse
+import hashlib
+import shutil
+import sys
+from pathlib import Path
+
+from scripts import bundle_packages
+from scripts.bundle_packages import CannotBundle
+from tests.controlplane import cache
+
+NEWEST = bundle_packages.PINS.with_name("newest-python.txt")
+_PINS = {"shipped": bundle_packages.PINS, "newest": NEWEST}
+
+
+def installed(name: str) -> Path:
+    """Return the interpreter, which is installed first unless it is in the cache. Raises CannotBundle."""
+    architecture = bundle_packages.architecture()
+    # The packages of the compiler have the platform in their names.
+    wanted = [p for p in bundle_packages.pins(architecture, _PINS[name]) if "_linux-" not in p.name]
+    folder = cache.cache_dir() / "pythons"
+    prefix = folder / f"{name}-{hashlib.sha256(repr(wanted).encode()).hexdigest()[:16]}"
+    with cache.exclusive(folder, lambda text: print(text, file=sys.stderr)):
+        if not (prefix / ".installed").exists():
+            shutil.rmtree(prefix, ignore_errors=True)
+            bundle_packages.install(architecture, wanted, prefix, folder / "downloads")
+            (prefix / ".installed").touch()
+    return prefix / "bin/python3"
+
+
+def pin() -> None:
+    """Pin the newest Python of each architecture."""
+    lines = [
+        "# The newest Python, from conda-forge, for `make unit-newest`. To pin it anew:",
+        "#    python3 -m scripts.other_python pin",
+    ]
+    for architecture in bundle_packages.MACHINES:
+        lines += bundle_packages.solve(architecture, "python", "libstdcxx")
+    NEWEST.write_text("\n".join(lines) + "\n")
+
+
+def main() -> None:
+    """Print the interpreter's path."""
+    parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
+    parser.add_argument("name", choices=[*_PINS, "pin"])
+    name = parser.parse_args().name
+    try:
+        if name == "pin":
+            pin()
+        else:
+            print(installed(name))
+    except CannotBundle as error:
+        sys.exit(f"cannot get another Python: {error}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,26 @@
+"""Follows docs/getting-started.md on a kind cluster of its own: `make test-kind`. Standard library only."""
+
+import os
+import subprocess
+import tempfile
+
+from tests.node.guide import GUIDE, commands
+
+SECTIONS = ("On kind or minikube", "Connect", "End the trial", "Defragment")
+
+
+def main():
+    with tempfile.TemporaryDirectory() as folder:
+        os.environ.update(
+            KUBECONFIG=f"{folder}/config", KIND_CLUSTER_NAME=f"etcdmaint-{os.getpid()}"
+        )
+        try:
+            for command in (each for section in SECTIONS for each in commands(section)):
+                print(f"$ {command}", flush=True)
+                subprocess.run(["sh", "-c", command], cwd=GUIDE.parents[1], check=True)
+        finally:
+            subprocess.run(["kind", "delete", "cluster"], check=False)
+
+
+if __name__ == "__main__":
+    main()
