@@ -313,6 +313,10 @@ spec:
                         description: When its defragmentation began.
                         type: string
                         format: date-time
+                      keysExpireAt:
+                        description: For a skipped leader, when the keys that held it back are expected to have expired.
+                        type: string
+                        format: date-time
                       finishedAt:
                         description: When its outcome was known.
                         type: string

@@ -9,9 +9,11 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
+from tests.controlplane.processes import wait_until
 from tests.node.node import ROOT, Node, is_ready
 from tests.node.steps import (
     MIB,
+    NAMESPACE,
     WHERE,
     logs,
     replicas,
@@ -20,6 +22,19 @@ from tests.node.steps import (
 )
 
 pytestmark = [pytest.mark.node, pytest.mark.timeout(600)]
+
+FIRST_MANIFEST = """\
+apiVersion: etcd-operator.cozystack.io/v1alpha2
+kind: EtcdDefrag
+metadata:
+  name: etcd-now
+  namespace: team-a
+spec:
+  clusterRef:
+    name: etcd
+  rule:
+    all: true
+"""
 
 
 def test_the_chart_works_with_default_values(installed: Node) -> None:
@@ -83,3 +98,44 @@ def test_the_log_of_a_healthy_operator_has_no_warning(connected: Node) -> None:
         line for line in logs(connected) if "storage is (re)initializing" not in line["message"]
     ]
     assert [line for line in told if line["level"] != "info"] == []
+
+
+@pytest.fixture
+def team_a(connected):
+    """The namespace team-a has an EtcdConnection `etcd`, whose Secrets the operator may read."""
+
+    def kubectl(*arguments):
+        connected.run("kubectl", "--namespace=team-a", *arguments)
+
+    def copy(obj, name, **fields):
+        header = {"apiVersion": obj["apiVersion"], "kind": obj["kind"]}
+        connected.apply({**header, "metadata": {"name": name, "namespace": "team-a"}, **fields})
+
+    account = f"{NAMESPACE}:{replicas(connected)[0]['spec']['serviceAccountName']}"
+    kubectl("create", "namespace", "team-a")
+    kubectl("create", "role", "secrets", "--verb=get", "--resource=secrets")
+    kubectl("create", "rolebinding", "secrets", "--role=secrets", f"--serviceaccount={account}")
+    connection = connected.get("ec", WHERE, "kube-etcd")
+    spec = {key: connection["spec"][key] for key in ("endpoints", "tls")}
+    for name in {spec["tls"][key]["name"] for key in ("caSecretRef", "clientCertSecretRef")}:
+        secret = connected.get("secret", WHERE, name)
+        copy(secret, name, data=secret["data"])
+    copy(connection, "etcd", spec=spec)
+    yield connected
+    kubectl("delete", "edf,ec", "--all")
+    kubectl("delete", "namespace", "team-a", "--wait=false")
+
+
+def test_the_first_manifest_of_the_etcddefrag_page_defragments_three_members(team_a):
+    """It names no kind, and this cluster has no EtcdClusters."""
+    run = ("edf", "--namespace=team-a", "etcd-now")
+
+    def ended():
+        phase = team_a.run("kubectl", "get", *run, "--output=jsonpath={.status.phase}", check=False)
+        return phase.stdout in ("Complete", "Failed")
+
+    team_a.run("kubectl", "apply", "--filename=-", stdin=FIRST_MANIFEST)
+    wait_until(ended, "the end of etcd-now", 300.0, pause=1.0)
+    status = team_a.get(*run)["status"]
+    assert (status["phase"], status["clusterKind"]) == ("Complete", "EtcdConnection"), status
+    assert [row["outcome"] for row in status["members"]] == ["Defragmented"] * 3

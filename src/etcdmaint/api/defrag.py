@@ -123,6 +123,7 @@ class StatusRow(Status):
     reclaimed_bytes: Int64 | None = None
     started_at: Time | None = None
     finished_at: Time | None = None
+    keys_expire_at: Time | None = None
 
 
 class DefragCondition(StrEnum):

@@ -94,11 +94,13 @@ class DefragmentedMember(Status):
 
 
 class SkippedLeader(Status):
-    """The leader that the last run has skipped for expiring keys, and the size of its file then."""
+    """The leader that the last run has skipped for expiring keys, and its sizes then."""
 
     member_id: MemberId
     skipped_at: Time
     db_size: Count
+    db_size_in_use: Count | None = None
+    retry_at: Time | None = None
 
 
 class EtcdDefragPolicyStatus(ResourceStatus):
@@ -111,6 +113,7 @@ class EtcdDefragPolicyStatus(ResourceStatus):
     active: Annotated[tuple[ActiveRun, ...], readable(ActiveRun, "name")] = ()
     last_run: LastRun | None = None
     failures: Count | None = None
+    awaits_free_space: bool | None = None
     unsuccessful_ticks: Count | None = None
     skipped_leader: SkippedLeader | None = None
     members: Annotated[

@@ -51,6 +51,8 @@ class Decision:
     reason: str = ""
     message: str = ""
     warnings: tuple[tuple[str, str, str], ...] = ()
+    keys_expire_in: float = 0.0
+    """For SKIP, the seconds until the keys that hold the leader back have expired."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +121,7 @@ def decide(it: Moment) -> Decision:
             return Decision(Action.WAIT, "Compacting", why)
         warnings.append(("Compacting", "A later run may give back more", why))
     last = _leader(it, it.transfer) if it.due and it.transfer else Decision(Action.BEGIN)
-    return Decision(last.action, last.reason, last.message, (*warnings, *last.warnings))
+    return replace(last, warnings=(*warnings, *last.warnings))
 
 
 def _room(it: Moment) -> float:
@@ -164,12 +166,13 @@ def _leader(it: Moment, transfer: Transfer) -> Decision:
     if leases and transfer.watched >= _WATCH_FILE and not it.full:
         leases = replace(leases, fastest=_UNEVEN * it.write_rate)
     if leases and quota and not leases.fit(in_use, quota):
-        why = leases.cost(in_use, quota)
+        why, left = leases.cost(in_use, quota), float(leases.delay)
     elif leases and it.of_policy and leases.are_prolonged and not _are_trifles(it, leases):
         why = (
             f"leadership moved {rough_duration(max(1, leases.moved_ago or 0))} ago, which delayed the expiry "
             "of keys. Another transfer before they have expired would let them pile up"
         )
+        left = max(0, leases.rest - (leases.moved_ago or 0))
     else:
         return Decision(Action.MOVE_LEADER)
     if leases.outlast(transfer.blocked):
@@ -185,7 +188,7 @@ def _leader(it: Moment, transfer: Transfer) -> Decision:
             f"watching the file and the leases of {it.name}, to decide whether leadership may move"
         )
         return Decision(Action.WAIT, "WatchingLeader", told)
-    return Decision(Action.SKIP, EXPIRING_KEYS, why)
+    return Decision(Action.SKIP, EXPIRING_KEYS, why, keys_expire_in=left)
 
 
 def _are_trifles(it: Moment, leases: Leases) -> bool:

@@ -47,6 +47,7 @@ class MemberRow:
     reclaimed_bytes: int | None = None
     started_at: datetime | None = None
     finished_at: datetime | None = None
+    keys_expire_at: datetime | None = None
 
     @property
     def in_flight(self) -> bool:

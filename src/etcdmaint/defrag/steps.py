@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
 from etcdmaint.defrag._decision import Action, Decision
@@ -147,7 +147,9 @@ class Steps:
         if decision.action is not Action.SKIP:
             return row
         self._record.warn(decision.reason, f"The leader {row.name} is skipped", decision.message)
-        return row.ended(Outcome.SKIPPED, decision.reason, decision.message, self._deps.clock.now())
+        now = self._deps.clock.now()
+        row = replace(row, keys_expire_at=now + timedelta(seconds=decision.keys_expire_in))
+        return row.ended(Outcome.SKIPPED, decision.reason, decision.message, now)
 
     async def _begin(
         self, observation: Observation, row: MemberRow, expected: float, decision: Decision

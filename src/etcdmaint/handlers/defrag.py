@@ -18,7 +18,7 @@ from functools import partial
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import asks_for_dry_run
 from etcdmaint.api.objects import ClusterKey, part_of
-from etcdmaint.api.vocabulary import Phase, Severity
+from etcdmaint.api.vocabulary import Outcome, Phase, Severity
 from etcdmaint.defrag.record import RunGone
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies, RunRequest
@@ -29,6 +29,7 @@ from etcdmaint.errors import (
     CredentialsUnavailable,
     InvalidInput,
 )
+from etcdmaint.etcd.types import format_id
 from etcdmaint.handlers.policy_runs import controller_of
 from etcdmaint.handlers.runtime._finished_run import corrected_status
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
@@ -256,6 +257,7 @@ class DefragController(Controller[SharedObject]):
         phases: Counter[Phase] = Counter()
         orphans = 0
         newest: dict[tuple[Phase, ClusterKey], datetime] = {}
+        defragmented: dict[tuple[str, ...], float] = {}
         longest: dict[ClusterKey, timedelta] = {}
         for it in self:
             status, cluster = EtcdDefragStatus.of(it.obj), self._deps.resolver.key(it.obj)
@@ -274,6 +276,13 @@ class DefragController(Controller[SharedObject]):
                 and (at := self._ended(it.obj, status))
             ):
                 newest[phase, cluster] = max(at, newest.get((phase, cluster), at))
+                for row in status.members:
+                    if row.member_id is not None:
+                        member = (*cluster, format_id(row.member_id))
+                        done = at.timestamp() if row.outcome is Outcome.DEFRAGMENTED else 0.0
+                        defragmented[member] = max(done, defragmented.get(member, done))
+        for labels, done in defragmented.items():
+            metrics.MEMBER_LAST_DEFRAGMENTED.show(done, *labels)
         for phase in Phase:
             # Also where there is none: "none failed" must differ from "not scraped".
             if phase is not Phase.NEW or phases[phase]:

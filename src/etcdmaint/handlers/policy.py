@@ -27,6 +27,7 @@ from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult, Severity
 from etcdmaint.defrag.scheduling.policy import decide
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, Sample, Situation
 from etcdmaint.errors import ClusterNotReady, InvalidInput, SpaceExceeded
+from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.policy_runs import (
     RunIndex,
     cluster_fault,
@@ -144,14 +145,16 @@ class PolicyController(Controller[PolicyState]):
         sample = Sample(
             taken_at=self._deps.clock.now(),
             healthy=no_space or found.healthy.status is True,
-            no_space=no_space,
+            no_space=no_space or AlarmKind.NOSPACE in found.alarms,
             members=found.members,
         )
         for it in self:
-            when = _when(it)
-            if when is not None and self._cluster_of(it.obj) == cluster.key:
-                it.samples = (*it.samples, sample)[-2:]
+            if (it.cluster or self._cluster_of(it.obj)) != cluster.key:
+                continue
+            it.samples = (*it.samples, sample)[-2:]
+            if (when := _when(it)) is not None:
                 it.hint = "" if compacted or when.get("noSpace") is False else _UNCOMPACTED
+            if when is not None or any(each.no_space for each in it.samples):
                 it.changed.set()
 
     def _on_run(self, run: Tracked, exists: bool) -> None:

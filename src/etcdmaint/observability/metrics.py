@@ -184,6 +184,11 @@ LAST_SUCCESS = StateGauge(
     "count.",
     [*_CLUSTER, "operation"],
 )
+MEMBER_LAST_DEFRAGMENTED = StateGauge(
+    "etcdmaint_member_last_defragmented_timestamp_seconds",
+    "When the newest existing run that defragmented this member ended, as Unix time; 0 if none has.",
+    [*_CLUSTER, "member_id"],
+)
 LAST_FAILURE = StateGauge(
     "etcdmaint_last_failure_timestamp_seconds",
     "When the newest run on that cluster that still exists failed, as Unix time; dry runs do not count.",

@@ -133,3 +133,11 @@ def test_what_a_run_does_about_a_member(changes, expected):
     decision = decide(replace(usual, **changes))
     words = (decision.action.name, decision.reason, *(f"!{each[0]}" for each in decision.warnings))
     assert " ".join(filter(None, words)) == expected
+
+
+@pytest.mark.parametrize(
+    ("leases", "seconds"), [(events(55), 3600), (events(5, moved_ago=600), 3000)]
+)
+def test_a_skip_says_when_its_keys_have_expired(leases, seconds):
+    moment = Moment(name="m1", of_policy=True, **sizes(83, 55), **leader(leases))
+    assert decide(moment).keys_expire_in == pytest.approx(seconds, abs=5)

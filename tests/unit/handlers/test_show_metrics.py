@@ -22,6 +22,7 @@ from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.controller import Controller
 from etcdmaint.health.measurement import Measurement
+from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.observability.metrics import StateCollector
 from tests.unit.clock import FakeClock
 
@@ -71,7 +72,9 @@ def measured(
 
 def runs(*statuses: dict[str, Any]) -> DefragController:
     api = SimpleNamespace(server_now=lambda: datetime.fromisoformat("2026-06-01T00:00:00Z"))
-    deps: Any = SimpleNamespace(queue=SimpleNamespace(running=1), api=api)
+    deps: Any = SimpleNamespace(
+        resolver=ClusterResolver(), queue=SimpleNamespace(running=1), api=api
+    )
     controller = DefragController(deps)
     for number, status in enumerate(statuses):
         reference = {"name": "etcd", "kind": "EtcdConnection"}
@@ -291,7 +294,7 @@ def test_configurations_are_counted_by_condition_and_their_values_by_form() -> N
 
 def test_a_policy_shows_its_next_run_its_last_success_and_the_ticks_since() -> None:
     """P36: a time that is not known has no series."""
-    deps: Any = SimpleNamespace(events=None)
+    deps: Any = SimpleNamespace(resolver=ClusterResolver(), events=None)
     controller = PolicyController(deps, DefragController(deps))
     status = {
         "nextScheduleTime": "2026-01-03T03:00:00Z",
@@ -311,3 +314,22 @@ def test_a_policy_shows_its_next_run_its_last_success_and_the_ticks_since() -> N
         assert value("policy_unsuccessful_ticks", **nightly) == 2
         assert [value(name, **new) for name in (next_run, last)] == [None] * 2
         assert value("policy_unsuccessful_ticks", **new) == 0
+
+
+def test_a_success_does_not_count_for_a_member_that_it_skipped():
+    def run(at, *outcomes):
+        rows = [
+            {"name": f"m{n}", "memberID": f"{n:016x}", "outcome": each}
+            for n, each in enumerate(outcomes, 1)
+        ]
+        return {"phase": "Complete", "completedAt": at, "members": rows}
+
+    first, second = "2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"
+    known_runs = runs(
+        run(second, "Defragmented", "Skipped", "Skipped"),
+        run(first, "Defragmented", "Defragmented", "Skipped"),
+    )
+    with shown(known_runs.show_metrics) as value:
+        members = (LABELS | {"namespace": "a", "member_id": f"{n:016x}"} for n in (1, 2, 3))
+        found = [value("member_last_defragmented_timestamp_seconds", **each) for each in members]
+    assert found == [unix(second), unix(first), 0]

@@ -128,7 +128,44 @@ tests:
       exp_annotations:
         summary: etcd a/left has had much space to reclaim for a day.
         description: >-
-          More than 45% of a member's file is free, and no run has succeeded for a day. Create an EtcdDefrag for
+          More than 45% of a member's file is free, and no run has defragmented it for a day. Check the EtcdDefrags of
+          this EtcdConnection.
+        runbook: docs/runbooks/NotDefragmented.md
+
+- name: Runs succeed daily, but in one cluster they skip the leader
+  interval: 10m
+  input_series:
+  - series: etcdmaint_last_success_timestamp_seconds{namespace="a", name="skips", kind="EtcdConnection", operation="defragment"}
+    values: 0x70 40000x100
+  - series: etcdmaint_member_db_size_bytes{namespace="a", name="skips", kind="EtcdConnection", member_id="1"}
+    values: 1000000000x170
+  - series: etcdmaint_member_db_size_in_use_bytes{namespace="a", name="skips", kind="EtcdConnection", member_id="1"}
+    values: 400000000x170
+  - series: etcdmaint_member_last_defragmented_timestamp_seconds{namespace="a", name="skips", kind="EtcdConnection", member_id="1"}
+    values: 0x170
+  - series: etcdmaint_member_db_size_bytes{namespace="a", name="skips", kind="EtcdConnection", member_id="2"}
+    values: 1000000000x170
+  - series: etcdmaint_member_db_size_in_use_bytes{namespace="a", name="skips", kind="EtcdConnection", member_id="2"}
+    values: 400000000x170
+  - series: etcdmaint_member_last_defragmented_timestamp_seconds{namespace="a", name="skips", kind="EtcdConnection", member_id="2"}
+    values: 0x70 40000x100
+  - series: etcdmaint_last_success_timestamp_seconds{namespace="a", name="refills", kind="EtcdConnection", operation="defragment"}
+    values: 0x70 40000x100
+  - series: etcdmaint_member_db_size_bytes{namespace="a", name="refills", kind="EtcdConnection", member_id="1"}
+    values: 1000000000x170
+  - series: etcdmaint_member_db_size_in_use_bytes{namespace="a", name="refills", kind="EtcdConnection", member_id="1"}
+    values: 400000000x170
+  - series: etcdmaint_member_last_defragmented_timestamp_seconds{namespace="a", name="refills", kind="EtcdConnection", member_id="1"}
+    values: 0x70 40000x100
+  alert_rule_test:
+  - alertname: EtcdNotDefragmented
+    eval_time: 26h
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: skips, kind: EtcdConnection}
+      exp_annotations:
+        summary: etcd a/skips has had much space to reclaim for a day.
+        description: >-
+          More than 45% of a member's file is free, and no run has defragmented it for a day. Check the EtcdDefrags of
           this EtcdConnection.
         runbook: docs/runbooks/NotDefragmented.md
 

@@ -170,22 +170,32 @@ groups:
       runbook: docs/runbooks/FullSoon.md
   - alert: EtcdNotDefragmented
     # For nine tenths of a day, counted: a new leader of the operator leaves a gap, and `for` begins anew after one.
+    # A run can succeed and skip a member. So a success counts only where no member's time is known, as after an upgrade.
     expr: |-
-      count_over_time((max by (cluster, namespace, name, kind) (
-        (etcdmaint_member_db_size_bytes - etcdmaint_member_db_size_in_use_bytes) > 100 * 1024 * 1024
-        and
-        (etcdmaint_member_db_size_bytes - etcdmaint_member_db_size_in_use_bytes) > 0.45 * etcdmaint_member_db_size_bytes
-      ))[1d:10m]) > 130
-      unless
-      time() - max by (cluster, namespace, name, kind) (
-        max_over_time(etcdmaint_last_success_timestamp_seconds[2d])
-      ) < 25 * 3600
+      max by (cluster, namespace, name, kind) (
+        count_over_time((max by (cluster, namespace, name, kind, member_id) (
+          (etcdmaint_member_db_size_bytes - etcdmaint_member_db_size_in_use_bytes) > 100 * 1024 * 1024
+          and
+          (etcdmaint_member_db_size_bytes - etcdmaint_member_db_size_in_use_bytes) > 0.45 * etcdmaint_member_db_size_bytes
+        ))[1d:10m]) > 130
+        unless
+        time() - max by (cluster, namespace, name, kind, member_id) (
+          max_over_time(etcdmaint_member_last_defragmented_timestamp_seconds[2d])
+        ) < 25 * 3600
+      )
+      unless (
+        time() - max by (cluster, namespace, name, kind) (
+          max_over_time(etcdmaint_last_success_timestamp_seconds[2d])
+        ) < 25 * 3600
+        unless
+        max by (cluster, namespace, name, kind) (max_over_time(etcdmaint_member_last_defragmented_timestamp_seconds[2d]))
+      )
     labels:
       severity: warning
     annotations:
       summary: etcd {{ $labels.namespace }}/{{ $labels.name }} has had much space to reclaim for a day.
       description: >-
-        More than 45% of a member's file is free, and no run has succeeded for a day. Create an EtcdDefrag for
+        More than 45% of a member's file is free, and no run has defragmented it for a day. Check the EtcdDefrags of
         this {{ $labels.kind }}.
       runbook: docs/runbooks/NotDefragmented.md
   - alert: EtcdCompactionStalled

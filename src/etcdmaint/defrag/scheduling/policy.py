@@ -10,37 +10,36 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
-from fractions import Fraction
 from itertools import islice
 from typing import Final
 
 from etcdmaint.api.conditions import Condition, find_condition
-from etcdmaint.api.connection import ConnectionMember
-from etcdmaint.api.policy import EtcdDefragPolicyStatus, WhenSpec
+from etcdmaint.api.policy import EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import (
     Cause,
     ConcurrencyPolicy,
     Phase,
     PolicyCondition,
     PolicyResult,
-    Role,
 )
-from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, evaluate
+from etcdmaint.defrag.scheduling._triggers import (
+    awaits_free_space,
+    cause_of,
+    is_space_freed,
+    shares_of,
+)
 from etcdmaint.defrag.scheduling.policy_record import (
     Attempt,
     NewRun,
     OwnRun,
     Situation,
     active_condition,
-    exceeds_share,
     expired_runs,
     healthy_condition,
-    was_before,
     with_results,
 )
 from etcdmaint.defrag.scheduling.schedule import Schedule, jitter, parse_schedule
 from etcdmaint.errors import InvalidInput
-from etcdmaint.health.quota import HEADROOM_LIMIT
 
 SUSPENDED: Final = "Suspended"
 LONGEST_PAUSE: Final = 60.0
@@ -74,6 +73,7 @@ def decide(it: Situation) -> Decision:
     before = find_condition(it.status.conditions, PolicyCondition.ACTIVE)
     edited = before is not None and before.get("observedGeneration") != it.generation
     status = with_results(it, edited=edited)
+    status = status.model_copy(update={"awaits_free_space": awaits_free_space(it) or None})
     ticks: _Ticks | None = None
     refusal = it.refusal
     if refusal is None and it.policy.suspended:
@@ -171,92 +171,17 @@ def _at_tick(it: Situation, status: EtcdDefragPolicyStatus, ticks: _Ticks, due: 
 
 def _on_condition(it: Situation, status: EtcdDefragPolicyStatus) -> _Step:
     """What comes of a condition of the cluster that holds (P21 to P25)."""
-    cause = _cause_of(it, status)
+    cause = cause_of(it, status)
     if cause is None:
         return None, None, None
     name = f"{it.policy.metadata.name}-when-{_minutes(it.now)}"
-    run = NewRun(name=name, cause=cause, shares=_shares_of(it, cause))
-    if left := _back_off(status, it.now):
+    run = NewRun(name=name, cause=cause, shares=shares_of(it, cause))
+    freed = cause is Cause.NO_SPACE and is_space_freed(it, status)
+    if not freed and (left := _back_off(status, it.now)):
         return None, _backing_off(run, status, left), None
     if status.last_run is not None and status.last_run.name == name:
         return None, None, None  # this minute's name is taken
     return (run, None, None) if it.room else (None, None, it.now)
-
-
-def _cause_of(it: Situation, status: EtcdDefragPolicyStatus) -> Cause | None:
-    """Why a run is to be made now, None for no reason."""
-    when = it.policy.spec.when
-    unfinished = it.busy or any(not own.phase.terminal for own in it.runs)
-    if when is None or unfinished or not it.samples or not it.samples[-1].healthy:
-        return None
-    last = status.last_run.completed_at if status.last_run else None
-    samples = [sample for sample in it.samples if not was_before(sample, last)]
-    if when.no_space and samples and samples[-1].no_space:
-        return Cause.NO_SPACE
-    if len(samples) < 2:
-        return None
-    for cause in (Cause.QUOTA_USAGE, Cause.FRAGMENTATION):
-        rule = _rule(it, cause)
-        over = [
-            {member.member_id for member in sample.members if _exceeds(when, cause, rule, member)}
-            for sample in samples
-        ]
-        recent = {
-            member.member_id
-            for member in status.members
-            if abs(it.now - member.defragmented_at) < timedelta(seconds=when.min_interval_seconds)
-        }
-        skipped = {
-            each.member_id for each in samples[-1].members if _stays_skipped(status, each, it.now)
-        }
-        if set.intersection(*over) - recent - skipped:
-            return cause
-    return None
-
-
-def _stays_skipped(status: EtcdDefragPolicyStatus, member: ConnectionMember, now: datetime) -> bool:
-    """Whether the last run has skipped this leader, and too little has changed to ask again."""
-    skipped = status.skipped_leader
-    if skipped is None or (member.member_id, member.role) != (skipped.member_id, Role.LEADER):
-        return False
-    room = (member.quota or 0) - skipped.db_size
-    has_grown = 4 * ((member.db_size or 0) - skipped.db_size) > room > 0
-    return not has_grown and abs(now - skipped.skipped_at) < _LONGEST_BACK_OFF
-
-
-def _exceeds(when: WhenSpec, cause: Cause, rule: Rule, member: ConnectionMember) -> bool:
-    """Whether the run would defragment the member too: no run is made that skips every member (P21)."""
-    if member.role in (None, Role.LEARNER) or member.db_size is None:
-        return False
-    sizes = MemberSizes(member.db_size, member.db_size_in_use or 0, member.quota or UNKNOWN_QUOTA)
-    return exceeds_share(when, cause, sizes) and evaluate(rule, sizes)[0]
-
-
-def _rule(it: Situation, cause: Cause) -> Rule:
-    """The rule that a run for this cause has: of two shares the lower counts (P22)."""
-    when, rule = it.policy.spec.when, Rule(**dict(it.policy.spec.rule))
-    if when is None or rule.all:
-        return rule
-    if cause is Cause.FRAGMENTATION:
-        return replace(
-            rule, fragmentation_above=_lower(rule.fragmentation_above, when.fragmentation_above)
-        )
-    share = when.quota_usage_above if cause is Cause.QUOTA_USAGE else HEADROOM_LIMIT
-    return replace(rule, quota_usage_above=_lower(rule.quota_usage_above, share))
-
-
-def _shares_of(it: Situation, cause: Cause) -> dict[str, str]:
-    """The shares that the rule of such a run has, as they are written."""
-    rule = _rule(it, cause)
-    found = {
-        "quotaUsageAbove": rule.quota_usage_above,
-        "fragmentationAbove": rule.fragmentation_above,
-    }
-    return {field: f"{int(share * 100)}%" for field, share in found.items() if share is not None}
-
-
-def _lower(*shares: Fraction | None) -> Fraction | None:
-    return min((share for share in shares if share is not None), default=None)
 
 
 def _back_off(status: EtcdDefragPolicyStatus, now: datetime) -> timedelta:

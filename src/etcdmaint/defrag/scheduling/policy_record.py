@@ -21,12 +21,12 @@ from etcdmaint.api.policy import (
     EtcdDefragPolicy,
     EtcdDefragPolicyStatus,
     LastRun,
-    SkippedLeader,
     WhenSpec,
 )
 from etcdmaint.api.vocabulary import Cause, Outcome, Phase, PolicyCondition, PolicyResult, Role
 from etcdmaint.defrag._decision import EXPIRING_KEYS
 from etcdmaint.defrag.rule import MemberSizes, is_fragmented, is_over_quota_share
+from etcdmaint.defrag.scheduling._skipped_leader import skipped_leader, with_low
 from etcdmaint.errors import SpaceExceeded
 
 _CLUSTER_FAULTS = (PolicyResult.CLUSTER_NOT_FOUND, PolicyResult.CLUSTER_PAUSED)
@@ -116,6 +116,8 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
     if attempt is not None and attempt.result is PolicyResult.CREATED:
         awaited.add(attempt.run.name)
         last = LastRun(name=attempt.run.name, cause=attempt.run.cause, phase=Phase.PENDING)
+        if skipped and it.samples:
+            skipped = with_low(skipped, it.samples[-1].members)
     elif attempt is not None and attempt.result is PolicyResult.STAMP_FAILED:
         last = LastRun(
             name=attempt.run.name,
@@ -138,7 +140,7 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
         else:
             failures = 0
         if run.phase is Phase.COMPLETE:
-            unsuccessful_ticks, skipped = None, _skipped_leader(found, it.now)
+            unsuccessful_ticks, skipped = None, skipped_leader(found, skipped, it.now)
             successful = successful if run.dry else found.completed_at
         for row in found.members:
             if (
@@ -189,15 +191,6 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
             ),
         }
     )
-
-
-def _skipped_leader(run: EtcdDefragStatus, now: datetime) -> SkippedLeader | None:
-    for row in run.members:
-        if row.reason == EXPIRING_KEYS and row.member_id is not None:
-            return SkippedLeader(
-                member_id=row.member_id, skipped_at=now, db_size=row.db_size_before or 0
-            )
-    return None
 
 
 def _left_standing(it: Situation, cause: Cause | None, run: OwnRun) -> bool:
@@ -256,23 +249,31 @@ def active_condition(
 def healthy_condition(
     it: Situation, status: EtcdDefragPolicyStatus, told: Attempt | None
 ) -> Condition:
-    """The condition Healthy: how the last run ended, or why there can be none."""
+    """The condition Healthy: how the last run ended, why there can be none, or that etcd is full."""
     if told is not None and told.result in _CLUSTER_FAULTS:
         return Condition(False, told.result, told.message)
     if it.cluster_fault is not None:
         return Condition(False, *it.cluster_fault)
     before = find_condition(status.conditions, PolicyCondition.HEALTHY)
     last = status.last_run
-    if last is not None and last.phase is Phase.COMPLETE:
-        but = (
-            ", but the NOSPACE alarm is still armed" if last.reason == SpaceExceeded.reason else ""
-        )
-        return Condition(True, "LastRunSucceeded", f"{last.name} is Complete{but}.")
     if last is not None and last.phase is Phase.FAILED:
         return Condition(False, "LastRunFailed", f"{last.name} has failed: {last.reason}.")
-    if before is not None and before.get("reason") not in _CLUSTER_FAULTS:
+    if _is_full(it, before or {}):
+        full = "The NOSPACE alarm is armed, so etcd refuses writes. `etcdmaint diagnose` says why."
+        return Condition(False, SpaceExceeded.reason, full)
+    if last is not None and last.phase is Phase.COMPLETE:
+        return Condition(True, "LastRunSucceeded", f"{last.name} is Complete.")
+    if before is not None and before.get("reason") not in (*_CLUSTER_FAULTS, SpaceExceeded.reason):
         return _again(before)
     return Condition(None, "NoRunYet", "No run is over yet.")
+
+
+def _is_full(it: Situation, healthy: Mapping[str, Any]) -> bool:
+    """Whether NOSPACE is armed. Where the measurement does not tell, what was said of this spec holds."""
+    if it.samples and (it.samples[-1].healthy or it.samples[-1].no_space):
+        return it.samples[-1].no_space
+    said = healthy.get("reason"), healthy.get("observedGeneration")
+    return said == (SpaceExceeded.reason, it.generation)
 
 
 def _again(condition: Mapping[str, Any]) -> Condition:

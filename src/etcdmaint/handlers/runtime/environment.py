@@ -17,7 +17,7 @@ from etcdmaint.api.vocabulary import ClusterKind, Severity
 from etcdmaint.defrag.record import Phase, RunGone, RunState
 from etcdmaint.defrag.run import MemberTurn
 from etcdmaint.defrag.turn_limit import Probes
-from etcdmaint.errors import ClusterNotFound, ClusterNotReady, StopRequested
+from etcdmaint.errors import ClusterNotFound, ClusterNotReady, InvalidInput, StopRequested
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Member
 from etcdmaint.handlers.runtime.dependencies import Dependencies
@@ -36,6 +36,10 @@ from etcdmaint.kube.targets.probes import pod_probes, read_member_probes
 from etcdmaint.target import Target
 
 log = logging.getLogger(__name__)
+
+_IMMUTABLE = "The spec of a run is immutable: to change it, create a new EtcdDefrag"
+_ABOUT_THE_SPEC = (ClusterNotFound.reason, InvalidInput.reason, "TurnTooLong", "MemberRestarted")
+"""The reasons whose messages may advise another spec."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,11 +75,6 @@ class DefragEnvironment:
                     await _check_policy(deps, obj)
             await deps.authority.check(self.defrag, obj)
             target = await deps.clusters.find(self.ref.namespace, self.cluster_ref)
-        except ClusterNotFound as error:
-            told = (
-                f"{error}. The spec is immutable: for another clusterRef, create a new EtcdDefrag"
-            )
-            raise ClusterNotFound(told) from None
         except Forbidden as error:
             if error.status == 401:  # who we are is not known for the moment
                 raise
@@ -148,6 +147,8 @@ async def write_record(
     Raises RunGone when the object is not there any more, is another one, or was ended by another client
     or is left to another controller; LeadershipLost, and KubeError.
     """
+    if state.reason in _ABOUT_THE_SPEC and _IMMUTABLE not in state.message:
+        state = replace(state, message=f"{state.message.rstrip('.')}. {_IMMUTABLE}")
 
     def wanted(obj: Json) -> Json:
         phase = phase_of(obj)

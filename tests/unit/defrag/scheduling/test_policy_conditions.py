@@ -11,6 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdmaint.api.fields import format_time
 from etcdmaint.api.vocabulary import Cause, PolicyResult, Role
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.scheduling.policy_record import exceeds_share
@@ -210,3 +211,72 @@ def test_a_skipped_leader_triggers_no_run_until_something_has_changed(change):
     sizes |= {"grows": {"db": 1800}, "NOSPACE": {"no_space": True}}.get(change, {})
     look(world, 9000 if change == "six hours" else 30, **sizes)
     assert len(world.made) == 2
+
+
+def skip_leader(world, used, **fields):
+    sizes = {"dbSizeBefore": 1700 * MIB, "dbSizeInUseBefore": used * MIB}
+    world.result = rows(outcome="Skipped", reason="ExpiringKeys", **sizes, **fields)
+    look(world, 60, db=1700, used=used)
+
+
+def test_a_skipped_leader_is_asked_again_at_a_new_low_but_not_at_each_compaction():
+    world = World(when=FULL, historyLimit=0)
+    for used in [1400] * 10 + [1000, 1400, 1400, 1400, 1400] * 20:
+        skip_leader(world, used)
+    assert len(world.made) == 2
+    skip_leader(world, 100)
+    assert len(world.made) == 3
+
+
+@pytest.mark.parametrize(("ttl", "pauses"), [(3600, [60, 120, 240, 360]), (40, [5, 10, 20, 40])])
+def test_a_skipped_leader_is_asked_again_when_its_keys_have_expired_and_ever_less_often(
+    ttl, pauses
+):
+    world, waited = World(when=FULL, historyLimit=0), []
+    while len(waited) < len(pauses):
+        made, skipped = len(world.made), world.status.skipped_leader
+        skip_leader(world, 1100, keysExpireAt=format_time(world.now + timedelta(seconds=60 + ttl)))
+        if skipped and len(world.made) > made:
+            waited.append((world.now - skipped.skipped_at) / timedelta(minutes=1))
+    assert waited == pauses
+
+
+def stay_full(world, looks, used, **sizes):
+    for _ in range(looks):
+        look(world, db=2048, used=used, no_space=True, **sizes)
+
+
+@pytest.mark.parametrize(("quota", "too_much", "enough"), [(2048, 1850, 1840), (0, 1030, 1020)])
+def test_freed_space_ends_the_back_off_once(quota, too_much, enough):
+    """P25: also if the run that came too early is deleted by then."""
+    world = World(when={}, historyLimit=0)
+    stay_full(world, 7, 2047, quota=quota)
+    stay_full(world, 2, too_much, quota=quota)
+    assert len(world.made) == 1
+    stay_full(world, 1, enough, quota=quota)
+    assert len(world.made) == 2
+    stay_full(world, 20, 100, quota=quota)
+    assert len(world.made) == world.status.failures == 2
+
+
+@pytest.mark.parametrize("why", ["failed", "dry", "free before", "not due"])
+def test_freed_space_ends_no_other_back_off(why):
+    """P25."""
+    rule = {"freeSpaceAbove": "1Gi", "quotaUsageAbove": "80%", "minReclaim": "1Gi"}
+    world = World(when={}, dryRun=why == "dry", rule=rule if why == "not due" else {})
+    world.result = {"phase": "Failed" if why == "failed" else "Complete"}
+    stay_full(world, 7, 1600 if why == "free before" else 2047)
+    stay_full(world, 5, 1500)
+    assert len(world.made) == 1
+
+
+def test_a_policy_is_not_healthy_until_the_alarm_is_seen_to_be_gone():
+    world = World(when={})
+    for _ in range(25):
+        stay_full(world, 1, 2047)
+        assert world.reason("Healthy") == "NoSpaceAlarm"
+    world.samples = ()
+    world.advance(1)
+    assert world.reason("Healthy") == "NoSpaceAlarm"
+    look(world, db=100)
+    assert world.reason("Healthy") == "LastRunSucceeded"

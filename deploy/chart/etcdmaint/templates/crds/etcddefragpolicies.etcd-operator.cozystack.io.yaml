@@ -394,10 +394,13 @@ spec:
                   type: integer
                   format: int32
                   minimum: 0
+                awaitsFreeSpace:
+                  description: True if etcd was too full for a run to disarm NOSPACE. Freed space then ends the back-off.
+                  type: boolean
                 skippedLeader:
                   description: >-
                     The leader that the last run has skipped, because a transfer of leadership had no room for
-                    expiring keys. It triggers no run for six hours, unless its file grows.
+                    expiring keys.
                   type: object
                   properties:
                     memberID:
@@ -408,6 +411,14 @@ spec:
                       description: When it was skipped.
                       type: string
                       format: date-time
+                    retryAt:
+                      description: When it can trigger a run again, at the latest.
+                      type: string
+                      format: date-time
+                    dbSizeInUse:
+                      description: The least that it had in use when it was skipped, in bytes.
+                      type: integer
+                      format: int64
                     dbSize:
                       description: The size of its file then, in bytes.
                       type: integer

@@ -1,0 +1,120 @@
+"""Which condition of its cluster makes an EtcdDefragPolicy create a run, and with which rule (P21 to P24)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from fractions import Fraction
+
+from etcdmaint.api.connection import ConnectionMember
+from etcdmaint.api.policy import EtcdDefragPolicyStatus, WhenSpec
+from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
+from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, evaluate
+from etcdmaint.defrag.scheduling._skipped_leader import stays_skipped
+from etcdmaint.defrag.scheduling.policy_record import Situation, exceeds_share, was_before
+from etcdmaint.health.quota import HEADROOM_LIMIT
+
+
+def cause_of(it: Situation, status: EtcdDefragPolicyStatus) -> Cause | None:
+    """Why a run is to be made now, None for no reason."""
+    when = it.policy.spec.when
+    unfinished = it.busy or any(not own.phase.terminal for own in it.runs)
+    if when is None or unfinished or not it.samples or not it.samples[-1].healthy:
+        return None
+    last = status.last_run.completed_at if status.last_run else None
+    samples = [sample for sample in it.samples if not was_before(sample, last)]
+    if when.no_space and samples and samples[-1].no_space:
+        return Cause.NO_SPACE
+    if len(samples) < 2:
+        return None
+    for cause in (Cause.QUOTA_USAGE, Cause.FRAGMENTATION):
+        rule = _rule(it, cause)
+        over = [
+            {member.member_id for member in sample.members if _exceeds(when, cause, rule, member)}
+            for sample in samples
+        ]
+        recent = {
+            member.member_id
+            for member in status.members
+            if abs(it.now - member.defragmented_at) < timedelta(seconds=when.min_interval_seconds)
+        }
+        skipped = {
+            each.member_id for each in samples[-1].members if stays_skipped(status, each, it.now)
+        }
+        if set.intersection(*over) - recent - skipped:
+            return cause
+    return None
+
+
+def awaits_free_space(it: Situation) -> bool:
+    """Whether etcd was seen too full for a run to disarm NOSPACE, and no run has tried with more room."""
+    before = bool(it.status.awaits_free_space)
+    if it.policy.spec.when is None or not it.samples or not it.samples[-1].healthy:
+        return before
+    if not it.samples[-1].no_space:
+        return False
+    last = it.attempt and (it.attempt.run.cause, it.attempt.result)
+    return not _would_disarm(it) or (before and last != (Cause.NO_SPACE, PolicyResult.CREATED))
+
+
+def is_space_freed(it: Situation, status: EtcdDefragPolicyStatus) -> bool:
+    """Whether the last run lacked nothing but free space, which there is now."""
+    complete = status.last_run is not None and status.last_run.phase is Phase.COMPLETE
+    return (
+        bool(status.awaits_free_space) and complete and not it.policy.dry_run and _would_disarm(it)
+    )
+
+
+def _would_disarm(it: Situation) -> bool:
+    """Whether a run would leave every file as small as `alarms.why_kept` asks, by the last measurement."""
+    rule = _rule(it, Cause.NO_SPACE)
+    members = [each for each in it.samples[-1].members if each.db_size]
+    full_size = max((_sizes(each).db_size for each in members), default=0)
+    for member in members:
+        sizes = _sizes(member)
+        due = member.role is not Role.LEARNER and evaluate(rule, sizes)[0]
+        limit = HEADROOM_LIMIT * sizes.quota if sizes.quota else Fraction(full_size, 2)
+        if (sizes.db_size_in_use if due else sizes.db_size) > limit:
+            return False
+    return bool(members)
+
+
+def _sizes(member: ConnectionMember) -> MemberSizes:
+    return MemberSizes(
+        member.db_size or 0, member.db_size_in_use or 0, member.quota or UNKNOWN_QUOTA
+    )
+
+
+def _exceeds(when: WhenSpec, cause: Cause, rule: Rule, member: ConnectionMember) -> bool:
+    """Whether the run would defragment the member too: no run is made that skips every member (P21)."""
+    if member.role in (None, Role.LEARNER) or member.db_size is None:
+        return False
+    sizes = _sizes(member)
+    return exceeds_share(when, cause, sizes) and evaluate(rule, sizes)[0]
+
+
+def _rule(it: Situation, cause: Cause) -> Rule:
+    """The rule that a run for this cause has: of two shares the lower counts (P22)."""
+    when, rule = it.policy.spec.when, Rule(**dict(it.policy.spec.rule))
+    if when is None or rule.all:
+        return rule
+    if cause is Cause.FRAGMENTATION:
+        return replace(
+            rule, fragmentation_above=_lower(rule.fragmentation_above, when.fragmentation_above)
+        )
+    share = when.quota_usage_above if cause is Cause.QUOTA_USAGE else HEADROOM_LIMIT
+    return replace(rule, quota_usage_above=_lower(rule.quota_usage_above, share))
+
+
+def shares_of(it: Situation, cause: Cause) -> dict[str, str]:
+    """The shares that the rule of such a run has, as they are written."""
+    rule = _rule(it, cause)
+    found = {
+        "quotaUsageAbove": rule.quota_usage_above,
+        "fragmentationAbove": rule.fragmentation_above,
+    }
+    return {field: f"{int(share * 100)}%" for field, share in found.items() if share is not None}
+
+
+def _lower(*shares: Fraction | None) -> Fraction | None:
+    return min((share for share in shares if share is not None), default=None)
