@@ -92,9 +92,9 @@ def test_etcds_keys_tell_of_the_controllers_around_it(etcd, run, monkeypatch):
         ("/bootstrap/0123456789ab", True),
     ):
         door.put(key.encode(), b"")
-        assert (
-            "lose their leader election" in text(run("defrag", "--all", "--dry-run"))
-        ) == stacked
+        told = text(run("defrag", "--all", "--dry-run"))
+        assert "lose their leader election" in told
+        assert ("the API server beside" in told) == stacked
         door.delete(key.encode())
 
     for key in (

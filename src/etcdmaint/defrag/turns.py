@@ -14,8 +14,8 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
+from etcdmaint.defrag._controller_warning import ControllerWarning
 from etcdmaint.defrag._restarts import holds_back, is_explained, restart_limit
-from etcdmaint.defrag.controllers import is_stacked
 from etcdmaint.defrag.members import judge_member
 from etcdmaint.defrag.record import MemberRow, Outcome
 from etcdmaint.defrag.run_lock import RunLock
@@ -28,14 +28,13 @@ from etcdmaint.defrag.turn_limit import (
     Turn,
     budget_of,
     counts_when_full,
-    deadline_of,
     predict,
     refusal,
     restart_of,
     still_valid,
     within,
 )
-from etcdmaint.errors import EtcdError, LockLost, PermissionDenied, SpaceExceeded
+from etcdmaint.errors import EtcdError, LockLost, SpaceExceeded
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import Observation
@@ -121,6 +120,7 @@ class Turns:
         self._deps = lock.deps
         self._record = lock.record
         self._view = lock.view
+        self._controllers = ControllerWarning(lock)
         self._own: list[Turn] = []
         self._full = False
         """Whether NOSPACE was armed at the last decision: no controller can renew a Lease then."""
@@ -174,7 +174,7 @@ class Turns:
                 f"{rough_duration(max(expected, 1))}",
             )
         if not self._full:
-            await self._warn_of_controllers(observation, row, probes, expected)
+            await self._controllers.warn(observation, row, probes, expected)
         return replace(row, message=f"{row.message}; {prediction}"), expected
 
     def _beside_leftover(
@@ -197,28 +197,6 @@ class Turns:
             f"the key {TURNS_KEY.decode()}. Beside it"
         )
         return replace(row, message=f"{left}, {row.message}")
-
-    async def _warn_of_controllers(
-        self, observation: Observation, row: MemberRow, probes: Probes, expected: float
-    ) -> None:
-        target = self._view.target
-        stated, deadline = target.controllers, deadline_of(probes, target.controllers)
-        if expected < deadline:
-            return
-        if not (stated or probes.api_server):
-            member = next(m for m in observation.members if m.id == row.member_id)
-            client, timeout = self._lock.client(), self._deps.timing.rpc_timeout
-            try:
-                if not await is_stacked(client, member, target.kubernetes_prefix, timeout=timeout):
-                    return
-            except PermissionDenied:
-                return
-        self._record.warn(
-            "ControllersMayRestart",
-            "Controllers may lose their leader election and exit",
-            f"the API server beside {row.name} does not answer for about {rough_duration(expected)}, and "
-            f"kube-controller-manager waits {rough_duration(deadline)}. On k3s, etcd exits with it",
-        )
 
     async def estimate(
         self, member_id: int, size: int, *, full: bool = False

@@ -654,7 +654,7 @@ class PretendedClient:
         revision: int = 0,
         serializable: bool = False,
         count_only: bool = False,
-        timeout: float,
+        timeout: float = 5.0,
     ) -> RangeResult:
         await self._free(timeout)
 

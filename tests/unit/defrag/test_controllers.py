@@ -12,6 +12,7 @@ from etcdmaint.defrag.turn_limit import Probes, Turn
 from etcdmaint.defrag.turns import TURNS_KEY, encode
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.target import Controllers
+from tests.unit.compression import objects
 
 from .pretended import BEGINNING, Process, World, timeless
 
@@ -19,10 +20,11 @@ STACKED = Probes(found=(), api_server=True)
 K3S = Controllers(enforce=True)
 
 
-def run(seconds, probes=STACKED, controllers=None, *, nospace=False, kept=(), **request):
+def run(seconds, probes=STACKED, controllers=None, *, nospace=False, kept=(), keys=(), **request):
     world = World([1.0], nospace=nospace)
     world.members[1].in_use, world.members[1].db_size = seconds * 50_000_000, 2_000_000_000
     world.keys[TURNS_KEY] = KeyValue(TURNS_KEY, encode(kept), 1, 1, 1, 0)
+    world.keys.update({key: KeyValue(key, objects.protobuf(), 1, 1, 1, 0) for key in keys})
     process = Process(world, "1", liveness=probes)
     process.target = replace(process.target, controllers=controllers)
     return timeless(process.sweep(**request).run()).state, process.events
@@ -48,6 +50,24 @@ def test_a_stacked_control_plane_is_warned_from_the_deadline_on(
     assert state.reason == "Complete"
     assert ("leader election" in state.message) == warned
     assert ("ControllersMayRestart" in events) == (warned and not dry_run)
+
+
+@pytest.mark.parametrize(
+    ("keys", "warned"),
+    [
+        ([b"/registry/namespaces/default"], True),
+        ([b"/registry/leases/kube-system/kube-scheduler"], True),
+        ([b"/kubernetes.io/namespaces/default"], True),
+        ([b"/tenant-a/events/shop/a", b"/tenant-b/namespaces/default"], True),
+        ([b"/registry/events/shop/a"], False),
+        ([b"/service/pg/leader"], False),
+    ],
+)
+def test_an_external_etcd_of_kubernetes_is_warned_of_and_defragmented(keys, warned):
+    """D25."""
+    state, events = run(30, Probes(), keys=keys)
+    assert (state.defragmented, "ControllersMayRestart" in events) == (1, warned)
+    assert "ControllersMayRestart" not in run(9, Probes(), keys=keys)[1]
 
 
 def test_an_enforced_deadline_is_a_limit_unless_etcd_is_full_or_max_turn_is_set():
