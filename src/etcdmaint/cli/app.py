@@ -20,6 +20,7 @@ import click
 
 from etcdmaint import __version__
 from etcdmaint.cli import aliases, stray_errors
+from etcdmaint.cli._other_tools import refusal
 from etcdmaint.cli.console import print_note, program
 from etcdmaint.cli.exits import (
     MEANINGS,
@@ -228,7 +229,7 @@ def _explain(error: BaseException) -> ExitCode:
     if isinstance(error, click.UsageError):
         code = ExitCode.USAGE
         asked = f"; see `{error.ctx.command_path} --help`" if error.ctx is not None else ""
-        text = one_line(error.format_message()).rstrip(".")
+        text = one_line(refusal(error)).rstrip(".")
         text += asked.replace("; see", " See") if text.endswith(("?", "?)")) else asked
     elif isinstance(error, click.ClickException):
         text = error.format_message()

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
     "--move-leader",
     type=click.Choice(["always", "auto", "never"], case_sensitive=False),
     default="always",
+    is_flag=False,
+    flag_value="always",  # etcd-defrag takes it without a value.
     help="Whether another member becomes the leader before the leader is defragmented: always, auto or never. "
     "If the leader stays, short etcd leases may be lost. If it changes, some writes may fail, and keys such "
     "as Events expire later. auto leaves it for up to 2s, or if those keys have no room and "

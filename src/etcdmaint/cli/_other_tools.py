@@ -1,0 +1,47 @@
+"""Names what to use instead of a flag of etcdctl or of etcd-defrag (ahrtr/etcd-defrag, v0.42)."""
+
+from __future__ import annotations
+
+import click
+
+_DISCOVERY = "Give the address of one member with --endpoints"
+_OF_ETCDCTL = {
+    **dict.fromkeys(
+        ("-d", "--discovery-srv", "--discovery-srv-name", "--insecure-discovery"), _DISCOVERY
+    ),
+    **dict.fromkeys(
+        ("--keepalive-time", "--keepalive-timeout"), "Leave it out: keepalives are always on"
+    ),
+    **dict.fromkeys(("-w", "--write-out"), "Use --output"),
+}
+_OF_DEFRAG = {
+    "--etcd-storage-quota-bytes": "Leave it out, or use --quota-backend-bytes if etcd does not report it",
+    "--defrag-rule": "Use --quota-usage-above=80% for `dbQuotaUsage > 0.8`, --free-space-above for dbSizeFree, "
+    "--fragmentation-above for dbSizeFree/dbSize, or --all for an empty rule",
+    "--compaction": "`defrag` never compacts. Run `etcdmaint compact` first if nothing else compacts this etcd",
+    "--continue-on-error": "A failed member ends a run. --accept-down goes on without a member that is down",
+    "--wait-between-defrags": "Leave it out: a run waits until every member has caught up, and --wait gives "
+    "them longer",
+    "--exclude-localhost": "Leave it out: each member is defragmented once, at an address where it answers",
+    "--skip-healthcheck-cluster-endpoints": "Every member is checked. Use --member to defragment only one, and "
+    "--etcd-address-map if their addresses do not work from here",
+    **dict.fromkeys(
+        ("--auto-disalarm", "--disalarm-threshold"),
+        "Leave it out: a run disarms NOSPACE when no file is above 90% of its quota. `etcdmaint rescue` "
+        "also compacts",
+    ),
+    "--data-dir": "Use `etcdutl defrag --data-dir` for a member that is stopped",
+}
+
+
+def refusal(error: click.UsageError) -> str:
+    """Return the message of a usage error, with the counterpart if it is about another tool's flag."""
+    if not isinstance(error, click.NoSuchOption) or (context := error.ctx) is None:
+        return error.format_message()
+    known: dict[str, str] = {}
+    if context.parent is None or context.command.name == "defrag":
+        known = _OF_ETCDCTL | _OF_DEFRAG
+    elif {"endpoints", "style"} <= {each.name for each in context.command.params}:
+        known = _OF_ETCDCTL
+    instead = known.get(error.option_name)
+    return f"{error.message.rstrip('.')}. {instead}" if instead else error.format_message()
