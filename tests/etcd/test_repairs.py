@@ -407,7 +407,7 @@ def test_a_busy_writer_is_looked_at(start, monkeypatch):
 def test_a_large_value_is_made_smaller(start):
     scene = start()
     for key, size, advice in (
-        (b"/mill/state", 1_500_000, "Find what grows in it"),
+        (b"/registry/pods/shop/a", 1_500_000, "Find what grows in it"),
         (b"/registry/secrets/shop/a", 1_020_000, "^Have its writer store less"),
     ):
         scene.first.gateway.put(key, b'{"a":"%s"}' % (b"x" * size))

@@ -114,8 +114,6 @@ class Usage:
             self._faults.add(key, value)
             return
         self._other_values += values
-        if size > LARGE:
-            self._faults.add(key, value)
         path = (*(folders(entry.key, _DEEPEST) or [stem(entry.key) + b"*"]), entry.key)
         for depth in range(len(path)):
             self._tree.add(path[: depth + 1], values, size)

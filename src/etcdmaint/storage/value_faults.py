@@ -92,13 +92,13 @@ class ValueFaults:
         self._decrypt_for = decrypt_for
 
     def add(self, key: bytes, value: bytes) -> None:
-        """Examine one value. Raises KmsUnavailable."""
+        """Examine one value, if it has the key of a Kubernetes object. Raises KmsUnavailable."""
         owner = self._keyspace.owner(key)
         kind = owner.resource(key)
-        if len(value) > LARGE and (too_large := _fault_of_size(len(value), kind)):
-            self._count(FaultGroup(too_large, named(*kind) if kind else OTHERS), key, value)
         if kind is None:
             return
+        if len(value) > LARGE and (too_large := _fault_of_size(len(value), kind)):
+            self._count(FaultGroup(too_large, named(*kind)), key, value)
         # The keys of one cluster say nothing of another that shares its etcd.
         decrypt = self._decrypt_for(*kind) if owner is self._keyspace else None
         form, _, stale = examine(value, key, decrypt)
@@ -129,12 +129,10 @@ class ValueFaults:
 
         If none of them is an object, then another application uses these keys, as service registries do.
         """
-        if self.no_objects < objects:
-            return self.groups
-        return {g: values for g, values in self.groups.items() if g.fault is not Fault.DAMAGED}
+        return self.groups if self.no_objects < objects else {}
 
 
-def _fault_of_size(size: int, kind: tuple[str, str] | None) -> Fault | None:
+def _fault_of_size(size: int, kind: tuple[str, str]) -> Fault | None:
     if size > REQUEST_LIMIT:
         return Fault.PAST_REQUEST_LIMIT
     if kind in _WITH_DATA_LIMIT and 10 * size < 9 * REQUEST_LIMIT:

@@ -59,7 +59,6 @@ def sized(size):
         (POD, sized(1.6), State.AT_RISK, "is above 1.5Mi"),
         (POD, sized(1.4), State.AT_RISK, "is near 1.5Mi"),
         (POD, sized(1.1), State.WORKS, "is near 1.5Mi"),
-        (b"/app/state", b"x" * 1_500_000, State.AT_RISK, "is near 1.5Mi"),
         (SECRET, sized(0.97), State.WORKS, "is near 1Mi"),
     ],
     ids=lambda value: "" if isinstance(value, bytes) else None,
@@ -75,7 +74,7 @@ def test_a_value_with_a_fault_is_named(key, value, state, words):
     ("values", "beside"),
     [
         ({POD: sized(0.97), b"/registry/a.io/ws/shop/a": WIDGET}, objects.DEFLATED),
-        ({b"/app/zeros": bytes(100), b"/app/empty": b""}, WRITTEN),
+        ({b"/app/zeros": bytes(100), b"/app/empty": b"", b"/app/model": bytes(3 * MIB)}, WRITTEN),
         ({b"/registry/services/specs/web/1": b"10.0.0.1:80"}, b"a service registry's text"),
     ],
     ids=["objects", "another application", "no Kubernetes below /registry"],

@@ -21,8 +21,9 @@ from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.file_input import opened
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.cli.values.stored_object import CODES_OF_VALUES, Decoder, show_decoded, with_decoder
+from etcdmaint.compression._other_keys import only_looks_framed
 from etcdmaint.compression.resources import Location, shown
-from etcdmaint.compression.stored_value import examine
+from etcdmaint.compression.stored_value import Content, examine
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_size
 
@@ -213,7 +214,10 @@ async def _history(reader: KeyReader, key: bytes, decoder: Decoder, style: str |
             items.append(Item(shown(key), kv, 0, 0, "deleted"))
             continue
         decoded = decoder.decode(kv.value, key)
-        items.append(replace(_item(kv, shown(key)), object=decoded.object))
+        item = replace(_item(kv, shown(key)), object=decoded.object)
+        if only_looks_framed(decoder.keyspace, key, kv.value):
+            item = replace(item, form=Content.OPAQUE.value)
+        items.append(item)
         codes.add(decoded.exit_code)
         if note := decoded.fault or decoded.warning:
             console.print_note(f"revision {kv.mod_revision}: {note}")

@@ -170,7 +170,7 @@ class ScanReport(console.CommandResult):
         for title, rows, fields in (
             ("Damaged values (at most 20 are listed):", self.damaged, key),
             (
-                "Values above 1 MiB (etcd takes 1.5 MiB in a request; at most 20 are listed):",
+                "Values above 1 MiB (etcd takes 1.5 MiB in a request by default; at most 20 are listed):",
                 self.near_limit,
                 key,
             ),

@@ -20,6 +20,7 @@ from etcdmaint.cli.exits import ExitCode, code_for
 from etcdmaint.cli.options import KEY, grouped, option, reworded
 from etcdmaint.cli.source.scanning import encryption_config, storage_prefix
 from etcdmaint.compression import frame
+from etcdmaint.compression._other_keys import only_looks_framed
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, PROTOBUF_MAGIC, Content, identify
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, InvalidInput
 from etcdmaint.files import MOST_OF_A_VALUE, as_utf8, read_whole
@@ -92,6 +93,8 @@ class Decoder:
         Raises FrameError and EncryptionError.
         """
         yield value
+        if key and only_looks_framed(self.keyspace, key, value):
+            return
         if value.startswith(ENCRYPTED_MAGIC):
             chain = self.chain_at(key)
             if chain is None:
@@ -110,6 +113,8 @@ class Decoder:
 
     def decode(self, stored: bytes, key: bytes) -> Decoded:
         """Decode all layers of a value. Raises KmsUnavailable."""
+        if key and only_looks_framed(self.keyspace, key, stored):
+            return Decoded([{"content": Content.OPAQUE.value, "size": len(stored)}])
         layers: list[dict[str, Any]] = []
         try:
             for value in self.layers_of(stored, key):

@@ -1,0 +1,14 @@
+"""Keeps Kubernetes' rule for frames away from other applications, which may store any bytes."""
+
+from __future__ import annotations
+
+from etcdmaint.compression.frame import is_framed
+from etcdmaint.compression.resources import Keyspace
+
+
+def only_looks_framed(keyspace: Keyspace, key: bytes, value: bytes) -> bool:
+    """Whether this is another application's value that begins with a zero byte.
+
+    A value with the whole magic is a frame at any key, because its resource or prefix may be unknown.
+    """
+    return is_framed(value) and value[1:4] != b"k8s" and keyspace.owner(key).resource(key) is None
