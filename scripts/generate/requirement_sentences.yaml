@@ -58,7 +58,7 @@ P10: A run is named after its policy and its time, is owned by the policy, and i
 P11: A run is created before the policy's status is updated, and its fixed name prevents a duplicate after a crash.
 P12: While a policy has an unfinished run, `Forbid` skips the next one and `Allow` queues at most one.
 P13: Policies create no runs while other runs are waiting because of `--max-concurrent-runs`.
-P14: Changing or suspending a policy does not affect runs that exist.
+P14: A suspended or dry-run policy begins no real run.
 P15: The oldest finished runs are deleted when there are more than `historyLimit`.
 P20: The triggers in `when` are evaluated on the operator's regular measurements, without extra requests to etcd.
 P21: NOSPACE triggers a run at once, and a percentage when two consecutive measurements exceed it.

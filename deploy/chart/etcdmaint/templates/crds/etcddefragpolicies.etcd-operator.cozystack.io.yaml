@@ -189,7 +189,7 @@ spec:
                       default: 3600
                 suspend:
                   description: >-
-                    Create no runs. Existing runs continue, and missed ones are not started later. The
+                    Create no runs, and delete Pending real ones. Missed ones are not started later. The
                     annotation etcdmaint.io/paused does the same.
                   type: boolean
                 concurrencyPolicy:
