@@ -75,9 +75,9 @@ def test_the_operator_migrates_through_kills_a_stuck_and_a_failed_migration(
         def migrations():
             return [each["metadata"]["name"] for each in it.request("GET", MIGRATIONS)["items"]]
 
-        it.fill("configmaps", range(4))
-        # The smaller resource is migrated first.
-        it.fill("widgets", range(8))
+        it.fill("configmaps", range(12))
+        # The larger saving comes first.
+        it.fill("widgets", range(4))
         before = it.contents("configmaps"), it.contents("widgets")
         it.plane.apply(DENIAL)
         spec = {

@@ -147,6 +147,9 @@ class AuditStatus(Status):
     values: Count | None = None
     damaged: Count | None = None
     reversible: bool | None = None
+    saved_bytes: Count | None = None
+    saved: str | None = None
+    uncompressed: Annotated[tuple[str, ...], AS_TUPLE] | None = None
     forms: Annotated[tuple[FormCount, ...], readable(FormCount, "form")] = ()
     encryption: Annotated[tuple[EncryptionCount, ...], readable(EncryptionCount, "names")] = ()
     resources: Annotated[tuple[ResourceCount, ...], readable(ResourceCount, "resource")] = ()

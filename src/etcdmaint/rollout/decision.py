@@ -6,9 +6,9 @@
 2. An administrator gives the file to each API server (`etcdmaint compression install`), which restarts with
    --min-compatibility-version=1.38 and compresses what it writes from then on. Before Kubernetes 1.38,
    gateways compress, by a policy that the operator writes to etcd whatever becomes of the file. The operator
-   migrates nothing for gateways.
-3. With spec.migration.enabled, once all API servers have the file, the stored objects are written again, one
-   resource at a time: by a StorageVersionMigration where that is safe, and else by the command line.
+   migrates nothing for gateways: _advice.py names the command that does.
+3. With spec.migration.enabled, once all API servers have the file, the stored objects are written again, in the
+   order of _order.py: by a StorageVersionMigration where that is safe, and else by the command line.
    Events are left to expire, and resources in another etcd are not migrated.
 4. Each old value stays until etcd is compacted. The operator waits for that.
 5. An EtcdDefrag gives the free pages back. Only now is etcd's file smaller.
@@ -35,6 +35,13 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.health.room import has_room
 from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_duration, format_list
+from etcdmaint.rollout._advice import (
+    GRANT_RIGHTS,
+    REWRITE_NEEDED,
+    is_for_gateways,
+    migrated_by_command,
+)
+from etcdmaint.rollout._order import MANY_OBJECTS, in_order
 from etcdmaint.rollout.fleet import converged as files_converged
 from etcdmaint.rollout.migrations import MIGRATIONS, succeeded, waits_for_webhook
 from etcdmaint.rollout.observation import (
@@ -62,8 +69,6 @@ _LISTS_REFUSED: Final = (
 _CHECKED: Final = "Run `etcdmaint compression migrate`, which checks each object"
 # Kubernetes retries a webhook for ever. After this long without a write, the other resources go first.
 _WEBHOOK_WAIT_SECONDS: Final = 60.0
-# Counting what a migration has written reads all keys of its resource, so a large one is counted less often.
-_MANY_OBJECTS: Final = 1000
 # Between the clocks of the process that audited last and of this one.
 _CLOCK_SKEW_SECONDS: Final = 300.0
 
@@ -76,7 +81,7 @@ class Action(StrEnum):
     WRITE_GATEWAY_POLICY = auto()
     REMOVE_GATEWAY_POLICY = auto()
     CHECK_CONVERGED = auto()  # Compare the loaded files, and probe for a gateway in the way.
-    DELETE_STALE_MIGRATIONS = auto()  # Ours, but for the next resource's. All while paused.
+    DELETE_STALE_MIGRATIONS = auto()  # Ours that are not waited for. All while paused.
     CHECK_FITS = auto()  # Measure the room for values that are no longer compressed.
     CONFIRM = auto()  # Read the object again, and ask every API server again.
     PLAN = auto()  # Scan etcd for resources whose stored form may disagree with the policy.
@@ -84,8 +89,10 @@ class Action(StrEnum):
     SCAN_RESOURCE = auto()  # Find out how many bytes the next resource would write.
     MEASURE_ROOM = auto()
     FIND_RISK = auto()  # Check the CRD, admission and the stored fields: see migrator_risks.py.
-    START_MIGRATION = auto()  # Create the StorageVersionMigration. Kubernetes carries it out.
+    FIND_COMPANIONS = auto()  # Scan and check the small resources that follow the next one.
+    START_MIGRATION = auto()  # Create the StorageVersionMigrations. Kubernetes carries them out.
     COUNT_WRITTEN = auto()
+    STOP_COMPANIONS = auto()
     STOP_MIGRATION = auto()
     CHECK_COMPACTED = auto()
     START_DEFRAG = auto()  # Delete our StorageVersionMigrations, and create the EtcdDefrag.
@@ -129,7 +136,9 @@ def decide(seen: Observation) -> Decision:
     if isinstance(converged, Action):
         return Decision(converged)
     migration, action = roll_out(seen, converged)
-    if action is None and _is_audit_due(seen):
+    if migration and migration.phase and is_for_gateways(seen) and not hold_reason(seen):
+        migration = _left_to_command(migration, migrated_by_command(seen, gateways))
+    if action is None and _is_audit_due(seen, migration):
         action = Action.START_AUDIT
     report = build_report(seen, server, *publication, gateways, converged, migration)
     return Decision(action, report, is_under_way(seen, converged, migration))
@@ -165,7 +174,8 @@ def _publish(
     """Return what the ConfigMap needs, or else the condition Published and the hash of the file in it."""
     name, existing = seen.config_map_name, seen.config_map
     if error := seen.config_map_error:
-        return Condition(False, error.reason, str(error)), seen.stored.hash
+        message = f"{GRANT_RIGHTS} ({error})" if seen.lacks_rights else str(error)
+        return Condition(False, error.reason, message), seen.stored.hash
     owned = existing is not None and is_owned(existing, seen.ref)
     if refusal := _refuse_file(seen, server):
         if not owned:
@@ -298,9 +308,17 @@ def roll_out(
         return status, Action.DELETE_STALE_MIGRATIONS
     if seen.fits_expired and not seen.fleet.fault:
         return status, Action.CHECK_FITS
-    if status and spec.migration.enabled and converged.status:
+    if status and spec.migration.enabled and converged.status and not is_for_gateways(seen):
         return next_step(seen, status)
     return status, None
+
+
+def _left_to_command(status: MigrationStatus, migrated: Condition) -> MigrationStatus:
+    phase = MigrationPhase.COMPLETE if migrated.status else MigrationPhase.WAITING
+    if migrated.reason == REWRITE_NEEDED:
+        phase = MigrationPhase.BLOCKED
+    unplanned = MigrationStatus(hash=status.hash, compressed=status.compressed)
+    return changed(unplanned, phase, migrated.reason, migrated.message)
 
 
 def resumed(
@@ -313,7 +331,9 @@ def resumed(
         status = MigrationStatus(hash=policy.hash, compressed=status.compressed, min_sizes=kept)
     elif converged.status is False and status.revision is not None:
         status = MigrationStatus(hash=policy.hash, compressed=status.compressed)
-    if status.phase is None or not (converged.status or status.has_ended):
+    # What was complete for gateways has no plan, and says nothing about API servers that take over.
+    unplanned = status.has_ended and status.revision is None
+    if status.phase is None or unplanned or not (converged.status or status.has_ended):
         return changed(status, MigrationPhase.WAITING, converged.reason, converged.message)
     return status
 
@@ -342,7 +362,7 @@ def _plan(seen: Observation, status: MigrationStatus) -> Step:
         return _confirm(seen, status)
     if Action.PLAN not in seen.done:
         return status, Action.PLAN
-    pending = [row.name for row in seen.plan if row.name in seen.served]
+    pending = [row.name for row in in_order(seen.plan, seen.usage) if row.name in seen.served]
     # What is not served may stay uncompressed. Its frames must not be forgotten.
     pending += [row.name for row in seen.plan if row.may_grow and row.name not in pending]
     fields = {"revision": seen.revision, "pending": tuple(pending)}
@@ -359,6 +379,13 @@ def _migrate(seen: Observation, status: MigrationStatus) -> Step:
     resource, receipt = status.pending[0], receipt_of(seen.obj)
     if _is_handed_back(status, receipt):
         return _finish_resource(seen, status, whole=receipt == status.receipt)
+    name, started = child_name(seen.obj, status, resource), _started_companions(seen, status)
+    if started and name not in (seen.migrations or ()):
+        # Their writes have taken the room, so neither a command nor another migration may begin.
+        pending = (*started, *(each for each in status.pending if each not in started))
+        fields = {"pending": pending, "written": None, "written_at": None}
+        message = f"StorageVersionMigrations migrate {format_list(started)}"
+        return _enter(status, MigrationPhase.MIGRATING, "Running", message, **fields)
     if resource not in seen.served:
         if Action.SCAN_RESOURCE not in seen.done:
             return status, Action.SCAN_RESOURCE
@@ -375,13 +402,21 @@ def _migrate(seen: Observation, status: MigrationStatus) -> Step:
     if seen.migrations is None:
         message = f"the API server does not serve {MIGRATIONS.api_version}: {_BY_HAND}"
         return _enter(status, MigrationPhase.BLOCKED, "NotServed", message)
-    name = child_name(seen.obj, status, resource)
     if name in seen.migrations:
         return _follow(seen, status, name, seen.migrations[name])
     if running := [other for other, obj in seen.migrations.items() if succeeded(obj) is None]:
         message = f"StorageVersionMigration {running[0]} has to end first"
         return _enter(status, MigrationPhase.WAITING, "OtherMigration", message)
     return _begin(seen, status, name)
+
+
+def _started_companions(seen: Observation, status: MigrationStatus) -> dict[str, Json]:
+    """The StorageVersionMigrations of the resources after the next one, unless those are deferred."""
+    found = seen.migrations or {}
+    names = {each: child_name(seen.obj, status, each) for each in status.pending[1:]}
+    return {
+        r: found[name] for r, name in names.items() if name in found and r not in status.deferred
+    }
 
 
 def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
@@ -404,6 +439,8 @@ def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
         return _finish_resource(seen, status)
     if Action.FIND_RISK not in seen.done:
         return status, Action.FIND_RISK
+    if status.pending[1:] and Action.FIND_COMPANIONS not in seen.done:
+        return status, Action.FIND_COMPANIONS
     if not seen.confirmed:
         return _confirm(seen, status)
     if Action.START_MIGRATION not in seen.done:
@@ -437,6 +474,12 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
     limit = min(seen.stuck_seconds, _WEBHOOK_WAIT_SECONDS) if at_webhook else seen.stuck_seconds
     if (seen.now - status.written_at).total_seconds() <= limit:
         return _enter(status, MigrationPhase.MIGRATING, "Running", message)
+    # From now on only its own room is watched. At a webhook it gives way to the others instead.
+    has_company = any(
+        succeeded(each) is None for each in _started_companions(seen, status).values()
+    )
+    if has_company and not at_webhook and Action.STOP_COMPANIONS not in seen.done:
+        return status, Action.STOP_COMPANIONS
     # It may go on at any time, so it is deleted once the room that it began with is gone.
     if seen.size is None and Action.SCAN_RESOURCE not in seen.done:
         return status, Action.SCAN_RESOURCE
@@ -551,22 +594,37 @@ def is_under_way(
     """Whether the migration is likely to go on within seconds."""
     if not (seen.fleet and converged and status and status.phase):
         return False
-    if status.reason in NEEDS_A_PERSON:
+    if status.reason in NEEDS_A_PERSON or is_for_gateways(seen):
         return False
     turn = whose_turn(status, receipt_of(seen.obj))
     if turn is Turn.WAIT:
         # Only the identity Leases are read until an API server restarts.
         return converged.status is False and not seen.fleet.fault
-    return turn in (Turn.OPERATOR, Turn.COMPACTOR) and (status.written or 0) < _MANY_OBJECTS
+    # Counting what is written reads all keys of the resource, so a large one is counted less often.
+    return turn in (Turn.OPERATOR, Turn.COMPACTOR) and (status.written or 0) < MANY_OBJECTS
 
 
-def _is_audit_due(seen: Observation) -> bool:
+def outdated_before(seen: Observation, migration: MigrationStatus | None) -> int:
+    """Return the revision before which an audit does not show the last rewrite."""
+    if migration is None:
+        return seen.gateways_changed_at
+    # A command that may be taking every resource would cause an audit for each.
+    rests = migration.reason in NEEDS_A_PERSON - {"NotAllowed", "NotServed"}
+    migrated = migration.migrated_revision if rests or not migration.pending else 0
+    return max(seen.gateways_changed_at, migrated or 0)
+
+
+def _is_audit_due(seen: Observation, migration: MigrationStatus | None) -> bool:
     """This goes by the last audit in the status, so a restart audits nothing twice."""
     spec, last = seen.file.spec, seen.audit
     if not (spec and spec.audit.interval and seen.etcd.target and seen.may_audit):
         return False
     if last is None or last.completed_at is None or last.cluster_id != seen.etcd.cluster_id:
         return True
+    if (last.first_revision or 0) < outdated_before(seen, migration):
+        return True
+    if last.uncompressed is None and seen.gateways and seen.gateways.compressed:
+        return True  # An earlier release has made it.
     # A time in the future would keep it from auditing for ever.
     passed = (seen.now - last.completed_at).total_seconds()
     return not -_CLOCK_SKEW_SECONDS < passed < spec.audit.interval

@@ -31,6 +31,7 @@ from etcdmaint.kube.client import Forbidden, Json, KubeApi, KubeError
 from etcdmaint.kube.resources import PODS
 from etcdmaint.quantities import format_part
 from etcdmaint.rollout.plan import group_and_plural
+from etcdmaint.rollout.policy import can_compress, read_version
 from etcdmaint.rollout.routes import count_probes, read_records
 
 BEHIND_GATEWAY: Final = "BehindGateway"
@@ -100,6 +101,12 @@ class Fleet:
         return "; ".join(filter(None, [*faults, self.missing]))
 
     @property
+    def too_old(self) -> list[str]:
+        """The addresses of the API servers whose release cannot compress."""
+        versions = ((each.address, read_version(each.version)) for each in self.servers)
+        return [address for address, version in versions if version and not can_compress(version)]
+
+    @property
     def framed(self) -> frozenset[str]:
         """The resources of which any API server has seen frames."""
         return frozenset().union(*(each.loaded.framed for each in self.servers if each.loaded))
@@ -167,6 +174,10 @@ def converged(fleet: Fleet, policy: Policy, behind: Collection[str] = ()) -> Con
             f"the policy is not loaded by API server {', '.join(others)}: with kubeadm, run `etcdmaint "
             "compression install` on its host"
         )
+        if old := fleet.too_old:
+            message = f"API server {', '.join(old)} cannot compress: upgrade it to Kubernetes 1.38"
+            if len(old) == len(fleet.servers):
+                message += ", or run `etcdmaint gateway enable RESOURCE`"
         return Condition(False, "FilesDiffer" if differ else "NotLoaded", message)
     if fleet.fault:
         return Condition(None, "ApiServerUnknown", fleet.fault)

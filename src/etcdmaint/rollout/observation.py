@@ -27,6 +27,7 @@ from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.rollout.fleet import Fleet
 from etcdmaint.rollout.plan import ResourcePlan
 from etcdmaint.rollout.policy import PolicyFile
+from etcdmaint.storage.gateway_keys import GatewayKeys
 from etcdmaint.target import Target
 
 NOT_ASKED = Condition(None, "Pending", "nothing has been checked yet")
@@ -66,6 +67,10 @@ class Observation:
     done: frozenset[str] = frozenset()
     """The actions that this reconcile has carried out."""
 
+    namespaced: bool = False
+    """Whether the operator watches single namespaces."""
+    lacks_rights: bool = False
+    """Whether it may not even read the ConfigMap. A write can also be denied by a quota or by admission."""
     config_map: Json | None = None
     config_map_error: EtcdmaintError | None = None
     correction: PolicyFile | None = None
@@ -75,6 +80,8 @@ class Observation:
     """Whether this process may have. The status can be behind."""
     gateways: GatewaysStatus | None = None
     gateways_converged: Condition | None = None
+    gateway_keys: GatewayKeys | None = None
+    """From before this reconcile's actions; None if they could not be read."""
 
     fleet: Fleet | None = None
     """None unless the API servers can compress, or a migration is asked for."""
@@ -97,6 +104,8 @@ class Observation:
     """All StorageVersionMigrations by name. None where the kind is not served."""
     size: ResourcePlan | None = None
     """Of the next resource, perhaps from an earlier reconcile. None after a scan: nothing is left to write."""
+    candidates: tuple[ResourcePlan, ...] = ()
+    """The small resources that follow it, and that a StorageVersionMigration would not change."""
     usage: QuotaUsage | None = None
     risk: Condition | None = None
     """Why a StorageVersionMigration could change objects of the next resource."""
@@ -125,6 +134,12 @@ class Observation:
         """For an action that is only chosen while etcd answers."""
         assert self.etcd.target is not None
         return self.etcd.target
+
+    @property
+    def gateways_changed_at(self) -> int:
+        """The revision of a command's last rewrite, or of a later policy by which gateways compress."""
+        policy = self.gateways.policy_revision if self.gateways and self.gateways.compressed else 0
+        return max(policy or 0, self.gateway_keys.rewritten if self.gateway_keys else 0)
 
     @property
     def config_map_name(self) -> str:

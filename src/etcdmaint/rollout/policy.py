@@ -179,6 +179,8 @@ def load_refusal(
             f"version of {first} or newer (release {first} with --min-compatibility-version={first}; "
             "the default of a later one will do)."
         )
+        if not can_compress(server):
+            why += f" Before {first}, a gateway can compress instead."
         return Condition(False, "MinCompatibilityTooLow", refused + why + others)
     if not server.min_compatibility:
         message = f"{_told(server)}, and does not report its minimum compatibility version"

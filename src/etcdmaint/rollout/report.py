@@ -20,6 +20,7 @@ from etcdmaint.api.conditions import Condition, ready
 from etcdmaint.api.fields import format_time
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.quantities import format_list
+from etcdmaint.rollout._advice import REWRITE_NEEDED, with_next_step
 from etcdmaint.rollout.fleet import BEHIND_GATEWAY, server_rows
 from etcdmaint.rollout.migrator_risks import MAY_LOSE_FIELDS, MUTATING_ADMISSION, OTHER_VERSION
 from etcdmaint.rollout.observation import Observation
@@ -37,6 +38,7 @@ NEEDS_A_PERSON: Final = frozenset(
         "WebhookFailed",
         "DefragFailed",
         OBJECTS_LEFT,
+        REWRITE_NEEDED,
         OTHER_VERSION,
         MAY_LOSE_FIELDS,
         MUTATING_ADMISSION,
@@ -81,7 +83,7 @@ def build_report(
     )
     failure = etcd.fault or seen.audit_failure
     conditions = {
-        CompressionCondition.READY: ready(file.valid, *filter(None, needed)),
+        CompressionCondition.READY: with_next_step(seen, ready(file.valid, *filter(None, needed))),
         CompressionCondition.VALID: file.valid,
         CompressionCondition.PUBLISHED: published,
         CompressionCondition.AUDITED: audited(file.spec, audit, failure, etcd.unproven),

@@ -33,7 +33,8 @@ POLICY_SECONDS: Final = 9_000_000_000
 class GatewayKeys:
     """The keys of one storage prefix, at one revision.
 
-    `policy` selects nothing if none is `stored`, or if this release cannot read it.
+    `policy` selects nothing if none is `stored`, or if this release cannot read it. `rewritten` is the
+    revision at which a command last finished rewriting values.
     """
 
     prefix: str
@@ -41,6 +42,7 @@ class GatewayKeys:
     policy: GatewayPolicy = field(default_factory=lambda: GatewayPolicy(b""))
     records: tuple[GatewayRecord, ...] = ()
     marked: frozenset[str] = frozenset()
+    rewritten: int = 0
 
     @property
     def resources(self) -> list[str]:
@@ -88,6 +90,7 @@ async def read_from(
         stored=next((kv for kv in kvs if kv.key == key), None),
         records=tuple(filter(None, parsed)),
         marked=frozenset(shown(kv.key[len(markers) :]) for kv in kvs if kv.key.startswith(markers)),
+        rewritten=next((kv.mod_revision for kv in kvs if kv.key == _rewritten_key(prefix)), 0),
     )
     if keys.stored is not None:
         with suppress(InvalidInput):
@@ -112,6 +115,15 @@ async def unmark(cluster: ClusterClient, keys: GatewayKeys, name: str) -> None:
     if name in keys.marked and name not in keys.policy.compress:
         delete = DeleteOp(markers_prefix(keys.prefix) + name.encode())
         await ask_any(cluster, lambda member: member.txn([keys.unchanged], [delete]))
+
+
+async def note_rewrite(cluster: ClusterClient, prefix: str) -> None:
+    """Have the operator audit again. A command that rewrites values may have no access to Kubernetes."""
+    await ask_any(cluster, partial(MemberClient.put, key=_rewritten_key(prefix), value=b""))
+
+
+def _rewritten_key(prefix: str) -> bytes:
+    return policy_key(prefix).rpartition(b"/")[0] + b"/rewritten"
 
 
 async def replace_policy(

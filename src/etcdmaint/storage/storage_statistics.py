@@ -56,6 +56,7 @@ class ResourceStatistics:
     near_limit: int = 0
     stale: ValueCount = field(default_factory=ValueCount)
     undecided: int = 0
+    compressed_away: int = 0
 
     @property
     def total(self) -> ValueCount:
@@ -146,6 +147,7 @@ class StorageStatistics:
                 continue
             if content in FRAMED and plaintext is not None:
                 self.compressed_away += len(plaintext) - size
+                row.compressed_away += len(plaintext) - size
             if row.rule is not None or stale:
                 if plaintext is None:
                     row.undecided += 1

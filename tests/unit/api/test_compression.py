@@ -41,6 +41,9 @@ FULL_COMPRESSION = StorageCompressionStatus(
         consistent=False,
         values=130,
         damaged=1,
+        saved_bytes=65536,
+        saved="64Ki",
+        uncompressed=("pods",),
         forms=(
             FormCount(form="deflate", values=129, bytes=4096),
             FormCount(form="checksum", values=1),

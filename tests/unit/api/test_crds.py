@@ -131,6 +131,7 @@ def test_lists_in_a_status_are_keyed(crd: str) -> None:
             "lastAudit.forms": None,
             "lastAudit.encryption": None,
             "lastAudit.resources": None,
+            "lastAudit.uncompressed": None,
             "gateways.verified": None,
             "gateways.compressed": None,
             "gateways.proven": None,

@@ -78,6 +78,7 @@ def status(connection: ConnectionOptions, style: str) -> int:
 
 async def _read(connection: ConnectionOptions) -> CompressionResult:
     from etcdmaint.api.compression import StorageCompressionStatus
+    from etcdmaint.api.conditions import find_condition
     from etcdmaint.api.metadata import generation_of
     from etcdmaint.cli.compression.plan import file_of
     from etcdmaint.compression.policy_selectors import written
@@ -94,11 +95,15 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
     problems = [] if loaded.status else [loaded.message]
     if loaded.status is False and not obj:
         problems = ["no StorageCompressionConfiguration describes the file of the API servers"]
-    elif problems and "gateway" in spec and "migration" not in spec:
+    elif problems and "gateway" in spec and ("migration" not in spec or fleet.too_old):
         problems = ["this policy is for gateways: see `etcdmaint gateway status`"]
     seen = not obj or reported.observed_generation == generation_of(obj)
     if not seen:
         problems.append("the operator has not seen this policy yet")
+    ready = find_condition(reported.conditions if seen else (), "Ready") or {}
+    if ready.get("status") == "False" and (fleet.too_old or ready.get("reason") == "Forbidden"):
+        # The operator knows its own rights, and the gateways.
+        problems = [str(ready.get("message"))]
     problems += [
         str(each.get("message"))
         for each in (reported.conditions if seen else ())

@@ -40,17 +40,37 @@ class GatewayObject(CompressionObject):
                 entry = {**entry, "minSize": min_size}
             _set(spec, resource, entry, compress=compress)
 
-        return await self._change(change)
+        return await self._edit(change)
 
     async def restore(self, resource: str, before: Json | None) -> Json:
         """Undo `select`: give this resource the settings that it had in the object `before`."""
         entry = _entry_of(before["spec"], resource) if before else None
         compress = resource in compressed(before)
-        return await self._change(lambda spec: _set(spec, resource, entry, compress=compress))
+        return await self._edit(lambda spec: _set(spec, resource, entry, compress=compress))
 
     async def deselect(self, resource: str) -> Json:
         """Have gateways leave this resource as it is; the object."""
-        return await self._change(lambda spec: _remove(spec, resource))
+        return await self._edit(lambda spec: _remove(spec, resource))
+
+    async def _edit(self, change: Callable[[Json], None]) -> Json:
+        """From Kubernetes 1.38 on, spec.migration without spec.gateway says that API servers compress."""
+        from etcdmaint.rollout.policy import can_compress, read_version
+
+        is_older = False
+        if (found := await self.find()) and "migration" in found["spec"]:
+            version = read_version(await self._api.server_version())
+            is_older = version is not None and not can_compress(version)
+
+        def checked(spec: Json) -> None:
+            if "gateway" not in spec and not is_older:
+                migration = spec.pop("migration", None) or {}
+                if migration.get("enabled") and spec.get("resources"):
+                    raise click.ClickException(
+                        "the API servers of this cluster compress by themselves: use `etcdmaint compression`"
+                    )
+            change(spec)
+
+        return await self._change(checked)
 
     async def wait(
         self,
@@ -130,16 +150,6 @@ def _set(spec: Json, resource: str, entry: Entry | None, *, compress: bool) -> N
 
 def _remove(spec: Json, resource: str) -> None:
     """Take a resource out of every entry, and entries that are empty then; gateways stay in use."""
-    if (
-        (spec.get("migration") or {}).get("enabled")
-        and "gateway" not in spec
-        and spec.get("resources")
-    ):
-        raise click.ClickException(
-            "the API servers of this cluster compress by themselves: use `etcdmaint compression`"
-        )
-    if "gateway" not in spec:
-        spec.pop("migration", None)
     spec["resources"] = without(spec.get("resources") or (), resource)
     compress = (spec.get("gateway") or {}).get("compress") or []
     spec["gateway"] = {"compress": [name for name in compress if name != resource]}

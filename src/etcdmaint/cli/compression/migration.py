@@ -19,6 +19,7 @@ from etcdmaint.api.vocabulary import Phase
 from etcdmaint.cli import console
 from etcdmaint.cli.compression.object_writer import LeftObjects, ObjectWriter
 from etcdmaint.cli.compression.plan import ControlPlane, file_of
+from etcdmaint.cli.compression.rewriting import request_audit
 from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.source.scanning import ClusterReading, reading_cluster
 from etcdmaint.clock import SystemClock
@@ -88,6 +89,8 @@ class Follower:
             for resource in stale:
                 await self._migrate(resource, status, None)
             if stale:
+                async with await self.plane.connection.open() as cluster:
+                    await request_audit(cluster, self.plane.scope, has_written=True)
                 await compact_until_now(self.plane.connection, self.history)
         finally:
             for name, objects in self.left.items():

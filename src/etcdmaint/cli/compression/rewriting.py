@@ -15,7 +15,7 @@ from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import ClusterReading, Scope, reading_cluster, watched
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.errors import EncryptionKeyMissing, InvalidInput
+from etcdmaint.errors import EncryptionKeyMissing, EtcdError, InvalidInput
 from etcdmaint.quantities import format_count
 
 if TYPE_CHECKING:
@@ -107,6 +107,7 @@ async def rewrite_all(
             complete = not (report.changed or report.written)
             if complete:
                 break
+        await request_audit(etcd.cluster, scope, has_written=bool(written))
     return Rewritten(
         form,
         written,
@@ -116,6 +117,19 @@ async def rewrite_all(
         report.unopened,
         report.unopened_keys,
     )
+
+
+async def request_audit(cluster: ClusterClient, scope: Scope, *, has_written: bool) -> None:
+    """Tell the operator that a rewrite has ended. A failure only delays its status."""
+    from etcdmaint.storage.gateway_keys import note_rewrite, read_keys
+
+    prefix = scope.keyspace.root.decode()
+    try:
+        # The status may have asked for this rewrite, although other clients have written the values since.
+        if has_written or (await read_keys(cluster, prefix)).stored:
+            await note_rewrite(cluster, prefix)
+    except EtcdError as error:
+        console.print_note(f"the operator shows the result only after its next audit: {error}")
 
 
 async def count_frames(scope: Scope, etcd: ClusterReading) -> FrameCount:

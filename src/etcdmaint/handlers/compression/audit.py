@@ -2,12 +2,14 @@
 
 Nothing is decrypted. How well a value compresses tells something of its content (R138), and many may read
 a status who may not read Secrets. So values are counted by resource and form, bytes are summed by form
-alone, and only where there are many values. No key and no name of an object is told.
+alone, and only where there are many values. What is saved is one coarse sum, without Secrets. No key and no
+name of an object is told.
 """
 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
@@ -17,15 +19,20 @@ from etcdmaint.api.compression import (
     FormCount,
     ResourceCount,
 )
+from etcdmaint.compression.gateway_policy import GatewayPolicy, transformers
+from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
-from etcdmaint.compression.stored_value import Content
+from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, FRAMED, Content
 from etcdmaint.defrag.lock import ClusterLockObserver
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.types import prefix_end
+from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.room import can_hold
 from etcdmaint.moved import moved_names
+from etcdmaint.quantities import format_size
+from etcdmaint.rollout.plan import group_and_plural
+from etcdmaint.storage.gateway_keys import read_keys
 from etcdmaint.storage.groups import ValueCount
 from etcdmaint.storage.quota_usage import quota_usage
 from etcdmaint.storage.scan import Scanner, ScanProgress
@@ -39,6 +46,7 @@ ENOUGH_VALUES: Final = 100
 """Below so many, a sum of bytes says too much of a single value."""
 
 _LONGEST: Final = 253
+_SAVED_STEP: Final = 64 << 10
 
 __getattr__ = moved_names(__name__)
 
@@ -66,9 +74,12 @@ async def count_stored(
     *,
     bytes_per_second: int,
     timeout: float,
+    policy: Policy | None = None,
+    gateways: bool = False,
 ) -> AuditStatus:
     """Count all that an API server keeps below the target's prefix; `timeout` (seconds) for each request.
 
+    `policy` is as for `summarize`. With `gateways`, the values are compared with their policy in etcd.
     Raises EtcdError and ClusterNotHealthy when it cannot be carried to its end.
     """
     keyspace = Keyspace(target.kubernetes_prefix.encode())
@@ -78,8 +89,18 @@ async def count_stored(
         started = deps.clock.now()
         # Damaged keys are named by the command line, to people who may read etcd.
         statistics = StorageStatistics(keyspace, keep=0)
-        await scanner.feed(progress, statistics.add)
-        audit = summarize(statistics, progress, cluster.cluster_id, started, deps.clock.now())
+        keys = await read_keys(cluster, target.kubernetes_prefix) if gateways else None
+        left = _Uncompressed(keyspace, keys.policy if keys else GatewayPolicy(b""))
+
+        def add(entries: Sequence[KeyValue]) -> None:
+            statistics.add(entries)
+            left.add(entries)
+
+        await scanner.feed(progress, add)
+        ended = deps.clock.now()
+        audit = summarize(statistics, progress, cluster.cluster_id, started, ended, policy)
+        if gateways:
+            audit = audit.model_copy(update={"uncompressed": tuple(sorted(left.resources))})
         if not statistics.compressed_away:
             return audit
         try:
@@ -89,14 +110,32 @@ async def count_stored(
         return audit.model_copy(update={"reversible": can_hold(usage, statistics.compressed_away)})
 
 
+class _Uncompressed:
+    """Finds the resources of which `gateway enable` would rewrite a value."""
+
+    def __init__(self, keyspace: Keyspace, policy: GatewayPolicy) -> None:
+        self._compress = policy.compress
+        self._transformers = transformers(policy.policy, keyspace.root)
+        self.resources: set[str] = set()
+
+    def add(self, entries: Sequence[KeyValue]) -> None:
+        for kv in entries if self._compress else ():
+            if kv.value.startswith((b"\0", ENCRYPTED_MAGIC)):
+                continue
+            found = self._transformers.for_key(kv.key)
+            if found and found.resource in self._compress and found.rule.frames(kv.value):
+                self.resources.add(found.resource)
+
+
 def summarize(
     statistics: StorageStatistics,
     progress: ScanProgress,
     cluster_id: int,
     started: datetime,
     completed: datetime,
+    policy: Policy | None = None,
 ) -> AuditStatus:
-    """What may be told of a scan that has come to its end."""
+    """What may be told of a scan that has come to its end. `policy` says where encryption may hide frames."""
     forms: Counter[Content] = Counter()
     # There is no sum over all forms: what is left out could be worked out from it.
     sums = {content: ValueCount() for content in Content}
@@ -123,6 +162,7 @@ def summarize(
     keys = sorted(encrypted.items(), key=lambda item: (-item[1], item[0]))
     if rest := sum(count for _, count in keys[MOST_KEYS:]):
         keys[MOST_KEYS:] = [((OTHERS, OTHERS), rest)]
+    saved_bytes, saved = _saved(statistics, policy or Policy.absent())
     return AuditStatus(
         cluster_id=cluster_id,
         started_at=started,
@@ -132,6 +172,8 @@ def summarize(
         consistent=progress.consistent,
         values=forms.total(),
         damaged=damaged.total(),
+        saved_bytes=saved_bytes,
+        saved=saved,
         forms=tuple(
             FormCount(
                 form=content.name.lower(),
@@ -154,6 +196,20 @@ def summarize(
             for name, by_form in resources.items()
         ),
     )
+
+
+def _saved(statistics: StorageStatistics, policy: Policy) -> tuple[int, str]:
+    """Return what compression saves: in bytes, and for the column of `kubectl get`."""
+    # Below another prefix, Secrets are keys of no known resource.
+    told = [row for row in statistics if row.located and row.name != "secrets"]
+    size = max(0, sum(row.compressed_away for row in told)) // _SAVED_STEP * _SAVED_STEP
+    frames = sum(row.of(*FRAMED) for row in told)
+    if frames < sum(row.of(*FRAMED) for row in statistics) or any(
+        row.of(Content.ENCRYPTED) and policy.rule_for(*group_and_plural(row.name)).compresses
+        for row in statistics
+    ):
+        return size, f">{format_size(size)}" if size else "unknown"
+    return size, f"<{format_size(_SAVED_STEP)}" if frames and not size else format_size(size)
 
 
 def _printable(text: str) -> str:

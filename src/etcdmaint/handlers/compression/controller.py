@@ -10,16 +10,16 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Collection
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
+from http import HTTPStatus
 
 from etcdmaint.api.compression import (
     COMPRESSIONS,
     ApiServerStatus,
     AuditStatus,
     MigrationStatus,
-    StorageCompressionSpec,
     StorageCompressionStatus,
 )
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
@@ -37,7 +37,7 @@ from etcdmaint.kube.client import Forbidden, Json, NotFound, Rejected, Unavailab
 from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
 from etcdmaint.observability import metrics
-from etcdmaint.rollout.decision import Action, decide, hold_reason
+from etcdmaint.rollout.decision import Action, decide, hold_reason, outdated_before
 from etcdmaint.rollout.observation import NOT_ASKED as NOT_ASKED
 from etcdmaint.rollout.observation import NOT_READ as NOT_READ
 from etcdmaint.rollout.observation import EtcdIdentity, Observation
@@ -50,6 +50,7 @@ from etcdmaint.rollout.policy import (
     read_version,
 )
 from etcdmaint.rollout.report import Report
+from etcdmaint.storage.gateway_keys import read_keys
 from etcdmaint.target import Target
 
 log = logging.getLogger(__name__)
@@ -80,6 +81,8 @@ class _Audits:
     failure: EtcdmaintError | None = None
     retry_at: float = 0.0
     task: asyncio.Task[None] | None = None
+    behind: bool = False
+    """Whether it has read a member that did not have the last rewrite yet."""
 
 
 @dataclass(slots=True, eq=False)
@@ -134,6 +137,10 @@ class CompressionController(Controller[TrackedConfiguration]):
                 # One of them may turn out to be for the same etcd.
                 return _SOON
             seen = await self._observe(it, server, preceding)
+            if cluster is not None:
+                with suppress(EtcdError):
+                    keys = await read_keys(cluster, seen.target.kubernetes_prefix)
+                    seen = replace(seen, gateway_keys=keys)
             while True:
                 action, report, under_way = decide(seen)
                 # The status goes first, because an action may read etcd for minutes.
@@ -142,6 +149,8 @@ class CompressionController(Controller[TrackedConfiguration]):
                 if action is None:
                     break
                 seen = (await self._act(it, action, report, seen, cluster)).after(action)
+        if under_way and _steps_of(StorageCompressionStatus.of(it.obj)) != _steps_of(seen.stored):
+            return 0.0
         if under_way:
             return min(self._intervals.migration, self._intervals.interval)
         return self._intervals.interval
@@ -238,6 +247,7 @@ class CompressionController(Controller[TrackedConfiguration]):
             etcd=it.etcd,
             preceding={other.ref: other.etcd for other in preceding},
             server=server,
+            namespaced=bool(self._deps.namespaces),
             wrote_gateway_policy=it.gateway_publisher is not None,
             gateways=stored.gateways,
             may_create_migrations=str(it.ref) == self._migration_object,
@@ -256,7 +266,8 @@ class CompressionController(Controller[TrackedConfiguration]):
         except NotFound:
             return seen
         except (Forbidden, Rejected) as error:
-            return _fail_publishing(seen, error)
+            is_denied = error.status == HTTPStatus.FORBIDDEN
+            return _fail_publishing(replace(seen, lacks_rights=is_denied), error)
         return replace(seen, config_map=existing)
 
     # Act
@@ -278,12 +289,13 @@ class CompressionController(Controller[TrackedConfiguration]):
         assert cluster is not None
         if action in (Action.WRITE_GATEWAY_POLICY, Action.REMOVE_GATEWAY_POLICY):
             return await self._write_gateway_policy(it, seen, cluster)
+        migration = report.status.migration if report else None
         if action is Action.START_AUDIT:
-            task = self.start_beside(self._audit(it, seen.spec, seen.target), f"audit {it.ref}")
+            audit = self._audit(it, seen, outdated_before(seen, migration))
+            task = self.start_beside(audit, f"audit {it.ref}")
             it.audits = replace(it.audits, task=task)
             return replace(seen, may_audit=False)
         assert it.cache is not None
-        migration = report.status.migration if report else None
         return await it.cache.act(action, seen, migration or MigrationStatus(), cluster)
 
     async def _write_config_map(self, action: Action, seen: Observation) -> Observation:
@@ -348,19 +360,19 @@ class CompressionController(Controller[TrackedConfiguration]):
             if (find_condition(before, kind) or {}).get("reason") != each.reason:
                 self._deps.events.post(it.ref, Severity.WARNING, each.reason, each.message)
 
-    async def _audit(
-        self, it: TrackedConfiguration, spec: StorageCompressionSpec, target: Target
-    ) -> None:
-        """Count what is stored, and have the object reconciled."""
+    async def _audit(self, it: TrackedConfiguration, seen: Observation, revision: int) -> None:
+        """Count what is stored, and have the object reconciled. The count is to include `revision`."""
         clock = self._deps.clock
         begun, last, failure, result = clock.monotonic(), it.audits.last, None, "failed"
         try:
             async with self._audits.place(it.ref.namespace):
                 last = await count_stored(
                     self._deps,
-                    target,
-                    bytes_per_second=spec.audit.bytes_per_second,
+                    seen.target,
+                    bytes_per_second=seen.spec.audit.bytes_per_second,
                     timeout=2 * self._intervals.rpc_timeout,
+                    policy=seen.file.policy,
+                    gateways=bool(seen.gateways and seen.gateways.compressed),
                 )
             result = "consistent" if last.consistent else "inconsistent"
         except EtcdmaintError as error:
@@ -369,7 +381,10 @@ class CompressionController(Controller[TrackedConfiguration]):
             log.exception("a fault while auditing", extra={"object": str(it.ref)})
             failure = EtcdError("the audit failed by a fault of this program")
         ended = clock.monotonic()
-        it.audits = _Audits(last, failure, ended + self._intervals.audit_retry if failure else 0.0)
+        behind = last is not None and (last.first_revision or 0) < revision
+        waits = failure or (behind and it.audits.behind)
+        retry_at = ended + self._intervals.audit_retry if waits else 0.0
+        it.audits = _Audits(last, failure, retry_at, behind=behind)
         metrics.STORAGE_AUDITS.labels(result).inc()
         metrics.STORAGE_AUDIT_DURATION.observe(ended - begun)
         log.info("an audit is over", extra={"object": str(it.ref), "result": result})
@@ -408,6 +423,12 @@ class CompressionController(Controller[TrackedConfiguration]):
     def show_metrics(self) -> None:
         """Their conditions, and what the last audits counted."""
         show_statuses(self)
+
+
+def _steps_of(status: StorageCompressionStatus) -> tuple[int, int]:
+    """Differs once resources are planned, or one is finished or deferred: the next has no cause to wait."""
+    migration = status.migration or MigrationStatus()
+    return len(migration.pending), len(migration.deferred)
 
 
 def _fail_publishing(seen: Observation, error: EtcdmaintError) -> Observation:

@@ -213,7 +213,11 @@ def _converged(status: GatewaysStatus, faults: list[str]) -> Condition:
         # Gateways may be gone: this is how it ends when compression is no longer wanted.
         return Condition(True, "Converged", "the policy selects no resource for gateways")
     if not status.gateways:
-        return Condition(False, "NoGateway", "no gateway runs in front of this etcd")
+        message = (
+            "no gateway runs in front of this etcd: start one on each control-plane host, from "
+            "examples/gateway.yaml"
+        )
+        return Condition(False, "NoGateway", message)
     if faults:
         return Condition(False, "NotThroughGateways", "; ".join(dict.fromkeys(faults)))
     revision = status.policy_revision

@@ -15,16 +15,19 @@ from etcdmaint.compaction.election import PHYSICAL_TIMEOUT, wait_for_compaction
 from etcdmaint.compaction.manual import read_compacted
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
-from etcdmaint.etcd.types import KeyValue
+from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.handlers.compression.audit import background_scanner
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.status import read_state
 from etcdmaint.health.consistency import require_same_data
+from etcdmaint.health.room import QuotaUsage
 from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.client import Json, NotFound
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.moved import moved_names
+from etcdmaint.rollout._order import MANY_OBJECTS, MOST_COMPANION_BYTES, companions
 from etcdmaint.rollout.decision import Action, next_step
 from etcdmaint.rollout.migrations import (
     MIGRATIONS,
@@ -91,6 +94,9 @@ class Migration:
                 revision = await self._read_revision()
                 plan = tuple(row for row in await self._scan(since=revision) if row.name != EVENTS)
                 served = await self._find_served(row.name for row in plan)
+                # The room only decides the order here.
+                with suppress(ClusterNotHealthy):
+                    seen = replace(seen, usage=await self._measure_room() if plan[1:] else None)
                 return replace(seen, revision=revision, plan=plan, served=served)
             case Action.READ_PROGRESS if resource:
                 served = await self._find_served([resource])
@@ -107,19 +113,24 @@ class Migration:
                     self.sizes[name] = size
                 return replace(seen, size=size, usage=None, revision=await self._read_revision())
             case Action.MEASURE_ROOM:
-                sampler = self.sampler or ValueSizeSampler(self.deps.clock)
-                usage = await sampler.usage(self.cluster, self.target.quota_bytes, self._keyspace)
-                # The regular compactor takes the earlier history together with the migration's.
-                history = (await uncompacted(self.cluster, _TIMEOUT)).kept
-                return replace(seen, usage=replace(usage, history=history))
+                return replace(seen, usage=await self._measure_room())
             case Action.FIND_RISK:
                 if risk := await self._find_risk(resource):
                     self.risks[name] = risk
                 return replace(seen, risk=risk)
+            case Action.FIND_COMPANIONS:
+                # A fault of another resource is reported when that is next.
+                with suppress(EtcdmaintError):
+                    seen = replace(seen, candidates=await self._find_candidates(status))
+                return replace(seen, usage=None)
             case Action.START_MIGRATION:
-                self.deps.leadership.assert_held()
-                wanted = migration(name, *group_and_plural(resource))
-                await self.deps.api.create(MIGRATIONS, "", wanted)
+                others = companions(seen.size, seen.candidates, seen.usage) if seen.size else ()
+                for each in (resource, *others):
+                    self.deps.leadership.assert_held()
+                    wanted = migration(child_name(self.obj, status, each), *group_and_plural(each))
+                    await self.deps.api.create(MIGRATIONS, "", wanted)
+            case Action.STOP_COMPANIONS:
+                await self._delete_all_but(status, [resource])
             case Action.COUNT_WRITTEN:
                 written = await self._count_written(resource, status.revision or 0)
                 return replace(seen, written=written, now=self.deps.clock.now())
@@ -166,7 +177,10 @@ class Migration:
 
     async def withdraw(self, status: MigrationStatus) -> None:
         """Delete our StorageVersionMigrations that this status does not wait for."""
-        awaited = () if pause_of(self.obj, self.target) else status.pending[:1]
+        awaited = [*status.pending[:1], *(r for r in status.pending if r not in status.deferred)]
+        await self._delete_all_but(status, () if pause_of(self.obj, self.target) else awaited)
+
+    async def _delete_all_but(self, status: MigrationStatus, awaited: Iterable[str]) -> None:
         wanted = [child_name(self.obj, status, each) for each in awaited]
         for name in await unfinished(self.deps.api, ours=True) if self.allowed else ():
             if name not in wanted:
@@ -179,6 +193,35 @@ class Migration:
         except NotFound:
             return None
         return {each["metadata"]["name"]: each for each in listed}
+
+    async def _measure_room(self) -> QuotaUsage:
+        sampler = self.sampler or ValueSizeSampler(self.deps.clock)
+        usage = await sampler.usage(self.cluster, self.target.quota_bytes, self._keyspace)
+        # The regular compactor takes the earlier history together with the migration's.
+        return replace(usage, history=(await uncompacted(self.cluster, _TIMEOUT)).kept)
+
+    async def _find_candidates(self, status: MigrationStatus) -> tuple[ResourcePlan, ...]:
+        """Check the resources after the next one as that one was, up to the first large one."""
+        found, size = [], 0
+        for name in status.pending[1:]:
+            if name in status.deferred or not await self._find_served([name]):
+                continue
+            if await self._count(name) >= MANY_OBJECTS:
+                break
+            rows = await self._scan(name, status.revision)
+            size += sum(row.now.bytes for row in rows)
+            if size > MOST_COMPANION_BYTES:
+                break
+            if rows and not await self._find_risk(name):
+                found += [row for row in rows if row.name == name]
+        return tuple(found)
+
+    async def _count(self, name: str) -> int:
+        start = self._keyspace.prefix(*group_and_plural(name))
+        _, found = await ask_any(
+            self.cluster, lambda member: member.range(start, prefix_end(start), count_only=True)
+        )
+        return found.count
 
     async def _find_risk(self, name: str) -> Condition | None:
         """Say why a StorageVersionMigration could change objects of this resource."""

@@ -24,6 +24,7 @@ from etcdmaint.storage.storage_statistics import StorageStatistics
 from tests.unit.api.compression_cases import PODS, policy
 from tests.unit.api.test_specs import stored
 from tests.unit.kube.test_cluster_identity import protobuf
+from tests.unit.rollout.test_decision import FILE
 
 NOON = datetime(2026, 11, 30, 12, tzinfo=UTC)
 BARE = protobuf()
@@ -41,7 +42,7 @@ def counted(
         for key, value in sorted(values.items())
     )
     progress = ScanProgress(revisions=list(revisions), keys=len(values), finished=finished)
-    return summarize(statistics, progress, 0xAB, NOON, NOON + timedelta(seconds=5))
+    return summarize(statistics, progress, 0xAB, NOON, NOON + timedelta(seconds=5), FILE.policy)
 
 
 def of(kind: str, number: int, value: bytes = BARE, first: int = 0) -> dict[str, bytes]:
@@ -88,6 +89,24 @@ def test_bytes_of_few_values_are_not_told_even_among_many() -> None:
     audit = counted({**of("pods", 200), **of("pods", 100, FRAME, 200)})
     assert forms(audit)["deflate"] == (100, 100 * len(FRAME))
     assert "bytes" not in {*audit.to_wire(), *audit.to_wire()["resources"][0]}
+
+
+@pytest.mark.parametrize(
+    ("values", "saved"),
+    [
+        (of("pods", 3), (0, "0B")),
+        (of("pods", 3, FRAME), (0, "<64Ki")),
+        (of("pods", 40, FRAME), (128 << 10, "128Ki")),
+        (of("secrets", 40, FRAME), (0, "unknown")),
+        (of("pods", 40, FRAME) | of("secrets", 40, FRAME), (128 << 10, ">128Ki")),
+        (of("pods", 1, b"k8s:enc:aescbc:v1:key1:x"), (0, "unknown")),
+        (of("secrets", 1, b"k8s:enc:aescbc:v1:key1:x"), (0, "0B")),
+    ],
+)
+def test_the_saving_is_coarse_and_says_when_values_are_left_out(values, saved):
+    """R138. The policy compresses Pods, and not Secrets."""
+    audit = counted(values)
+    assert (audit.saved_bytes, audit.saved) == saved
 
 
 def test_no_key_and_no_name_of_an_object_is_told() -> None:

@@ -25,6 +25,7 @@ from etcdmaint.kube.client import Conflict, Forbidden, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
 from etcdmaint.rollout import fleet as compression_fleet
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.storage.gateway_keys import GatewayKeys
 from etcdmaint.target import Target
 from tests.unit.api.compression_cases import KEP_SAMPLE, entry
 from tests.unit.clock import FakeClock
@@ -104,6 +105,8 @@ class World:
         monkeypatch.setattr(Dependencies, "dial", self._dial)
         monkeypatch.setattr(compression_fleet, "read_fleet", self._fleet)
         monkeypatch.setattr(compression_fleet, "read_records", self._no_gateways)
+        monkeypatch.setattr(compression, "read_keys", self._keys)
+        self.rewritten = 0
         self.other_servers: list[FleetServer] = []
         surroundings: Any = self
         self.controller = CompressionController(
@@ -150,6 +153,9 @@ class World:
 
     async def _no_gateways(self, *_: Any) -> list[Any]:
         return []
+
+    async def _keys(self, _, prefix):
+        return GatewayKeys(prefix, rewritten=self.rewritten)
 
     async def _unproven(self, *_: Any, **__: Any) -> str:
         return self.unproven
@@ -489,6 +495,19 @@ async def test_an_audit_ends_when_its_object_is_changed(
     await world.a_few_rounds()
     assert world.ended == 1
     assert world.begun == [20 << 20, *begun]
+
+
+@pytest.mark.parametrize(("revision", "audits"), [(50, 2), (49, 3)])
+async def test_a_rewrite_by_a_command_is_audited_and_a_member_that_lags_causes_no_loop(
+    world, revision, audits
+):
+    world.put(spec=AUDITED)
+    world.outcome.set_result(audit())
+    await world.until(lambda: world.said("Audited") == ("True", "Consistent"))
+    world.outcome, world.rewritten = asyncio.get_running_loop().create_future(), 50
+    world.outcome.set_result(audit().model_copy(update={"first_revision": revision}))
+    await world.a_few_rounds()
+    assert len(world.begun) == audits
 
 
 async def test_an_object_that_goes_takes_its_audit_along(world: World) -> None:

@@ -48,6 +48,10 @@ spec:
           type: string
           description: How many resources are migrated, of how many.
           jsonPath: .status.migration.progress
+        - name: Saved
+          type: string
+          description: What compression saved at the last audit.
+          jsonPath: .status.lastAudit.saved
         - name: Damaged
           type: string
           description: Whether the last audit found values that cannot be read.
@@ -402,6 +406,20 @@ spec:
                         Whether etcd has room to store everything uncompressed; absent if nothing is compressed,
                         or no quota is known.
                       type: boolean
+                    savedBytes:
+                      description: >-
+                        What compression saves, rounded down to 64Ki. Secrets and encrypted values are left out.
+                      type: integer
+                      format: int64
+                    saved:
+                      description: The same with a unit. It is a lower bound, or unknown, if some are left out.
+                      type: string
+                    uncompressed:
+                      description: The resources with stored values that gateways would compress.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     forms:
                       description: The values by the form in which they are stored.
                       type: array

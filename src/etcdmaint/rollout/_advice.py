@@ -1,0 +1,206 @@
+"""Names the one next step that works on this cluster, for the condition Ready.
+
+Before Kubernetes 1.38 only gateways compress, and the `compression` commands refuse. An API server sees no
+stale value through a gateway, so a StorageVersionMigration writes nothing. The operator does not rewrite etcd
+unattended: it names the `gateway` command that does, and sees the result in its next audit.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from etcdmaint.api.compression import ApiServerStatus
+from etcdmaint.api.conditions import Condition
+from etcdmaint.compression.policy_selectors import written
+from etcdmaint.errors import ClusterNotFound
+from etcdmaint.kube.client import Forbidden
+from etcdmaint.quantities import format_list
+from etcdmaint.rollout.observation import Observation
+from etcdmaint.rollout.policy import can_compress, read_version
+from etcdmaint.storage.gateway_keys import stored_name, stored_resource
+
+REWRITE_NEEDED: Final = "RewriteNeeded"
+
+_DEFAULT_CONNECTION: Final = "kube-system/kube-etcd"
+GRANT_RIGHTS: Final = (
+    "the operator lacks the rights for compression: upgrade its Helm release with "
+    "`--reuse-values --set features.storageCompression=true`"
+)
+_WATCH_ALL: Final = (
+    "the operator may not check the API servers while it watches single namespaces: leave the chart's "
+    "watchNamespaces empty"
+)
+_REFER: Final = (
+    "For the control plane's etcd, create this object in kube-system with "
+    "`clusterRef: {kind: EtcdConnection, name: kube-etcd}`. `etcdmaint connect` creates that connection"
+)
+_MIGRATE: Final = (
+    "A stored object keeps its form until it is written. To rewrite them all, set "
+    "`spec.migration.enabled: true`"
+)
+
+
+def with_next_step(seen: Observation, ready: Condition) -> Condition:
+    """Return Ready with what to do: for it to hold, or else for the stored values to follow the policy."""
+    if seen.file.spec is None or not seen.file.valid.status:
+        return ready
+    if not ready.status:
+        return _first_obstacle(seen, ready)
+    step = _remaining_step(seen)
+    return replace(ready, message=f"{ready.message} {step}.") if step else ready
+
+
+def is_for_gateways(seen: Observation) -> bool:
+    """Whether only the `gateway` commands can bring the stored values into the form of this policy."""
+    if seen.file.spec is None:
+        return False
+    return _is_before_1_38(seen) or bool(seen.spec.gateway and not seen.file.policy.compresses)
+
+
+def migrated_by_command(seen: Observation, gateways: Condition | None) -> Condition:
+    """The condition Migrated where `is_for_gateways`. `gateways` is their condition Converged."""
+    if gateways is None and seen.file.policy.compresses:
+        return Condition(False, "NotLoaded", _begin_with_gateways(seen))
+    if gateways and not gateways.status:
+        return gateways
+    if seen.gateway_keys is None:
+        return Condition(None, "GatewaysUnknown", "the keys of the gateways in etcd cannot be read")
+    if step := _write_back(seen):
+        return Condition(False, REWRITE_NEEDED, step)
+    left = _uncompressed(seen)
+    if left is None and not seen.spec.audit.interval:
+        message = (
+            "only an audit shows whether stored values are compressed: set spec.audit.interval"
+        )
+        return Condition(None, "AuditOff", message)
+    if left is None:
+        why = f": {seen.audit_failure}" if seen.audit_failure else ""
+        return Condition(None, "AuditPending", f"waiting for an audit of the stored values{why}")
+    if left:
+        message = (
+            f"some stored {format_list(left)} are not compressed, and Kubernetes cannot migrate them "
+            f"through a gateway: {_run(seen, f'enable {left[0]}')}"
+        )
+        return Condition(False, REWRITE_NEEDED, message)
+    return Condition(True, "Complete", "no stored value is left to rewrite")
+
+
+def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
+    gateways = seen.gateways
+    if seen.lacks_rights:
+        return Condition(False, Forbidden.reason, GRANT_RIGHTS)
+    if seen.spec.cluster_ref is None or isinstance(seen.etcd.fault, ClusterNotFound):
+        is_why = ready.reason in ("NotThisCluster", ClusterNotFound.reason)
+        why = seen.etcd.fault or seen.etcd.unproven
+        return replace(ready, message=f"{why}. {_REFER}") if is_why else ready
+    match ready.reason:
+        case "ApiServerUnknown" if seen.namespaced and seen.fleet and not seen.fleet.servers:
+            message = _WATCH_ALL
+        case "NoGateway" | "NotThroughGateways" if gateways and not gateways.verified:
+            message = f"gateways ignore wildcards: {_enable_first(seen)}"
+        case "NotThroughGateways" if seen.namespaced and gateways and not gateways.api_servers:
+            message = _WATCH_ALL
+        case "NotThroughGateways" if gateways and gateways.through_gateways != gateways.api_servers:
+            message = (
+                f"{ready.message}. For the flags that API servers need, {_run(seen, 'status')}"
+            )
+        case "Encrypted":
+            message = f"{ready.message}. Take the encrypted resources out of the spec"
+        case "MinCompatibilityTooLow" | "NotLoaded" if _is_before_1_38(seen):
+            message = _begin_with_gateways(seen)
+        case "NotLoaded" | "FilesDiffer" if seen.fits and seen.fits.status is False:
+            # `compression install` would refuse.
+            message = seen.fits.message
+        case _:
+            return ready
+    return replace(ready, message=message)
+
+
+def _remaining_step(seen: Observation) -> str:
+    taken_over = seen.converged and seen.converged.status
+    if is_for_gateways(seen) or (seen.spec.gateway and not taken_over):
+        return _write_back(seen) or _compress_more(seen)
+    if seen.fleet is None:
+        return ""
+    if seen.survives_upgrade and not seen.survives_upgrade.status:
+        return seen.survives_upgrade.message
+    had_frames = seen.fleet.framed or (seen.stored.migration and seen.stored.migration.compressed)
+    may_differ = seen.file.policy.compresses or had_frames
+    return _MIGRATE if may_differ and not seen.spec.migration.enabled else ""
+
+
+def _is_before_1_38(seen: Observation) -> bool:
+    """During an upgrade it is not, whichever API server has answered."""
+    if not isinstance(seen.server, ApiServerStatus) or not seen.server.version:
+        return False
+    others = (read_version(each.version) for each in (seen.fleet.servers if seen.fleet else ()))
+    return not any(can_compress(each) for each in (seen.server, *others) if each)
+
+
+def _begin_with_gateways(seen: Observation) -> str:
+    return f"before Kubernetes 1.38, only a gateway compresses: {_enable_first(seen)}"
+
+
+def _enable_first(seen: Observation) -> str:
+    """Gateways need a resource by its name, and refuse one that is encrypted."""
+    policy, rows = seen.file.policy, seen.audit.resources if seen.audit else ()
+    selected = [written(each) for each, rule in policy.selected.items() if rule.compresses]
+    names = [name for name in selected if "*" not in name]
+    has_wildcard = names != selected
+    if has_wildcard:
+        # ConfigMaps and custom resources, and not the Events or Leases that the audit lists first.
+        known = ("configmaps", *(row.resource for row in rows if "json" in row.forms))
+        names += [name for name in known if policy.rule_for(*stored_resource(name)).compresses]
+    encrypted = {row.resource for row in rows if "encrypted" in row.forms}
+    name = next((name for name in names if name not in encrypted), "RESOURCE" * has_wildcard)
+    if not name:
+        return (
+            f"it cannot compress {format_list(names)}, which are encrypted, so upgrade Kubernetes"
+        )
+    step = f"{_run(seen, f'enable {name}')}. It prints how to set gateways up, and --verify only tries them"
+    others = ". `etcdmaint storage estimate --gateway` shows which resources are worth it"
+    return step + others if has_wildcard else step
+
+
+def _write_back(seen: Observation) -> str:
+    wanted = map(stored_name, seen.spec.gateway.compress if seen.spec.gateway else ())
+    left = sorted(seen.gateway_keys.marked.difference(wanted)) if seen.gateway_keys else ()
+    if not left:
+        return ""
+    return (
+        f"etcd may still hold compressed {format_list(left)}. To write them back, "
+        f"{_run(seen, f'disable {left[0]}')}"
+    )
+
+
+def _compress_more(seen: Observation) -> str:
+    if seen.gateways is None:
+        return ""
+    left, compressed = _uncompressed(seen), seen.gateways.compressed
+    # An audit that is to come will tell.
+    if left is None and not seen.spec.audit.interval:
+        left = list(compressed)
+    names = [*(left or ()), *(name for name in seen.gateways.verified if name not in compressed)]
+    if not names:
+        return ""
+    return f"To compress the stored {names[0]}, {_run(seen, f'enable {names[0]}')}"
+
+
+def _uncompressed(seen: Observation) -> list[str] | None:
+    """The resources with values that gateways would compress; None until an audit has told."""
+    compressed, audit = seen.gateways.compressed if seen.gateways else (), seen.audit
+    if not compressed:
+        return []
+    if audit is None or audit.uncompressed is None:
+        return None
+    if (audit.first_revision or 0) < seen.gateways_changed_at:
+        return None
+    return [name for name in compressed if stored_name(name) in audit.uncompressed]
+
+
+def _run(seen: Observation, words: str) -> str:
+    ref = seen.spec.cluster_ref
+    if ref and (connection := f"{seen.ref.namespace}/{ref.name}") != _DEFAULT_CONNECTION:
+        words += f" --connection {connection}"
+    return f"run `etcdmaint gateway {words}` on a control-plane host"

@@ -1,0 +1,166 @@
+"""The order and the pace of migrations, on the virtual clock.
+
+Reads of etcd are replaced by sizes, and the test stands in for kube-controller-manager.
+"""
+
+import pytest
+
+from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.conditions import Condition
+from etcdmaint.handlers.compression.migration import Migration
+from etcdmaint.health.room import QuotaUsage
+from etcdmaint.rollout import fleet
+from etcdmaint.rollout.migrations import MIGRATIONS
+from etcdmaint.rollout.plan import ResourcePlan
+from etcdmaint.rollout.policy import read_policy
+from tests.unit.api.compression_cases import entry
+from tests.unit.handlers.compression.test_controller import DEFLATE, V1_38, Api, World
+from tests.unit.rollout.test_decision import an_object
+
+MIB = 1 << 20
+SPEC = DEFLATE | entry(resources=["*.*"]) | {"migration": {"enabled": True}}
+
+
+def row(name, now, then, values=10):
+    """A resource of so many MiB before and after."""
+    plan = ResourcePlan(name, None, values=values, stale=values, may_grow=then > now)
+    for _ in range(values):
+        plan.now.add(int(now * MIB / values))
+        plan.then.add(int(then * MIB / values))
+    return plan
+
+
+class MigrationsApi(Api):
+    def __init__(self):
+        super().__init__()
+        self.version, self.migrations = V1_38, {}
+
+    async def create(self, resource, namespace, body):
+        if resource != MIGRATIONS:
+            return await super().create(resource, namespace, body)
+        assert self.migrations.setdefault(body["metadata"]["name"], body) is body
+        return body
+
+    async def list(self, resource, *where, **how):
+        if resource == MIGRATIONS:
+            return [*self.migrations.values()]
+        return await super().list(resource, *where, **how)
+
+    async def delete(self, ref):
+        del self.migrations[ref.name]
+
+
+class Migrating(World):
+    """etcd has a quota of 100 MiB, and room to write about 20 of them."""
+
+    def __init__(self, monkeypatch):
+        super().__init__(monkeypatch, MigrationsApi())
+        self.rows, self.risks = {}, {}
+        self.usage = QuotaUsage(50 * MIB, 100 * MIB, 50 * MIB)
+        reads = {
+            "_scan": lambda name="", since=0: [
+                r for r in self.rows.values() if name in ("", r.name)
+            ],
+            "_count": lambda name: self.rows[name].values,
+            "_count_written": lambda *_: (0, 1),
+            "_find_served": frozenset,
+            "_find_risk": self.risks.get,
+            "_measure_room": lambda: self.usage,
+            "_read_revision": lambda: 10,
+            "_is_compacted": lambda _: False,
+        }
+        for name, read in reads.items():
+
+            async def method(_, *given, read=read, **named):
+                return read(*given, **named)
+
+            monkeypatch.setattr(Migration, name, method)
+
+    async def _fleet(self, _):
+        loaded = fleet.LoadedPolicy(read_policy(an_object(SPEC)).hash)
+        return fleet.Fleet((fleet.FleetServer("a:6443", V1_38, loaded),))
+
+    async def begin(self, *rows):
+        self.rows = {each.name: each for each in rows}
+        self.put("kube-etcd", SPEC, namespace="kube-system")
+        await self.until(lambda: self.unfinished)
+
+    @property
+    def unfinished(self):
+        found = (each for each in self.api.migrations.values() if "status" not in each)
+        return {each["spec"]["resource"]["resource"]: each for each in found}
+
+    @property
+    def status(self):
+        return self.api.objects[COMPRESSIONS.plural, "kube-system", "kube-etcd"]["status"][
+            "migration"
+        ]
+
+    async def finish(self, *names):
+        """End these migrations, and let one interval of five seconds pass."""
+        for name in names:
+            self.unfinished[name]["status"] = {
+                "conditions": [{"type": "Succeeded", "status": "True"}]
+            }
+        await self.clock.advance(6.0)
+
+
+@pytest.fixture
+async def world(monkeypatch):
+    async with Migrating(monkeypatch).running() as made:
+        yield made
+
+
+async def test_twenty_small_resources_wait_for_kubernetes_together_and_for_nothing_else(world):
+    await world.begin(*(row(f"r{n}", (n + 2) / 10, 0.1) for n in range(20)))
+    assert list(world.unfinished) == [f"r{n}" for n in reversed(range(20))]
+    await world.finish(*world.unfinished)
+    assert (world.status["progress"], world.status["phase"]) == ("20/20", "Compacting")
+
+
+async def test_a_saving_without_room_holds_up_no_other_and_what_grows_comes_last(world):
+    await world.begin(
+        row("small", 2, 1), row("medium", 9, 2), row("huge", 90, 45), row("grows", 1, 2)
+    )
+    assert world.status["pending"] == ["medium", "small", "huge", "grows"]
+    await world.finish("medium", "small")
+    assert (world.status["reason"], world.unfinished) == ("NoRoom", {})
+
+
+async def test_resources_that_have_room_only_one_by_one_do_not_begin_together(world):
+    await world.begin(row("a", 30, 15), row("b", 20, 15))
+    assert list(world.unfinished) == ["a"]
+    await world.finish("a")
+    assert list(world.unfinished) == ["b"]
+
+
+@pytest.mark.parametrize("large", [row("b", 5, 1, values=1000), row("b", 70, 1)])
+async def test_large_resources_go_one_at_a_time(world, large):
+    await world.begin(row("a", 80, 1), large)
+    assert list(world.unfinished) == ["a"]
+
+
+async def test_what_a_write_may_change_is_left_out_and_the_command_waits_for_the_others(world):
+    world.risks["b"] = Condition(False, "MutatingAdmission", "a webhook")
+    await world.begin(row("a", 4, 1), row("b", 3, 1), row("c", 2, 1))
+    assert list(world.unfinished) == ["a", "c"]
+    await world.finish("a")
+    assert (world.status["phase"], world.status["pending"]) == ("Migrating", ["c", "b"])
+    await world.finish("c")
+    assert (world.status["reason"], world.unfinished) == ("MutatingAdmission", {})
+
+
+async def test_only_the_migration_whose_room_is_watched_stays_when_they_are_stuck(world):
+    await world.begin(row("a", 4, 1), row("b", 3, 1))
+    await world.a_few_rounds()
+    assert list(world.unfinished) == ["a", "b"]
+    await world.until(lambda: world.status["reason"] == "MigrationStuck")
+    assert list(world.unfinished) == ["a"]
+
+
+async def test_a_pause_deletes_them_all(world):
+    await world.begin(row("a", 4, 1), row("b", 3, 1))
+    obj = world.api.objects[COMPRESSIONS.plural, "kube-system", "kube-etcd"]
+    obj["metadata"]["annotations"] = {"etcdmaint.io/paused": "true"}
+    await world.until(lambda: world.status["reason"] == "Paused")
+    assert not world.unfinished

@@ -1,0 +1,152 @@
+"""The step that the condition Ready names in each state, and when the result is audited."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdmaint.api.compression import AuditStatus, GatewaysStatus, ResourceCount
+from etcdmaint.api.conditions import Condition
+from etcdmaint.errors import ClusterNotFound
+from etcdmaint.kube.client import Forbidden
+from etcdmaint.rollout.decision import Action, decide
+from etcdmaint.rollout.fleet import Fleet, converged
+from etcdmaint.rollout.observation import EtcdIdentity
+from etcdmaint.rollout.policy import read_version
+from etcdmaint.storage.gateway_keys import GatewayKeys
+from tests.unit.api.compression_cases import entry
+from tests.unit.handlers.compression.test_controller import V1_38
+from tests.unit.kube.fakes import EPOCH
+from tests.unit.rollout.test_decision import (
+    APPLIED,
+    COUNTED,
+    FILE,
+    NEW,
+    READ,
+    REF,
+    REWRITTEN,
+    TOO_LARGE,
+    at,
+    fleet,
+    then,
+    with_spec,
+)
+from tests.unit.rollout.test_policy import V1_37
+
+
+def servers(*versions):
+    facts = {"fleet": fleet(*versions), "converged": converged(fleet(*versions), FILE.policy)}
+    return SETTLED | facts | {"server": read_version(versions[0])}
+
+
+def audit(revision=9, **fields):
+    return {
+        "audit": AuditStatus(cluster_id=7, completed_at=EPOCH, first_revision=revision, **fields)
+    }
+
+
+def keys(*marked, rewritten=0):
+    return {"gateway_keys": GatewayKeys("/registry", marked=frozenset(marked), rewritten=rewritten)}
+
+
+def encrypted(*names):
+    return audit(resources=tuple(ResourceCount(resource=n, forms={"encrypted": 1}) for n in names))
+
+
+def gateways(reason="Converged", compressed=("pods",), verified=("pods",), through=1, **spec):
+    status = GatewaysStatus(
+        policy_revision=5,
+        verified=verified,
+        compressed=compressed,
+        api_servers=1,
+        through_gateways=through,
+    )
+    facts = {"gateways": status, "gateways_converged": Condition(reason == "Converged", reason, "")}
+    return (
+        OLD | facts | keys(*compressed) | with_spec(gateway={"compress": list(compressed)}, **spec)
+    )
+
+
+SETTLED = then(NEW, Action.PUBLISH_FILE, Action.CORRECT_FILE, Action.WRITE_GATEWAY_POLICY) | keys()
+OLD = servers(V1_37)
+DENIED = {"config_map_error": Forbidden("exceeded quota")}
+NO_RIGHTS = DENIED | {"lacks_rights": True}
+UNLISTED = {"fleet": Fleet(missing="no"), "converged": Condition(None, "ApiServerUnknown", "no")}
+PLAIN = OLD | with_spec(migration={}) | {"fleet": None}
+EMPTIED = OLD | with_spec(resources=[]) | {"converged": NEW["converged"]}
+LEFT, NONE_LEFT = audit(uncompressed=("pods",)), audit(uncompressed=())
+NOT_FOUND = {
+    "etcd": EtcdIdentity(fault=ClusterNotFound("no")),
+    "server": Condition(None, "ClusterNotFound", ""),
+}
+FEATURE = "features.storageCompression=true"
+
+# fmt: off
+ROWS = {
+    "the chart's defaults": (PLAIN | NO_RIGHTS, "Forbidden", FEATURE),
+    "those on 1.38": (SETTLED | UNLISTED | NO_RIGHTS, "Forbidden", FEATURE),
+    "those with gateways": (gateways("NoGateway") | NO_RIGHTS, "Forbidden", FEATURE),
+    "a quota denies the ConfigMap": (PLAIN | DENIED, "Forbidden", "exceeded quota"),
+    "single namespaces": (SETTLED | UNLISTED | {"namespaced": True}, "ApiServerUnknown", "watchNamespaces"),
+    "no such connection": (PLAIN | NOT_FOUND, "ClusterNotFound", "in kube-system"),
+    "before 1.38": (PLAIN, "MinCompatibilityTooLow", "gateway enable configmaps`"),
+    "with a migration": (OLD, "NotLoaded", "gateway enable configmaps`"),
+    "elsewhere": (OLD | {"ref": replace(REF, namespace="a")}, "NotLoaded", "--connection a/kube-etcd`"),
+    "a wildcard": (OLD | with_spec(**entry(resources=["*.*"])), "NotLoaded", "enable configmaps`"),
+    "one of a group": (OLD | with_spec(**entry(resources=["*.apps"])), "NotLoaded", "storage estimate"),
+    "one is encrypted": (OLD | encrypted("configmaps"), "NotLoaded", "enable pods`"),
+    "all are": (OLD | encrypted("configmaps", "pods"), "NotLoaded", "upgrade Kubernetes"),
+    "an upgrade is under way": (servers(V1_37, V1_38), "NotLoaded", "upgrade it"),
+    "no flags": (gateways("NotThroughGateways", through=0), "NotThroughGateways", "gateway status`"),
+    "gateways only verify": (gateways(compressed=()), "Ready", "enable pods`"),
+    "stored values are left": (gateways() | LEFT, "RewriteNeeded", "enable pods`"),
+    "without a migration": (gateways(migration={}) | LEFT, "Ready", "enable pods`"),
+    "the audit is older than the policy": (gateways() | audit(4, uncompressed=()), "AuditPending", ""),
+    "or than a rewrite": (gateways() | LEFT | keys("pods", rewritten=10), "AuditPending", ""),
+    "there are no audits": (gateways(audit={"interval": "0s"}), "AuditOff", "spec.audit.interval"),
+    "none is left": (gateways() | NONE_LEFT, "Ready", ""),
+    "the way back": (EMPTIED | keys("pods"), "RewriteNeeded", "disable pods`"),
+    "its end": (EMPTIED, "Ready", ""),
+    "which is not guessed": (EMPTIED | {"gateway_keys": None}, "GatewaysUnknown", ""),
+    "1.38": (servers(V1_38), "NotLoaded", "compression install"),
+    "without room": (servers(V1_38) | {"fits": Condition(False, "NoRoom", "raise")}, "NotLoaded", "raise"),
+    "the file is loaded": (SETTLED | with_spec(migration={}), "Ready", "spec.migration.enabled"),
+}
+# fmt: on
+
+
+@pytest.mark.parametrize(("facts", "reason", "step"), ROWS.values(), ids=ROWS)
+def test_ready_names_a_step_that_works_on_this_cluster(facts, reason, step):
+    decision = decide(replace(APPLIED, **facts))
+    ready = decision.report.conditions["Ready"]
+    assert (decision.action, ready.reason) == (None, reason)
+    assert step in ready.message if step else "`" not in ready.message
+    if facts.get("server") == OLD["server"]:
+        assert "etcdmaint compression" not in repr(decision.report)
+
+
+def test_what_was_complete_for_gateways_is_planned_when_api_servers_take_over():
+    stored = decide(replace(APPLIED, **gateways() | NONE_LEFT)).report.status
+    assert stored.migration.phase == "Complete"
+    assert decide(replace(APPLIED, **NEW, stored=stored)).action is Action.CONFIRM
+
+
+HALFWAY = at("Migrating", migrated_revision=20)
+COMPACTING = then(REWRITTEN, Action.CHECK_COMPACTED)
+AUDITS = {
+    "all is migrated": (COMPACTING | audit(19), True),
+    "and counted": (COMPACTING | audit(20), False),
+    "audits are off": (COMPACTING | audit(19) | with_spec(audit={"interval": "0s"}), False),
+    "the next resource is under way": (COUNTED | HALFWAY | audit(), False),
+    "it needs a person": (TOO_LARGE | HALFWAY | audit(), True),
+    "a command takes each": (READ | HALFWAY | audit() | {"may_create_migrations": False}, False),
+    "a command has ended": (gateways() | LEFT | keys("pods", rewritten=10), True),
+    "gateways have a new policy": (gateways() | audit(4, uncompressed=()), True),
+    "an earlier release has counted": (gateways() | audit(), True),
+    "nothing is new": (gateways() | LEFT, False),
+}
+
+
+@pytest.mark.parametrize(("facts", "is_due"), AUDITS.values(), ids=AUDITS)
+def test_an_audit_follows_each_rewrite(facts, is_due):
+    action = decide(replace(APPLIED, **facts, may_audit=True)).action
+    assert action is (Action.START_AUDIT if is_due else None)
