@@ -219,7 +219,7 @@ class TestLeadership:
     async def test_where_leadership_cannot_be_moved_the_leader_is_done_in_place(
         self, etcd_cluster_factory: EtcdClusterFactory, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        """D31: tried once; the member that was to lead dies just then, and comes back."""
+        """D31: tried three times; the member that was to lead dies just then, and comes back."""
         cluster = fragmented(etcd_cluster_factory)
         leader = cluster.leader()
         chosen: list[Member] = []
@@ -237,12 +237,12 @@ class TestLeadership:
         world = World(replace(target(cluster), seeds=tuple(seeds(cluster))))
         result = await run(world, timing=replace(QUICK, transfer_timeout=1.0))
         assert result.ending is Ending.DONE, result.state.message
-        assert len(chosen) == 1
+        assert len(chosen) == 3
         assert world.reasons.count("LeadershipTransferFailed") == 1
         assert "LeadershipTransferred" not in world.reasons
         assert cluster.leader() is leader
         assert world.turns[-1].row.name == leader.name
-        assert f"could not be moved to {chosen[0].name}" in row(result, leader.name).message
+        assert f"could not be moved to {chosen[-1].name}" in row(result, leader.name).message
         # The one that died counts anew; its log has both lives.
         finished = [member.log_text().count("finished defragmenting") for member in cluster.members]
         assert finished == [1, 1, 1]

@@ -64,6 +64,13 @@ def overfill(member):
         member.gateway.put(b"/hot", VALUE)
 
 
+async def sampled(cluster):
+    async with await ClusterClient.connect(sweeping.target(cluster).seeds, Access()) as connected:
+        seen = await observe(connected, timeout=10)
+        leader = connected.client(seen.leader)
+        return await LeaseSampler(SystemClock(), 30).sample(leader, seen, "/registry")
+
+
 async def policys_run(cluster):
     world = sweeping.World(sweeping.target(cluster))
     result = await sweeping.run(world, sweeping.request(rule=Rule(all=True), waits_for_room=True))
@@ -78,13 +85,33 @@ async def test_a_few_long_leases_are_weighed_among_many_short_ones(etcd_cluster_
     for _ in range(300):
         grant(only, 600)
     only.members[0].gateway.post("/v3/maintenance/defragment", {})
-    async with await ClusterClient.connect(sweeping.target(only).seeds, Access()) as connected:
-        seen = await observe(connected, timeout=10)
-        leader = connected.client(seen.leader)
-        found = await LeaseSampler(SystemClock(), 30).sample(leader, seen, "/registry")
+    found = await sampled(only)
     assert (found.count, found.delay, found.renewal_within) == (304, 3600, 0)
     assert len(found.sample) < 100
     assert found.growth == pytest.approx(only.members[0].status().db_size, rel=0.05)
+
+
+async def test_keys_that_have_moved_to_newer_leases_add_nothing(etcd_cluster_factory):
+    only = etcd_cluster_factory(size=1)
+    first = {"ID": leased(only, 0.05)[0]}
+    assert (await sampled(only)).growth > 0.04 * QUOTA
+    post = only.members[0].gateway.post
+    wait_until(
+        lambda: int(post("/v3/lease/timetolive", first)["TTL"]) < 3594, "the leases are older"
+    )
+    leased(only, 0.05)
+    assert (await sampled(only)).growth == 0
+
+
+async def test_a_lease_with_too_many_keys_to_list_still_counts(etcd_cluster_factory):
+    only = etcd_cluster_factory(size=1)
+    lease = grant(only, 3600)
+    for n in range(40):
+        only.members[0].gateway.put(b"/%d" % n + VALUE, b"", lease)
+    only.members[0].gateway.post("/v3/maintenance/defragment", {})
+    found = await sampled(only)
+    assert found.growth == pytest.approx(40 * len(VALUE), rel=0.1)
+    assert "too many keys to list" in found.cost(QUOTA, QUOTA)
 
 
 @pytest.mark.core

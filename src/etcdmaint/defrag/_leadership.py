@@ -4,33 +4,39 @@ from __future__ import annotations
 
 import contextlib
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 
 from etcdmaint.api.vocabulary import LeaderTransfer, Severity
+from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag._decision import Transfer
 from etcdmaint.defrag.members import transferee
 from etcdmaint.defrag.record import MemberRow, Outcome
 from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.errors import EtcdError
+from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health._lease_sample import TRANSFER_KEY, LeaseSampler
 from etcdmaint.health._leases import Leases
 from etcdmaint.health.observation import Observation
 
 _SAMPLE_KEEPS = 60.0  # seconds
+_ATTEMPTS = 3
 
 
-@dataclass(frozen=True, slots=True)
-class _Asked:
-    """Leadership that this process has asked to move, before the turn of `row`."""
+@dataclass(slots=True)
+class _Attempts:
+    """How often this process has asked one member to hand over. `target` and `error` are of the last time."""
 
-    row: MemberRow
-    target: int
-    failure: str
+    count: int = 0
+    target: int = 0
+    error: str = ""
+    reached: list[int] = field(default_factory=list)
+    """The targets, without those of calls whose connection broke."""
+    moved: bool = False
+    given_up: bool = False
 
 
 class Leadership:
-    """The transfers of one run. `outcomes` says for each member what came of its one transfer."""
+    """The transfers of one run. `outcomes` says what came of them, for each member that needs no other."""
 
     def __init__(self, lock: RunLock) -> None:
         self.outcomes: dict[int, str] = {}
@@ -38,7 +44,8 @@ class Leadership:
         self._deps = lock.deps
         self._record = lock.record
         self._view = lock.view
-        self._asked: _Asked | None = None
+        self._attempts: dict[int, _Attempts] = {}
+        self._marked_until = -math.inf
         self._sampler = LeaseSampler(lock.deps.clock, lock.deps.timing.rpc_timeout)
         self._leases: Leases | None = None
         self._term, self._sampled_at = 0, -math.inf
@@ -47,8 +54,12 @@ class Leadership:
         """Describe a transfer before the leader's defragmentation of `expected` seconds."""
         request, leader = self._deps.request, observation.leader
         await self._read_leases(observation)
+        leases = self._leases
+        if leases and leader in self._attempts:
+            # The recorded transfer is the one that is being tried.
+            leases = replace(leases, moved_ago=None)
         return Transfer(
-            leases=self._leases,
+            leases=leases,
             file_full_in=self._view.load.file(self._view.target, leader).full_in,
             may_stay=request.leader_may_stay or request.leader_transfer is LeaderTransfer.AUTO,
             blocked=expected,
@@ -75,9 +86,10 @@ class Leadership:
     async def move(self, observation: Observation, row: MemberRow) -> None:
         """Ask the leader to hand over, once. `confirm` sees what came of it."""
         done = {r.member_id for r in self._record.state.with_outcome(Outcome.DEFRAGMENTED)}
-        target = transferee(observation, done)
+        attempts = self._attempts.get(row.member_id, _Attempts())
+        target = transferee(observation, done, failed=attempts.reached)
         assert target is not None
-        failure = f"{row.name} is still the leader"
+        failure: EtcdError | None = None
         try:
             leader = self._view.cluster.client(row.member_id)
             await self._mark(leader)
@@ -88,35 +100,57 @@ class Leadership:
                 last_check=self._lock.assert_fresh,
             )
         except EtcdError as error:
-            failure = str(error)
-        self._asked = _Asked(row, target, failure)
+            failure = error
+        broke = isinstance(failure, ConnectionLost | MemberUnreachable)
+        self._attempts[row.member_id] = _Attempts(
+            count=attempts.count + 1,
+            target=target,
+            error=str(failure or ""),
+            reached=attempts.reached if broke else [*attempts.reached, target],
+        )
+        if failure:
+            # The transfer may still be under way, and one short fault must not use up all attempts.
+            await wait_for_event(
+                self._deps.clock, self._deps.timing.queue_interval, self._deps.stop
+            )
 
     async def _mark(self, leader: MemberClient) -> None:
         """Tell later runs of the transfer. The key's lease begins anew with all others."""
-        if self._leases and self._leases.rest and self._lock.locked:
-            timeout = self._deps.timing.rpc_timeout
+        now, timing = self._deps.clock.monotonic(), self._deps.timing
+        if self._leases and self._leases.rest and self._lock.locked and now > self._marked_until:
             with contextlib.suppress(EtcdError):
-                lease, _ = await leader.lease_grant(self._leases.rest, timeout=timeout)
+                lease, _ = await leader.lease_grant(self._leases.rest, timeout=timing.rpc_timeout)
                 await self._lock.put(TRANSFER_KEY, b"", lease)
+                self._marked_until = now + self._leases.rest / 2
 
     def confirm(self, observation: Observation) -> None:
-        """Record the outcome of a transfer. What the members say now counts, not what the RPC said."""
-        transfer, self._asked = self._asked, None
-        if transfer is None:
-            return
-        name, target = transfer.row.name, observation.name(transfer.target)
-        if moved := observation.leader != transfer.row.member_id:
-            leader = observation.name(observation.leader)
-            sentence = f"leadership moved to {leader}"
-            severity, reason = Severity.NORMAL, "LeadershipTransferred"
-            told = f"leadership moved from {name} to {leader}"
-        else:
-            sentence = f"leadership could not be moved to {target}: {transfer.failure}"
-            severity, reason = Severity.WARNING, "LeadershipTransferFailed"
-            told = (
-                f"leadership could not be moved from {name} to {target}, so {name} is defragmented in "
-                f"place: {transfer.failure}"
-            )
-        self.outcomes[transfer.row.member_id] = sentence
-        self._deps.instrumentation.leadership_transfer("moved" if moved else "failed")
-        self._record.event(severity, reason, told)
+        """Record what came of the transfers. What the members say now counts, not what the RPC said."""
+        for row in self._record.state.waiting_members:
+            attempts = self._attempts.get(row.member_id)
+            if attempts is None or attempts.given_up:
+                continue
+            if observation.leader != row.member_id:
+                if not attempts.moved:
+                    attempts.moved = True
+                    self._report_moved(row, observation.name(observation.leader))
+            elif attempts.count < _ATTEMPTS:
+                self.outcomes.pop(row.member_id, None)
+            else:
+                attempts.given_up = True
+                why = attempts.error or f"{row.name} is the leader again"
+                self._report_failed(row, observation.name(attempts.target), why)
+
+    def _report_moved(self, row: MemberRow, leader: str) -> None:
+        self.outcomes[row.member_id] = f"leadership moved to {leader}"
+        self._deps.instrumentation.leadership_transfer("moved")
+        told = f"leadership moved from {row.name} to {leader}"
+        self._record.event(Severity.NORMAL, "LeadershipTransferred", told)
+
+    def _report_failed(self, row: MemberRow, target: str, why: str) -> None:
+        self.outcomes[row.member_id] = f"leadership could not be moved to {target}: {why}"
+        self._deps.instrumentation.leadership_transfer("failed")
+        told = (
+            f"leadership could not be moved from {row.name} to {target}, so {row.name} is defragmented in "
+            f"place: {why}"
+        )
+        self._record.event(Severity.WARNING, "LeadershipTransferFailed", told)

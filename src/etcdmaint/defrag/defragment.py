@@ -15,7 +15,7 @@ from etcdmaint.defrag._presence import is_running
 from etcdmaint.defrag._stopwatch import Stopwatch
 from etcdmaint.defrag.evidence import Conclusion, Resolution, weigh
 from etcdmaint.defrag.members import member_sizes
-from etcdmaint.defrag.record import IN_FLIGHT, OUTCOME_UNKNOWN, MemberRow, Outcome, Role
+from etcdmaint.defrag.record import IN_FLIGHT, OUTCOME_UNKNOWN, MemberRow, Outcome
 from etcdmaint.defrag.run import MemberTurn
 from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.defrag.turn_limit import restarted_message
@@ -140,6 +140,7 @@ class Defragmenter:
         False when the member is not any more what it was when its turn was decided on (D30, D39).
         """
         row = turn.row
+        led = observation.leader == row.member_id
         if self._lock.tickets.held:
             # Earlier releases do not see tickets.
             observation = await self._lock.gate()
@@ -154,7 +155,7 @@ class Defragmenter:
             observation = await self._lock.gate()
         leads = observation.leader == row.member_id
         present = any(member.id == row.member_id for member in observation.members)
-        if not present or (leads and row.role is not Role.LEADER):
+        if not present or (leads and not led):
             return False
         self._view.check_time(turn.timeout_seconds, f"member {row.name}")
         await self._lock.mark(

@@ -6,7 +6,7 @@ since leaders move and sizes change while a sweep goes on.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from datetime import datetime
 
@@ -14,6 +14,7 @@ from etcdmaint.defrag.record import MemberRow, Outcome, Role
 from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate, lacking_room
 from etcdmaint.defrag.run import DesiredMember, LeaderTransfer
 from etcdmaint.errors import ClusterNotHealthy, NoDiskSpace
+from etcdmaint.health._distance import distant_peers
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.room import wal_size
 from etcdmaint.target import Target
@@ -106,18 +107,23 @@ def next_member(waiting: Collection[int], observation: Observation) -> int | Non
     return min(waiting, key=rank, default=None)
 
 
-def transferee(observation: Observation, defragmented: Collection[int]) -> int | None:
-    """The voter that leadership moves to: defragmented already if there is one, then the least behind.
+def transferee(
+    observation: Observation, defragmented: Collection[int], *, failed: Sequence[int] = ()
+) -> int | None:
+    """The voter that leadership moves to: one that is not distant, then defragmented, then the least behind.
 
-    The observation has passed the gate, so that every voter in it is healthy and caught up (D31).
+    `failed` names a voter each time that it did not take or keep leadership. After two, even a distant one is
+    better. The observation has passed the gate, so that every voter in it is healthy and caught up (D31).
     """
-
-    def rank(member_id: int) -> tuple[bool, int, int]:
-        status = observation.status(member_id)
-        applied = status.raft_applied_index if status else 0
-        return (member_id not in defragmented, -applied, member_id)
-
     others = [m.id for m in observation.voters if m.id != observation.leader]
+    others = [each for each in others if failed.count(each) < 2] or others
+    distant = distant_peers(observation.metrics.get(observation.leader), others)
+
+    def rank(voter: int) -> tuple[bool, bool, bool, int, int]:
+        status = observation.status(voter)
+        applied = status.raft_applied_index if status else 0
+        return (voter in distant, voter in failed, voter not in defragmented, -applied, voter)
+
     return min(others, key=rank, default=None)
 
 

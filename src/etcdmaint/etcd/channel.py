@@ -28,6 +28,11 @@ _LARGEST_PART = {
     "name": [{"service": "etcdserverpb.KV", "method": each} for each in ("Range", "RangeStream")],
     "maxResponseMessageBytes": 32 << 20,
 }
+# etcd lists all keys of a lease or none, and their names take six times their size once they are parsed.
+_LARGEST_LEASE = {
+    "name": [{"service": "etcdserverpb.Lease", "method": "LeaseTimeToLive"}],
+    "maxResponseMessageBytes": 2 << 20,
+}
 _FAILED = (grpc.ChannelConnectivity.TRANSIENT_FAILURE, grpc.ChannelConnectivity.SHUTDOWN)
 
 
@@ -126,7 +131,7 @@ class MemberConnection:
             # Off with every kind: a Defragment that is sent twice runs twice.
             ("grpc.enable_retries", 0),
             ("grpc.max_receive_message_length", _LARGEST_ANSWER),
-            ("grpc.service_config", json.dumps({"methodConfig": [_LARGEST_PART]})),
+            ("grpc.service_config", json.dumps({"methodConfig": [_LARGEST_PART, _LARGEST_LEASE]})),
             ("grpc.max_send_message_length", -1),
             # What the peer may send ahead of its reader: gRPC would widen it to tens of megabytes.
             ("grpc.http2.bdp_probe", 0),

@@ -343,7 +343,10 @@ class MemberClient(Caller):
     async def lease_time(
         self, lease_id: int, *, keys: bool = False, timeout: float | None = None
     ) -> tuple[int, int, list[bytes]]:
-        """Lease/LeaseTimeToLive: the seconds granted (0 if it is gone), those left, and the `keys`."""
+        """Lease/LeaseTimeToLive: the seconds granted (0 if it is gone), those left, and the `keys`.
+
+        Raises MessageTooLarge if the names of the keys take more than 2 MiB.
+        """
         request = pb.LeaseTimeToLiveRequest(id=lease_id, keys=keys)
         answer = await self.unary(_LEASE_TIME, request, timeout)
         return answer.granted_ttl, answer.ttl, list(answer.keys)

@@ -20,6 +20,8 @@ from etcdmaint.etcd.endpoint import Endpoint
 
 # etcd's page is 0.2 MB; this is a bound for what is not etcd.
 _LARGEST_PAGE = 16 * 1024 * 1024
+# etcd keeps the rows of removed peers. Each peer takes a pass over the rows of all.
+_MOST_PEERS = 64
 # Only the lines that are needed, a twentieth of the page: to parse all takes longer than to fetch them.
 _SAMPLE = re.compile(
     r"""\n(
@@ -44,6 +46,7 @@ _OF_ETCD = re.compile(r"\netcd_\w*(?:\{.*\})? [-+.\d]")
 _BOUND = re.compile(r'\ble="(\d+(?:\.\d+)?)"')
 _OPERATION = re.compile(r'\b(?:grpc_method|op)="([A-Za-z]{1,40})"')
 _REMOTE = re.compile(r'Remote="([0-9a-f]{1,16})"')
+_TO = re.compile(r'\bTo="([0-9a-f]{1,16})"')
 _SERVER_ID = re.compile(r'server_id="([0-9a-f]{1,16})"')
 
 
@@ -108,6 +111,7 @@ class MemberMetrics:
     `leader_transfers`: how often a client has moved the leadership away from this member. `peers`: the IDs
     of the members to which it is connected. `compactions_begun` counts each once it has cleared the index,
     and begins with the file. `lease_checkpoints`: whether that feature is on, which etcd tells from 3.6.
+    `round_trips`: `peer_round_trip` by the ID of the peer.
     """
 
     defrag_count: int | None = None
@@ -140,6 +144,7 @@ class MemberMetrics:
     peers: frozenset[int] | None = None
     compactions_begun: int | None = None
     lease_checkpoints: bool | None = None
+    round_trips: Mapping[int, Durations] = field(default_factory=dict)
 
     @property
     def has_snapshot(self) -> bool:
@@ -216,13 +221,13 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         ]
         return sum(rows) if rows else None
 
-    def durations(name: str) -> Durations | None:
-        count, seconds = total(f"{name}_count"), total(f"{name}_sum")
+    def durations(name: str, label: str = "") -> Durations | None:
+        count, seconds = total(f"{name}_count", label), total(f"{name}_sum", label)
         if count is None or seconds is None:
             return None
         buckets = Counter[float]()
         for labels, value in samples.get(f"{name}_bucket", ()):
-            if bound := _BOUND.search(labels):
+            if label in labels and (bound := _BOUND.search(labels)):
                 buckets[float(bound[1])] += int(value)
         return Durations(int(count), seconds, tuple(sorted(buckets.items())))
 
@@ -257,6 +262,7 @@ def parse_metrics(page: str) -> MemberMetrics | None:
     compaction = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds"
     milliseconds = total(f"{compaction}_sum")
     checkpoints = total("etcd_server_feature_enabled", 'name="LeaseCheckpoint"')
+    round_trip = "etcd_network_peer_round_trip_time_seconds"
     return MemberMetrics(
         defrag_count=_whole(total("etcd_disk_backend_defrag_duration_seconds_count")),
         defrag_inflight=_whole(total("etcd_disk_defrag_inflight")),
@@ -274,7 +280,12 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         put_bytes=_whole(total("etcd_debugging_mvcc_total_put_size_in_bytes")),
         wal_fsync=durations("etcd_disk_wal_fsync_duration_seconds"),
         backend_commit=durations("etcd_disk_backend_commit_duration_seconds"),
-        peer_round_trip=durations("etcd_network_peer_round_trip_time_seconds"),
+        peer_round_trip=durations(round_trip),
+        round_trips={
+            int(peer[1], 16): found
+            for labels, _ in samples.get(f"{round_trip}_count", ())[-_MOST_PEERS:]
+            if (peer := _TO.search(labels)) and (found := durations(round_trip, peer[0]))
+        },
         leader_changes=_whole(total("etcd_server_leader_changes_seen_total")),
         proposals_pending=_whole(total("etcd_server_proposals_pending")),
         proposals_failed=_whole(total("etcd_server_proposals_failed_total")),

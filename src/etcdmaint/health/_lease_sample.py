@@ -14,9 +14,9 @@ from typing import Final
 
 from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.clock import Clock
-from etcdmaint.errors import EtcdError, RPCTimeout
+from etcdmaint.errors import EtcdError, MessageTooLarge, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.health._leases import Lease, Leases
+from etcdmaint.health._leases import Lease, LeasedKey, Leases
 from etcdmaint.health._pages import Packer
 from etcdmaint.health.observation import Observation
 
@@ -81,18 +81,32 @@ class LeaseSampler:
             weights |= {each.lease: 1 for each in marks.kvs}
 
         async def read(lease_id: int) -> None:
-            ttl, left, keys = await leader.lease_time(lease_id, keys=True, timeout=self._timeout)
+            unlisted = False
+            try:
+                ttl, left, keys = await leader.lease_time(
+                    lease_id, keys=True, timeout=self._timeout
+                )
+            except MessageTooLarge:
+                unlisted = True
+                ttl, left, keys = await leader.lease_time(lease_id, timeout=self._timeout)
             end = self._clock.monotonic() + left
             if keys == [TRANSFER_KEY]:
                 self._moved_at = end - ttl
+            elif ttl and unlisted:
+                self._seen[lease_id] = _Seen(Lease(ttl=ttl, age=0, unlisted=True), end)
             elif ttl and keys != [LOCK_KEY]:
                 count, keys = len(keys), keys[:: math.ceil(len(keys) / values) or 1]
-                size = weights[lease_id] * count * await self._mean_size(leader, keys)
+                found = await self._read_keys(leader, keys)
+                size = (
+                    weights[lease_id] * count * sum(key.size for key in found) / max(1, len(found))
+                )
                 known = all(key.startswith(kubernetes) for key in keys)
-                lease = Lease(ttl=ttl, age=0, size=size, of_kubernetes=known)
+                lease = Lease(ttl=ttl, age=0, size=size, of_kubernetes=known, keys=found)
                 self._seen[lease_id] = _Seen(lease, end)
 
         await _for_each(weights, read, deadline - self._clock.monotonic())
+        if status := seen.status(seen.leader):
+            self._size_unlisted(status.db_size_in_use)
         pages = [seen.metrics.get(each.id) for each in seen.voters]
         checkpoints = all(each and each.lease_checkpoints for each in pages)
         visible = seen.metrics.get(seen.leader) is not None
@@ -131,15 +145,23 @@ class LeaseSampler:
         moved_ago = None if self._moved_at is None else at - self._moved_at
         return replace(self._whole, sample=tuple(sample), moved_ago=moved_ago)
 
-    async def _mean_size(self, leader: MemberClient, keys: list[bytes]) -> float:
-        """Return what one of these keys takes in the file. Large values end the reading early."""
-        sizes: list[int] = []
-        for key in keys:
-            found = await leader.range(key, serializable=True, timeout=self._timeout)
-            sizes += (len(each.key) + len(each.value) for each in found.kvs)
-            if sum(sizes) > _BYTES_PER_LEASE:
+    def _size_unlisted(self, in_use: int) -> None:
+        """Divide what the other leases do not explain among those whose keys are too many to list."""
+        rest = max(1, in_use - sum(each.lease.size for each in self._seen.values()))
+        unlisted = [each for each in self._seen.values() if each.lease.unlisted]
+        for each in unlisted:
+            each.lease = replace(each.lease, size=rest / len(unlisted))
+
+    async def _read_keys(self, leader: MemberClient, names: list[bytes]) -> tuple[LeasedKey, ...]:
+        """Read what these keys take in the file. Large values end the reading early."""
+        keys: list[LeasedKey] = []
+        for name in names:
+            for each in (await leader.range(name, serializable=True, timeout=self._timeout)).kvs:
+                size = Packer.bytes_of(len(each.key) + len(each.value), 1000) / 1000
+                keys.append(LeasedKey(each.create_revision, each.mod_revision, size))
+            if sum(key.size for key in keys) > _BYTES_PER_LEASE:
                 break
-        return sum(Packer.bytes_of(size, 1000) / 1000 for size in sizes) / max(1, len(sizes))
+        return tuple(keys)
 
 
 async def _for_each(

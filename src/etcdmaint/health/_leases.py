@@ -23,15 +23,27 @@ CHECKPOINT_INTERVAL: Final = 300
 
 # A lease that is this short ends before any schedule repeats a run.
 _SHORT: Final = 30
-# Nothing waits for the end of a lease that is longer than a week.
-_LASTING: Final = 7 * 86400
+# An application's lease is not meant to end if it is longer than a week, and a minute for its reuse.
+_LASTING: Final = 7 * 86400 + 60
 # A client may have used half of its TTL, and a defragmentation may take five times as long as expected.
 _FAR: Final = 10
 # A defragmentation blocks until a snapshot has been read, which may take so long.
 _SNAPSHOT: Final = 60
 # etcd reports whole seconds, and a new leader spreads the ends of its leases to 750 a second.
 _ROUNDING, _ENDS_PER_SECOND = 3, 750
+# The part of a TTL over which the rate of new keys is taken: at least, and at most. A flow that is younger
+# than the first has brought less than the tenth of the quota that `fit` keeps free, or fills etcd anyway.
+_SHORTEST_SPAN, _LONGEST_SPAN = 0.1, 0.25
 _FEWEST_OF_A_FLOW: Final = 3
+
+
+@dataclass(frozen=True, slots=True)
+class LeasedKey:
+    """One sampled key, with the revisions at which it was created and last written."""
+
+    created: int
+    written: int
+    size: float
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,6 +59,14 @@ class Lease:
     size: float = 0.0
     renewed_at: float | None = None
     of_kubernetes: bool = False
+    keys: tuple[LeasedKey, ...] = ()
+    unlisted: bool = False
+    """Whether it has too many keys to list. Its size is then the most that they can take."""
+
+    def created_before(self, revision: int) -> float:
+        """Return the part of `size` whose keys are older than this revision."""
+        older = sum(key.size for key in self.keys if key.created < revision)
+        return older and self.size * (older / sum(key.size for key in self.keys))
 
 
 @dataclass(frozen=True)
@@ -88,14 +108,34 @@ class Leases:
 
     @cached_property
     def _rates(self) -> dict[int, float]:
-        """The bytes a second that have come lately, and at least those that all keys stand for."""
-        return {
-            ttl: max(
-                min(_inflow(ttl, group, interrupted=self.interrupted), self.fastest),
-                sum(each.size for each in group) / ttl,
-            )
+        return {ttl: self._rate(ttl, group) for ttl, group in self._expiring.items()}
+
+    def _rate(self, ttl: int, group: list[Lease]) -> float:
+        """Return the bytes a second of new keys: those of late, and at least the mean of a whole TTL.
+
+        An older key on a young lease counts for neither. Its writer keeps it from expiring, as kube-apiserver
+        moves a repeated Event to its newest lease.
+        """
+        pause = min(each.age for each in group) if self.interrupted else 0
+        # After a change of leader, all earlier leases have about the age of the oldest.
+        true_ages = max(each.age for each in self._by_ttl[ttl]) - self._spread
+        span = min(_LONGEST_SPAN * ttl, true_ages - pause)
+        young = [each for each in group if each.age - pause < span and not each.unlisted]
+        began = min((key.written for each in young for key in each.keys), default=0)
+        repeated = sum(each.created_before(began) for each in young)
+        new = sum(each.size for each in young) - repeated if len(young) >= _FEWEST_OF_A_FLOW else 0
+        lately = new / max(span, _SHORTEST_SPAN * ttl)
+        return max(min(lately, self.fastest), (sum(each.size for each in group) - repeated) / ttl)
+
+    @cached_property
+    def _awaited(self) -> list[Lease]:
+        """The leases that repeated transfers must not keep from ending."""
+        return [
+            each
             for ttl, group in self._expiring.items()
-        }
+            for each in group
+            if ttl > _SHORT and (ttl <= _LASTING or each.of_kubernetes)
+        ]
 
     @property
     def growth(self) -> int:
@@ -119,17 +159,14 @@ class Leases:
     @property
     def rest(self) -> int:
         """How long after a transfer the keys that it has prolonged are gone; 0 if there are none."""
-        ttl = max((ttl for ttl in self._expiring if _SHORT < ttl <= _LASTING), default=0)
+        ttl = max((each.ttl for each in self._awaited), default=0)
         return ttl and self._delay(ttl) + self._spread
 
     @property
     def are_prolonged(self) -> bool:
         """Whether keys are left that our last transfer has prolonged."""
         return self.moved_ago is not None and any(
-            each.age >= self.moved_ago - self._spread
-            for ttl, group in self._expiring.items()
-            for each in group
-            if _SHORT < ttl <= _LASTING
+            each.age >= self.moved_ago - self._spread for each in self._awaited
         )
 
     @property
@@ -156,6 +193,8 @@ class Leases:
             f"as they did in a sample of the leases, that would add about {format_size(self.growth)} to the "
             f"{format_size(in_use)} in use, with a quota of {format_size(quota)}"
         )
+        if any(each.unlisted for group in self._expiring.values() for each in group):
+            told += ". It may be far less: a lease has too many keys to list, so all data counts as expiring"
         if self.renewal_within:
             told += ". A lease counts as expiring unless its renewal was seen"
         if self.delay > 2 * CHECKPOINT_INTERVAL:
@@ -166,13 +205,3 @@ class Leases:
 def _is_of_kubernetes(group: list[Lease]) -> bool:
     """Judge by the leases that have keys: kube-apiserver leaves a lease empty when it rewrites a key."""
     return {each.of_kubernetes for each in group if each.size} == {True}
-
-
-def _inflow(ttl: int, group: list[Lease], *, interrupted: bool) -> float:
-    """Return the bytes a second that the youngest leases stand for."""
-    ages = [each.age for each in group]
-    pause = min(ages) if interrupted else 0
-    # After a change of leader, all earlier leases have the age of the oldest.
-    lately = min(ttl / 4, (max(ages) - pause) / 2 - _ROUNDING)
-    young = [each.size for each in group if each.age - pause < lately]
-    return sum(young) / lately if len(young) >= _FEWEST_OF_A_FLOW and lately > _ROUNDING else 0.0

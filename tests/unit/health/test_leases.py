@@ -3,7 +3,7 @@
 import pytest
 
 from etcdmaint.health._lease_sample import strata
-from etcdmaint.health._leases import Lease, Leases
+from etcdmaint.health._leases import Lease, LeasedKey, Leases
 
 
 def flow(first, last, per_minute=100):
@@ -25,6 +25,46 @@ def flow(first, last, per_minute=100):
 )
 def test_a_transfer_adds_one_ttl_of_the_flow_and_at_least_what_there_is(sample, growth):
     assert Leases(tuple(sample)).growth == pytest.approx(growth, rel=0.05)
+
+
+def written(minutes_ago, *keys):
+    """A lease whose keys have a size and an age in minutes. There is one revision a minute."""
+    keys = tuple(LeasedKey(1000 - age, 1000 - minutes_ago, size) for size, age in keys)
+    return Lease(ttl=3600, age=60 * minutes_ago + 30, size=sum(k.size for k in keys), keys=keys)
+
+
+@pytest.mark.parametrize("new", [0, 100])
+def test_events_that_are_repeated_add_nothing(new):
+    sample = (written(n, (new, n), (9000 * (n < 5), 500)) for n in range(60))
+    assert Leases(tuple(sample)).growth == pytest.approx(60 * new)
+
+
+def test_new_events_count_although_each_is_repeated_at_first():
+    sample = [
+        written(0, (100, 0), (100, 1), (100, 2)),
+        *(written(n, (100, n + 2)) for n in range(1, 20)),
+    ]
+    assert Leases(tuple(sample)).growth == pytest.approx(6000)
+
+
+@pytest.mark.parametrize("ago", [5, 20, 40, 600])
+@pytest.mark.parametrize("interrupted", [False, True])
+def test_the_ends_that_a_new_leader_has_spread_are_no_flow(ago, interrupted):
+    sample = tuple(Lease(ttl=3600, age=max(0, ago - n), size=100) for n in range(40))
+    assert Leases(sample, count=40 * 750, interrupted=interrupted).growth == 4000
+
+
+def test_the_first_seconds_after_a_restart_do_not_stand_for_an_hour():
+    burst = (Lease(ttl=3600, age=n, size=100) for n in range(3))
+    assert Leases((*burst, Lease(ttl=3600, age=15, size=6000))).growth == 6300
+
+
+@pytest.mark.parametrize(("days", "of_kubernetes"), [(7, False), (7, True), (30, True)])
+def test_events_with_a_long_ttl_are_waited_for(days, of_kubernetes):
+    lease = Lease(ttl=days * 86400 + 60, age=86400, size=1, of_kubernetes=of_kubernetes)
+    leases = Leases((lease,), moved_ago=86400)
+    assert leases.are_prolonged
+    assert leases.rest >= lease.ttl
 
 
 def test_a_flow_that_nospace_has_stopped_counts_as_going_on():

@@ -1,0 +1,98 @@
+"""D31: a transfer of leadership that meets a fault is tried again."""
+
+import pytest
+
+from etcdmaint.defrag.record import Ending
+from etcdmaint.errors import ConnectionLost, RPCTimeout
+from etcdmaint.health._lease_sample import LeaseSampler
+from etcdmaint.health._leases import Lease, Leases
+
+from .pretended import PretendedClient, Process, World, now, timeless
+
+RESET, TIMEOUT, RETURNS = ConnectionLost("reset"), RPCTimeout("no answer"), None
+
+
+class Scene:
+    """Three members, of which m1 leads. Each of the `faults` meets one transfer."""
+
+    def __init__(self):
+        self.world = World([1.0, 1.0, 1.0])
+        self.process = Process(self.world, "1")
+        self.process.on_turn = self._on_turn
+        self.faults, self.targets, self.in_place = [], [], False
+        self.on_fault = lambda: None
+
+    def _on_turn(self, turn):
+        self.in_place |= turn.row.in_flight and turn.row.member_id == self.world.leader
+
+    def run(self, *faults, **request):
+        self.faults += faults
+        return timeless(self.process.sweep(**request).run())
+
+
+@pytest.fixture
+def scene(monkeypatch):
+    scene, move = Scene(), PretendedClient.move_leader
+
+    async def move_leader(client, target, **how):
+        scene.targets.append(target)
+        if not scene.faults:
+            await move(client, target, **how)
+        elif fault := scene.faults.pop(0):
+            scene.on_fault()
+            raise fault
+        else:
+            scene.world.term += 2
+
+    monkeypatch.setattr(PretendedClient, "move_leader", move_leader)
+    return scene
+
+
+@pytest.mark.parametrize(
+    ("faults", "targets"),
+    [([RESET], [2, 2]), ([RESET, RESET], [2, 2, 2]), ([TIMEOUT], [2, 3]), ([RETURNS], [2, 3])],
+)
+def test_two_faults_do_not_block_the_leader(scene, faults, targets):
+    assert scene.run(*faults).state.defragmented == 3
+    assert (scene.targets, scene.in_place) == (targets, False)
+    assert [each for each in scene.process.events if "Leadership" in each] == [
+        "LeadershipTransferred"
+    ]
+
+
+@pytest.mark.parametrize("fault", [RESET, TIMEOUT, RETURNS])
+def test_after_three_the_leader_is_defragmented_in_place_with_one_warning(scene, fault):
+    state = scene.run(*[fault] * 9).state
+    assert (state.defragmented, len(scene.targets), scene.in_place) == (3, 3, True)
+    assert scene.process.events.count("LeadershipTransferFailed") == 1
+    assert "could not be moved" in state.row(1).message
+
+
+def test_no_attempt_follows_while_a_member_is_down(scene):
+    scene.on_fault = lambda: setattr(scene.world.members[3], "stopped", True)
+    assert scene.run(RESET).ending is Ending.FAILED
+    assert (scene.targets, scene.world.members[1].asked) == ([2], 0)
+
+
+def test_leadership_that_returns_while_the_intent_is_recorded_moves_again(scene):
+    def returns(state):
+        if state.in_flight and len(scene.targets) == 1:
+            scene.world.leader, scene.world.term = 1, scene.world.term + 1
+            scene.process.still_until = now() + 6
+
+    record = scene.world.record
+    scene.world.record = lambda state: (record(state), returns(state))
+    assert scene.run().state.defragmented == 3
+    assert (scene.targets, scene.in_place) == ([2, 3], False)
+
+
+def test_a_policy_does_not_wait_for_the_keys_that_its_first_attempt_has_prolonged(
+    scene, monkeypatch
+):
+    async def sample(*_):
+        return Leases((Lease(ttl=3600, age=1, size=100),), moved_ago=1 if scene.targets else None)
+
+    monkeypatch.setattr(LeaseSampler, "sample", sample)
+    assert scene.run(RETURNS, waits_for_room=True).state.defragmented == 3
+    assert (scene.targets, scene.in_place) == ([2, 3], False)
+    assert [ttl for ttl, _ in scene.world.leases.values()].count(3603) == 1

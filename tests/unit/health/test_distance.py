@@ -1,0 +1,72 @@
+"""Distant members, by round trips in milliseconds. Member 1 leads."""
+
+import pytest
+
+from etcdmaint.defrag.members import transferee
+from etcdmaint.etcd.metrics import parse_metrics
+from etcdmaint.health._distance import distant_leader
+
+from .observations import observation
+
+NAME = "etcd_network_peer_round_trip_time_seconds"
+
+
+def page(trips):
+    """With etcd's buckets: from 0.1 ms, doubling."""
+    lines = ["etcd_server_has_leader 1"]
+    for peer, times in trips.items():
+        for n in range(16):
+            count = sum(each <= 2**n / 10 for each in times)
+            lines.append(f'{NAME}_bucket{{To="{peer:x}",le="{2**n / 10000}"}} {count}')
+        lines.append(f'{NAME}_sum{{To="{peer:x}"}} {sum(times) / 1000}')
+        lines.append(f'{NAME}_count{{To="{peer:x}"}} {len(times)}')
+    return parse_metrics("\n".join(lines))
+
+
+@pytest.mark.parametrize(
+    ("trips", "failed", "successor"),
+    [
+        pytest.param({2: [60], 3: [1]}, [], 3, id="distant"),
+        pytest.param({2: [60], 3: [0.05]}, [], 3, id="the other is very near"),
+        pytest.param({2: [3], 3: [0.4]}, [], 2, id="both near"),
+        pytest.param({2: [75], 3: [60]}, [], 2, id="both distant"),
+        pytest.param({2: [1] * 50 + [3000] * 5, 3: [1]}, [], 2, id="once stalled"),
+        pytest.param({2: [0] * 900 + [60] * 9, 3: [1]}, [], 3, id="distant, and started late"),
+        pytest.param({2: [60], 3: [0]}, [], 2, id="the other is not measured"),
+        pytest.param({2: [60], 3: [60], 0x23: [1]}, [], 2, id="a removed member was near"),
+        pytest.param({}, [], 2, id="no measurements"),
+        pytest.param({2: [60], 3: [1]}, [3], 3, id="the near one failed once"),
+        pytest.param({2: [60], 3: [1]}, [3, 3], 2, id="the near one failed twice"),
+    ],
+)
+def test_a_distant_successor_is_passed_over(trips, failed, successor):
+    """D31: also where only the distant one is defragmented."""
+    assert transferee(observation(metrics={1: page(trips)}), {2}, failed=failed) == successor
+
+
+def along_a_line(*places):
+    at = dict(enumerate(places, 1))
+    return {a: page({b: [1 + abs(at[a] - at[b])] for b in at if b != a}) for a in at}
+
+
+@pytest.mark.parametrize(
+    ("places", "nearest"),
+    [
+        ((60, 0, 0), 2),
+        ((0, 60, 0), None),
+        ((0, 60, 120), None),
+        ((9, 0, 0), None),
+        ((60, 60, 0, 0, 0), 3),
+        ((60, 60, 60, 0, 0), None),
+        ((60, 0), None),
+        ((0,), None),
+    ],
+)
+def test_a_leader_is_distant_if_a_majority_reaches_another_voter_much_sooner(places, nearest):
+    pages = along_a_line(*places)
+    found = distant_leader(pages, pages, 1)
+    assert (found and found.nearest) == nearest
+
+
+def test_no_leader_is_called_distant_without_the_metrics_of_its_peers():
+    assert distant_leader(along_a_line(60, 0, 0) | {3: None}, (1, 2, 3), 1) is None
