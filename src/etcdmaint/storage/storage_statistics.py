@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from etcdmaint.compression._other_keys import only_looks_framed
 from etcdmaint.compression.resources import Keyspace, ResourceTable
 from etcdmaint.compression.rule import CompressionRule
 from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Decrypt, Form, examine
@@ -106,6 +107,7 @@ class StorageStatistics:
         self.compressed_away = 0
         """Bytes that etcd would hold more if every frame were stored as it was."""
         self._table = ResourceTable(keyspace, make)
+        self._keyspace = keyspace
         self._keep = keep
         self._top = top
 
@@ -130,6 +132,8 @@ class StorageStatistics:
         for key, value, version, _, mod_revision, lease in entries:
             row, size = row_of(key), len(value)
             form, plaintext, stale = examine(value, key, row.decrypt)
+            if not row.located and only_looks_framed(self._keyspace, key, value):
+                form = Form(Content.OPAQUE)
             count = row.forms.get(form)
             if count is None:
                 known = form if len(row.forms) < _MOST_FORMS else Form(form.content)
