@@ -81,7 +81,8 @@ def document_of(value: Any) -> Any:
 
 def _document_of_fields(value: Any) -> dict[str, Any]:
     """IDs are written as etcd prints them, but always with 16 digits."""
-    found = {each.name: getattr(value, each.name) for each in dataclasses.fields(value)}
+    shown = (each for each in dataclasses.fields(value) if each.metadata.get("shown", True))
+    found = {each.name: getattr(value, each.name) for each in shown}
     return {
         camel_case(name): (
             f"{each:016x}" if name.endswith("_id") and isinstance(each, int) else document_of(each)

@@ -3,17 +3,54 @@
 from __future__ import annotations
 
 import math
-import shlex
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from etcdmaint.defrag._decision import Action, Decision, Moment, Transfer, decide
-from etcdmaint.defrag.rule import MemberSizes, effective_quota
+from etcdmaint.defrag.rule import DEFAULT_FREE_SPACE_ABOVE, MemberSizes, Rule, effective_quota
 from etcdmaint.defrag.turn_limit import predict
+from etcdmaint.diagnosis._calls import SPARSE, Call, Verb
 from etcdmaint.diagnosis.findings import Facts, Step
 from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.versions import refused_releases
 
-_RISKS = ("--accept-down=", "--allow-unsafe-version=")
+
+def run_of(facts: Facts, verb: Verb, rule: Rule | None = None, *, accept_down: bool = True) -> Call:
+    """A `defrag` or `rescue` that accepts the members' releases, and those members that are down."""
+    releases = refused_releases(each.version for each in facts.members if each.version)
+    return Call(verb, rule, facts.down if accept_down else (), ",".join(releases))
+
+
+def due_rule(due: Iterable[MemberReport]) -> Rule | None:
+    """The rule that takes these members; None if the default does."""
+    small = any((each.reclaimable or 0) <= DEFAULT_FREE_SPACE_ABOVE for each in due)
+    return SPARSE if small else None
+
+
+def learners_of(facts: Facts) -> list[MemberReport]:
+    """The learners that told their sizes."""
+    return [each for each in facts.measured if each.role == "learner"]
+
+
+def shrink_learners(facts: Facts, learners: list[MemberReport]) -> Iterator[Step]:
+    """A learner refuses a defragmentation, but can be stopped at no cost to the majority."""
+    for name in (each.name for each in learners):
+        yield Step(
+            f"{name} is a learner, which etcd does not defragment. Stop it, run "
+            "`etcdutl defrag --data-dir DIR` on its host, and start it again. The majority does not "
+            "depend on it."
+        )
+        if AlarmKind.NOSPACE not in facts.alarms:
+            how = "is to vote, promote it"
+            if len(facts.voters) % 2:
+                how = "is to replace a voter, promote it and remove that voter"
+            yield facts.step(
+                f"Or, if {name} {how}. Only after that:",
+                run_of(
+                    facts, Verb.DEFRAG, Rule(all=True, members=frozenset([name])), accept_down=False
+                ),
+            )
 
 
 def sparing_leases(
@@ -24,7 +61,7 @@ def sparing_leases(
     The steps before it free so many bytes.
     """
     leader = next((each for each in due if each.role == "leader"), None)
-    if leader is None or len(facts.voters) == 1:
+    if leader is None or step.call is None or len(facts.voters) == 1:
         return [step]
     decision = _decision(facts, leader, freed)
     if not decision.reason:
@@ -33,16 +70,14 @@ def sparing_leases(
         return [Step(f"The file of {leader.name} cannot wait, but {decision.message}."), step]
     if decision.action is Action.BEGIN:
         why = Step(f"With the next command, {decision.message}.")
-        command = step.command.replace(" defrag", " defrag --move-leader=auto", 1)
-        return [why, Step(step.text, command)]
+        return [why, facts.step(step.text, replace(step.call, leader_may_stay=True))]
     why = Step(
         f"Leave the leader {leader.name} as it is: {decision.message}. A leader that is defragmented in "
         "place can lose the short leases that clients keep alive. Raise the quota to make room for a transfer."
     )
-    followers = [f"--member={each.name}" for each in due if each.role == "follower"]
-    accepted = [each for each in shlex.split(step.command) if each.startswith(_RISKS)]
-    command = facts.command("defrag", *sorted(followers), *accepted)
-    return [why, Step(step.text, command)] if followers else [why]
+    followers = frozenset(each.name for each in due if each.role == "follower")
+    call = replace(step.call, rule=Rule(all=True, members=followers))
+    return [why, facts.step(step.text, call)] if followers else [why]
 
 
 def _decision(facts: Facts, leader: MemberReport, freed: int) -> Decision:

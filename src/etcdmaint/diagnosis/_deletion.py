@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis.findings import Evidence, Facts, Step
 from etcdmaint.etcd.types import AlarmKind
 
@@ -61,4 +62,5 @@ def deletion(facts: Facts, most: Evidence) -> Step:
         f"command deletes all of them{which}, needed or not. It needs the API server. It counts them first, "
         "and asks:",
         facts.command("storage", "purge", resource, *scope),
+        Call(Verb.PURGE, resource=resource),
     )

@@ -234,5 +234,11 @@ def _regular(report: ClusterSummary, signs: Signs, held: float, unused: float) -
     return Kept(least, most, f"it {how.format(_about(longest))}", True)
 
 
+def rough_deadline(seconds: float) -> str:
+    """To the hour, the minute or ten seconds: more would pretend to be known."""
+    unit = 3600 if seconds > 2 * 3600 else 60 if seconds > 120 else 10
+    return rough_duration(max(round(seconds / unit), 1) * unit)
+
+
 def _about(seconds: float) -> str:
     return rough_duration(max(round(seconds), 1))

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from etcdmaint.api.brake import BRAKE_POLICY, INSTALL_POLICY, BrakeScope
 from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis.findings import Evidence, Facts, Step
 
 if TYPE_CHECKING:
@@ -41,15 +43,19 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
         )
     lead = "If you cannot stop the writer, deny" if facts.brake_policy else "Then deny"
     text = f"{lead} its new objects for an hour.{_USER * scope.lacks_user} Nothing is deleted:"
-    yield Step(text, scope.command)
+    # Its checks need the policy.
+    yield Step(text, scope.command, Call(Verb.BRAKE, brake=scope) if facts.brake_policy else None)
 
 
-def brake_in_rescue(facts: Facts, cause: Evidence, *flags: str) -> Iterator[Step]:
+def brake_in_rescue(
+    facts: Facts, cause: Evidence, *flags: str, rescue: Call | None = None
+) -> Iterator[Step]:
     """Advise a rescue with a brake. The policy cannot be installed under NOSPACE."""
     if facts.brake_policy and (scope := _scope_of(facts, cause)):
         text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
-        flags = (f"--brake={scope.resource}", *scope.advised.flags("--brake-"), *flags)
-        yield Step(f"{text}{_USER * scope.lacks_user}"[:-1] + ":", facts.command("rescue", *flags))
+        call = replace(rescue or Call(Verb.RESCUE), brake=scope)
+        command = facts.command(call.verb, *call.run_flags, *flags)
+        yield Step(f"{text}{_USER * scope.lacks_user}"[:-1] + ":", command, call)
 
 
 def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:

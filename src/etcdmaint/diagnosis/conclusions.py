@@ -20,6 +20,7 @@ from etcdmaint.diagnosis import (
     space,
     values,
 )
+from etcdmaint.diagnosis._pace import HOUR
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.health.configuration import MANY_REVISIONS, judge_compaction
 from etcdmaint.health.result import OPTIONAL, Check, CheckName, CheckResult
@@ -141,7 +142,18 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
         found = file_findings.with_checks(facts, facts.file, found)
     found = [*(found or [_healthy(facts)]), *gateways.in_use(facts), *gateways.in_file(facts)]
     found = [_with_config_file(file_findings.never_working(facts, finding)) for finding in found]
+    found = [replace(each, steps=tuple(_with_obstacles(facts, each))) for each in found]
     return tuple(sorted(found, key=lambda each: list(State).index(each.state)))
+
+
+def _with_obstacles(facts: Facts, finding: Finding) -> Iterator[Step]:
+    """Say before a command what its own checks have against it, once in a finding."""
+    told = {""}
+    for step in finding.steps:
+        if step.call and (obstacle := facts.obstacles.get(step.call, "")) not in told:
+            told.add(obstacle)
+            yield Step(obstacle)
+        yield step
 
 
 def _with_config_file(finding: Finding) -> Finding:
@@ -247,6 +259,7 @@ def _healthy(facts: Facts) -> Finding:
         # No writes are also counted where none could be watched.
         rate = f"; {facts.writes_per_second:.0f} writes a second" if facts.writes_per_second else ""
         text += f" The fullest member, {member.name}, has {member.size_of_quota}{rate}."
+        text += facts.file_growth(HOUR)
     if facts.checks:
         text += _coverage(facts)
     return Finding(State.WORKS, text, evidence=facts.largest)

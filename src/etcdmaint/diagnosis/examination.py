@@ -13,6 +13,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.defrag.tickets import TICKETS_KEY
 from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis._growth import growth_since
 from etcdmaint.diagnosis._pace import Signs, Watch, pace_of
 from etcdmaint.diagnosis.brake import has_brake_policy
 from etcdmaint.diagnosis.findings import Facts
@@ -26,6 +27,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.ranges import RangeReader
+from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health._lease_sample import LeaseSampler
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.consistency import Comparison
@@ -227,12 +229,22 @@ class Examination:
             self.cluster, member_ids, now=time.time(), timeout=seconds, longest=seconds
         )
 
+    async def _statuses(self, member_ids: list[int]) -> dict[int, MemberStatus]:
+        found = {}
+
+        async def ask(member_id: int) -> None:
+            with suppress(EtcdError):
+                found[member_id] = await self.cluster.client(member_id).status()
+
+        await asyncio.gather(*map(ask, member_ids))
+        return found
+
     async def _written(self, facts: Facts, member_id: int) -> Facts:
         """Watch the writes and time some reads, between two readings of the metrics.
 
         The first reading is taken anew, so that our own counting is not taken for the clients' load.
         """
-        first, began = self.survey.latest, self.survey.observation.status(member_id)
+        first = self.survey.latest
         surveyed = {each: told for each, told in self.survey.latest.members.items() if told}
         answering = [each for each, _, _ in self.survey.answers()]
         earlier = await self._scrape([*{*surveyed, *answering}])
@@ -250,10 +262,9 @@ class Examination:
         # What was written just before the survey is committed just after it: that is no growth.
         moving = before and after and before.proposals_applied != after.proposals_applied
         growth = grown / seconds if moving and grown > _NOISE_BYTES else 0.0
-        elapsed, file_growth = max(time.time() - first.at, seconds), 0.0
-        with suppress(EtcdError):
-            ended = await self.cluster.client(member_id).status()
-            file_growth = (ended.db_size - (began or ended).db_size) / elapsed
+        elapsed = max(time.time() - first.at, seconds)
+        members = growth_since(self.survey, await self._statuses(answering), elapsed)
+        file_growth = members[self.survey.observation.name(member_id)].file / elapsed
         # The member that has run longest has seen most compactions.
         oldest = min(surveyed, key=lambda each: surveyed[each].process_start or 0, default=0)
         signs = Signs(
@@ -275,7 +286,7 @@ class Examination:
                 "operator." + (f" {pace.seen}" if pace and pace.history_rate else "")
             )
         full_in = full_in and max(full_in - elapsed, 0)
-        return replace(facts, pace=pace, full_in=full_in, full_by=full_by)
+        return replace(facts, pace=pace, full_in=full_in, full_by=full_by, growth=members)
 
 
 def _by_bytes(check: Check, facts: Facts) -> Check:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import math
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
 from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.diagnosis._calls import Call
+from etcdmaint.diagnosis._growth import MemberGrowth
 from etcdmaint.diagnosis._pace import Pace
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
@@ -81,6 +84,8 @@ class Step:
 
     text: str
     command: str = ""
+    call: Call | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
+    """The command as fields, if it has checks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -178,6 +183,9 @@ class Facts:
     lease_sample: Leases | None = None
     compacting: frozenset[str] = frozenset()
     """The members that were working on a compaction when they told their sizes."""
+    growth: Mapping[str, MemberGrowth] = field(default_factory=dict)
+    obstacles: Mapping[Call, str] = field(default_factory=dict)
+    """What the checks of an advised command have against it, in a sentence."""
 
     @property
     def voters(self) -> list[MemberReport]:
@@ -203,12 +211,27 @@ class Facts:
     @property
     def accept_down(self) -> list[str]:
         """The flags to go on without the silent members; none if one of them is known to run."""
+        return [f"--accept-down={name}" for name in self.down]
+
+    @property
+    def down(self) -> tuple[str, ...]:
+        """The members that `accept_down` names."""
         missing = [each for each in self.members if each.error and not each.defragmenting]
         if 2 * len(self.silent) >= len(self.voters) or not all(
             each.may_be_down for each in missing
         ):
-            return []
-        return [f"--accept-down={member.name}" for member in missing]
+            return ()
+        return tuple(member.name for member in missing)
+
+    def growth_of(self, member: MemberReport) -> MemberGrowth:
+        """How a member has grown during the diagnosis."""
+        return self.growth.get(member.name, MemberGrowth())
+
+    def file_growth(self, within: float = math.inf) -> str:
+        """Say which file has grown so that it is full `within` so many seconds, if any. A blank leads."""
+        grown = [(each.full_in, name) for name, each in self.growth.items() if each.file]
+        left, name = min(grown, default=(math.inf, ""))
+        return f" {name}'s {self.growth[name]}." if left < within else ""
 
     def armed(self, kind: AlarmKind) -> str:
         """Say that an alarm is armed, and for whom."""
@@ -220,3 +243,7 @@ class Facts:
         if words[:1] in (("defrag",), ("rescue",), ("diagnose",)):
             words += self.run_flags
         return f"etcdmaint {shlex.join(words)} {self.flags}".rstrip()
+
+    def step(self, text: str, call: Call) -> Step:
+        """A step that runs `defrag` or `rescue` on this etcd."""
+        return Step(text, self.command(call.verb, *call.run_flags), call)

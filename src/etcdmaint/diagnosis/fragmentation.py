@@ -6,21 +6,25 @@ from collections.abc import Iterator
 from fractions import Fraction
 
 from etcdmaint.defrag.rule import (
-    DEFAULT_FREE_SPACE_ABOVE,
     MemberSizes,
-    Rule,
     effective_quota,
     evaluate,
     is_fragmented,
 )
 from etcdmaint.defrag.turn_limit import predict
 from etcdmaint.diagnosis import _cures
-from etcdmaint.diagnosis._defrag_steps import sparing_leases
+from etcdmaint.diagnosis._calls import SPARSE, Verb
+from etcdmaint.diagnosis._defrag_steps import (
+    due_rule,
+    learners_of,
+    run_of,
+    shrink_learners,
+    sparing_leases,
+)
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import NEARLY_FULL
-from etcdmaint.health.versions import refused_releases
 from etcdmaint.quantities import format_size, rough_duration
 
 # As in the alert etcdDatabaseHighFragmentationRatio.
@@ -36,7 +40,9 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
     if AlarmKind.NOSPACE in facts.alarms or facts.silent:
         return
     # The finding on space has the steps for a learner that is nearly full.
-    learners = [each for each in _learners(facts) if each.usage <= NEARLY_FULL and _is_sparse(each)]
+    learners = [
+        each for each in learners_of(facts) if each.usage <= NEARLY_FULL and _is_sparse(each)
+    ]
     voters = [member for member in facts.measured if is_due(member)]
     due = voters + learners
     if not due:
@@ -56,36 +62,15 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
         f"Give them back to the disk. This starts at once, and {blocking(facts)} for about "
         f"{defrag_duration(facts)}:"
     )
+    call = run_of(facts, Verb.DEFRAG, due_rule(voters), accept_down=False)
     steps = [
         *unsafe_warning(facts),
-        *sparing_leases(facts, Step(advice, defrag_command(facts)), voters),
+        *sparing_leases(facts, facts.step(advice, call), voters),
         _cures.policy(facts),
     ]
     yield Finding(
-        State.WORKS, text, steps=(*(steps if voters else ()), *_shrink_learners(facts, learners))
+        State.WORKS, text, steps=(*(steps if voters else ()), *shrink_learners(facts, learners))
     )
-
-
-def _learners(facts: Facts) -> list[MemberReport]:
-    return [each for each in facts.measured if each.role == "learner"]
-
-
-def _shrink_learners(facts: Facts, learners: list[MemberReport]) -> Iterator[Step]:
-    """A learner refuses a defragmentation, but can be stopped at no cost to the majority."""
-    for name in (each.name for each in learners):
-        yield Step(
-            f"{name} is a learner, which etcd does not defragment. Stop it, run "
-            "`etcdutl defrag --data-dir DIR` on its host, and start it again. The majority does not "
-            "depend on it."
-        )
-        if AlarmKind.NOSPACE not in facts.alarms:
-            how = "is to vote, promote it"
-            if len(facts.voters) % 2:
-                how = "is to replace a voter, promote it and remove that voter"
-            yield Step(
-                f"Or, if {name} {how}. Only after that:",
-                facts.command("defrag", f"--member={name}", *unsafe_flags(facts)),
-            )
 
 
 def _sizes(member: MemberReport) -> MemberSizes:
@@ -106,23 +91,18 @@ def is_due(member: MemberReport) -> bool:
 
 
 def _is_sparse(member: MemberReport) -> bool:
-    rule = Rule(quota_usage_above=NEARLY_FULL, fragmentation_above=_FRAGMENTED)
-    return evaluate(rule, _sizes(member))[0]
+    return evaluate(SPARSE, _sizes(member))[0]
 
 
 def defrag_command(facts: Facts, *flags: str) -> str:
     """The command that defragments each member that is due, with options only where the defaults do not."""
-
-    due = (member.reclaimable or 0 for member in facts.measured if is_due(member))
-    if any(free <= DEFAULT_FREE_SPACE_ABOVE for free in due):
-        flags = (*flags, "--quota-usage-above=80%", "--fragmentation-above=50%")
-    return facts.command("defrag", *flags, *unsafe_flags(facts))
+    call = run_of(facts, Verb.DEFRAG, due_rule(filter(is_due, facts.measured)), accept_down=False)
+    return facts.command(call.verb, *flags, *call.run_flags)
 
 
 def unsafe_flags(facts: Facts) -> list[str]:
     """The flag without which these releases are not defragmented."""
-    releases = refused_releases(each.version for each in facts.members if each.version)
-    return [f"--allow-unsafe-version={','.join(releases)}"] if releases else []
+    return run_of(facts, Verb.DEFRAG, accept_down=False).run_flags
 
 
 def unsafe_warning(facts: Facts) -> list[Step]:

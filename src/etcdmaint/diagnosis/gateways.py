@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.quantities import format_list
@@ -36,6 +37,7 @@ def at_risk(facts: Facts) -> Iterator[Finding]:
                 Step(
                     "Start the gateways, or write the values back uncompressed:",
                     _command(facts, "storage", "rewrite", "--to", "bare"),
+                    Call(Verb.REWRITE),
                 ),
             ),
         )

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdmaint.diagnosis._defrag_steps import sparing_leases
+from etcdmaint.diagnosis._calls import Verb
+from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, sparing_leases
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.diagnosis.fragmentation import (
-    defrag_command,
     defrag_duration,
     is_due,
     unsafe_warning,
@@ -138,10 +138,10 @@ def silent(facts: Facts) -> Iterator[Finding]:
         elif facts.accept_down and not facts.alarms and any(map(is_due, facts.measured)):
             text = "If it stays down, and the others must give space back now (each one stalls for {}):"
             steps += unsafe_warning(facts)
-            step = Step(
-                text.format(defrag_duration(facts)), defrag_command(facts, *facts.accept_down)
-            )
-            steps += sparing_leases(facts, step, [each for each in facts.measured if is_due(each)])
+            due = [each for each in facts.measured if is_due(each)]
+            call = run_of(facts, Verb.DEFRAG, due_rule(due))
+            step = facts.step(text.format(defrag_duration(facts)), call)
+            steps += sparing_leases(facts, step, due)
         names = ", ".join(member.name for member in missing)
         summary = f"{names} cannot be reached from here. {consequence}"
         if all(member.unreachable is Unreachable.OTHER_CLUSTER for member in missing):

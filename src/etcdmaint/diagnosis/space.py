@@ -4,26 +4,25 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from dataclasses import replace
 
-from etcdmaint.diagnosis import _cures
-from etcdmaint.diagnosis._defrag_steps import sparing_leases
+from etcdmaint.defrag.rule import Rule
+from etcdmaint.diagnosis import _cures, _snapshots
+from etcdmaint.diagnosis._calls import Call, Verb
+from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, shrink_learners, sparing_leases
 from etcdmaint.diagnosis._deletion import deletion, is_refused
-from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR
-from etcdmaint.diagnosis.brake import brake_in_rescue, brake_now
+from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR, rough_deadline
+from etcdmaint.diagnosis._rescue_steps import full_learners, rescue_steps
+from etcdmaint.diagnosis.brake import brake_now
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State, Step
 from etcdmaint.diagnosis.fragmentation import (
-    _learners,
-    _shrink_learners,
     blocking,
-    defrag_command,
     is_due,
-    unsafe_flags,
     unsafe_warning,
 )
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.diagnosis.time_left import BY_OPERATOR, HISTORY_SECONDS
 from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.observation import SETTLED_LAG
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL, has_room
 from etcdmaint.quantities import format_size, rough_duration
 from etcdmaint.storage.account import FREE as FREE
@@ -41,10 +40,6 @@ SLACK, SURPLUS = "unused space in pages", "surplus pages"
 # Kubernetes does not work without them.
 _NEEDED = ("kube", "etcd")
 _IS_IT_A_BURST = Step("This may be a short burst. Run `diagnose` again to see whether it lasts.")
-_PROBE = Step(
-    "If members restart by themselves, a liveness probe on /health may kill them: it fails under NOSPACE. "
-    "Change the probe to /health?exclude=NOSPACE&serializable=true."
-)
 _ADVICE = {
     LEASES: REVOKE_LEASES,
     USERS: "Find the client that creates users or roles (`etcdctl user list`, `etcdctl role list`).",
@@ -62,7 +57,7 @@ def account(facts: Facts, member: MemberReport) -> dict[str, int]:
     parts = divide(in_use, {LIVE: facts.live or 0, **certain, OLD: old, SLACK: facts.slack})
     left = parts.pop(UNEXPLAINED)
     possible = {name: size - certain[name] for name, size in facts.other.items()}
-    if leaner := _leaner(facts, member):
+    if leaner := _snapshots.leanest(facts, member):
         possible[SURPLUS] = in_use - (leaner.db_size_in_use or 0)
     more = divide(left, possible)
     parts[FREE] = member.reclaimable or 0
@@ -76,31 +71,39 @@ def _live_range(facts: Facts, member: MemberReport) -> ByteRange:
     return ByteRange(*sizes).within(member.db_size_in_use or 0)
 
 
-def _leaner(facts: Facts, member: MemberReport) -> MemberReport | None:
-    """The member that holds the same data in the fewest pages, if it needs a quarter less.
-
-    etcd counts freed pages as in use until a later commit, and for as long as a snapshot is read.
-    """
-    if facts.differences or AlarmKind.CORRUPT in facts.alarms:
-        return None
-    found = (
-        each
-        for each in facts.measured
-        if each.lag is not None
-        and each.lag <= SETTLED_LAG
-        and 0 < 4 * (each.db_size_in_use or 0) < 3 * (member.db_size_in_use or 0)
-    )
-    return min(found, key=lambda each: each.db_size_in_use or 0, default=None)
-
-
 def full(facts: Facts) -> Iterator[Finding]:
     """NOSPACE is armed, a file is near its quota, or it grows towards it."""
     if (member := facts.fullest) is None:
         return
+    held = _by_snapshot(facts, member)
+    yield from _snapshots.held(facts, besides=member if held else None)
+    yield from [held] if held else _by_contents(facts, member)
+
+
+def _by_snapshot(facts: Facts, member: MemberReport) -> Finding | None:
+    """The finding for a member that would have room without the pages that a snapshot may hold."""
+    armed, parts = AlarmKind.NOSPACE in facts.alarms, account(facts, member)
+    limit = NEARLY_FULL * (_quota(member) or armed * (member.db_size or 0))
+    in_use, surplus = member.db_size_in_use or 0, parts.get(SURPLUS, 0)
+    # Without a leaner member, held pages cannot be told from others that no key explains.
+    alone = len(facts.measured) == 1 and facts.old is not None and 4 * parts[UNEXPLAINED] > in_use
+    held = parts[UNEXPLAINED] if alone else surplus
+    if member not in _snapshots.holders(facts) or not in_use - held <= limit < in_use:
+        return None
+    told, steps = f"{member.name} has {member.size_of_quota}.", _snapshots.ending(facts, member)
+    cause = f"{'' if surplus else 'probably that '}{_snapshots.cause(facts, member)} ({describe(parts)})."
+    if armed:
+        summary = f"{facts.armed(AlarmKind.NOSPACE)}: etcd takes no writes. {told}"
+        return Finding(State.READ_ONLY, summary, cause, steps=(*steps, *rescue_steps(facts, None)))
+    summary = f"etcd is nearly full. {told}{_snapshots.outlook(facts, member)}"
+    return Finding(State.AT_RISK, summary, cause, steps=steps)
+
+
+def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
     armed, pace = AlarmKind.NOSPACE in facts.alarms, facts.pace
     parts, soon, told = account(facts, member), "", f"{member.name} has {member.size_of_quota}."
     if facts.full_in is not None:
-        soon = f"full in about {rough_duration(_rounded(facts.full_in))}, {facts.full_by}"
+        soon = f"full in about {rough_deadline(facts.full_in)}, {facts.full_by}"
     state, left = State.READ_ONLY if armed else State.AT_RISK, _earliest(facts)
     seen = f" {pace.seen}" if pace and pace.history_rate and left < math.inf else ""
     if armed:
@@ -108,7 +111,8 @@ def full(facts: Facts) -> Iterator[Finding]:
     elif member.usage > NEARLY_FULL:
         summary = f"etcd is nearly full. {told}" + (f" It is {soon}." if soon else "") + seen
         if pace and left == math.inf:
-            summary += " The present writes do not fill it."
+            calm = "" if _snapshots.holders(facts) else " The present writes do not fill it."
+            summary += facts.file_growth() or calm
     elif soon:
         summary = f"etcd is {soon}. {told}{seen}"
         if left > FAR_SECONDS and facts.full_by != BY_OPERATOR and not _history_fills(facts):
@@ -128,14 +132,14 @@ def full(facts: Facts) -> Iterator[Finding]:
         steps.insert(0, Step(text))
     much_history = 4 * parts[OLD] > (member.db_size or 0)
     steady = pace and pace.kept.regular and pace.history_rate and left == math.inf
-    if steady and much_history and not armed:
+    if steady and much_history and not (armed or facts.file_growth(HISTORY_SECONDS)):
         # This history has levelled off at a retention that someone chose.
         more = _cures.quota(facts, "If it stays this full, and its clients need this much history")
         yield Finding(state, summary, cause, evidence, (more,))
         return
     too_large = _is_live_too_large(facts, member)
     if armed:
-        steps += _rescue(facts, facts.largest[0] if facts.largest and too_large else None)
+        steps += rescue_steps(facts, facts.largest[0] if facts.largest and too_large else None)
         if (excess := _to_delete(facts, member, parts)) and is_refused(facts, excess):
             steps.append(deletion(facts, excess))
     else:
@@ -216,9 +220,15 @@ def _explain(
     removing = most == UNEXPLAINED and _is_compacting(facts, member)
     if most == LEASES:
         cause += f" etcd holds {facts.leases} leases."
-    elif most == SURPLUS and (leaner := _leaner(facts, member)):
+    elif most == SURPLUS and (leaner := _snapshots.leanest(facts, member)):
         size = format_size(leaner.db_size_in_use or 0)
-        cause += f" {leaner.name} needs only {size}: {member.name} lacks a defragmentation."
+        lacks = f"{member.name} lacks a defragmentation"
+        why = {
+            True: _snapshots.cause(facts, member),
+            False: lacks,
+            None: f"{lacks}, unless a snapshot is being read from it. Check that no backup runs",
+        }[facts.growth_of(member).snapshot]
+        cause += f" {leaner.name} needs only {size}: {why}."
     elif removing:
         cause = (
             f"probably old revisions that are being removed ({told}). {member.name} has not finished a "
@@ -280,43 +290,6 @@ def _is_live_too_large(facts: Facts, member: MemberReport) -> bool:
     return 0 < NEARLY_FULL * _quota(member) < _live_range(facts, member).likely
 
 
-def _rescue(facts: Facts, flood: Evidence | None) -> Iterator[Step]:
-    """The command that disarms NOSPACE, and what its flags accept."""
-    flags, learners = facts.accept_down, _full_learners(facts)
-    if facts.silent or facts.restarted:
-        yield _PROBE
-    if flags and facts.restarted:
-        # A member that is named there, and comes back, would be left full.
-        yield Step(
-            f"The rescue waits for members that restart. If one stays down, add {' '.join(flags)}."
-        )
-        flags = []
-    elif flags:
-        yield Step("Leave out --accept-down for each member that you can bring back first.")
-    elif facts.silent:
-        yield Step("Make every member reachable from here, as their own finding says.")
-    # A learner's file can shrink only once history is dropped.
-    compacted = all(has_room(each.db_size_in_use, each.quota) for each in learners)
-    yield from _shrink_learners(facts, learners if compacted else [])
-    yield from unsafe_warning(facts)
-    again = "Make etcd accept writes again. Only old revisions are lost:"
-    if not (facts.file or all(each.quota for each in facts.measured)):
-        again = (
-            f"{again[:-1]}. The quota is not known. If NOSPACE stays armed for that reason, add "
-            "--quota-backend-bytes with the members' own value (2Gi if they set none):"
-        )
-    yield Step(again, facts.command("rescue", *flags, *unsafe_flags(facts)))
-    if not compacted:
-        yield from _shrink_learners(facts, learners)
-        again = "NOSPACE stays armed until that is done. Then:"
-        yield Step(again, facts.command("rescue", *flags, *unsafe_flags(facts)))
-    yield from brake_in_rescue(facts, flood, *flags, *unsafe_flags(facts)) if flood else ()
-
-
-def _full_learners(facts: Facts) -> list[MemberReport]:
-    return [each for each in _learners(facts) if each.usage > NEARLY_FULL]
-
-
 def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Iterator[Step]:
     """The commands that make room while etcd still takes writes."""
     history = 10 * (parts[OLD] + parts[UNEXPLAINED]) > (member.db_size or 0)
@@ -328,7 +301,7 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     after = "Only after a deletion: " if deleted and not history else ""
     if (history and not under_way) or deleted:
         step = compact_now(facts)
-        yield Step(after + step.text, step.command)
+        yield replace(step, text=after + step.text)
     down = facts.accept_down if facts.silent else []
     if down or not facts.silent:
         give = "If the missing members cannot be brought back first, give" if down else "Give"
@@ -339,24 +312,34 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
             if not down:  # Otherwise the finding on the missing members has this step.
                 yield from unsafe_warning(facts)
                 due = [each for each in facts.measured if is_due(each)]
-                yield from sparing_leases(facts, Step(text, defrag_command(facts)), due)
+                yield from sparing_leases(
+                    facts,
+                    facts.step(text, run_of(facts, Verb.DEFRAG, due_rule(due), accept_down=False)),
+                    due,
+                )
         elif voters:
             yield from unsafe_warning(facts)
-            step = Step(text, facts.command("defrag", "--all", *down, *unsafe_flags(facts)))
+            step = facts.step(
+                text, run_of(facts, Verb.DEFRAG, Rule(all=True), accept_down=bool(down))
+            )
             freed = parts[OLD] + parts[UNEXPLAINED] if history else 0
             # What a deletion leaves is not known yet. The command warns by what it finds then.
             yield from [step] if deleted else sparing_leases(facts, step, facts.measured, freed)
-    yield from _shrink_learners(facts, _full_learners(facts))
+    yield from shrink_learners(facts, full_learners(facts))
     if _earliest(facts) < math.inf:
         yield Step("See who writes what, live:", facts.command("top"))
 
 
 def compact_now(facts: Facts) -> Step:
-    """Compact once."""
+    """Compact once, unless that would take room and free none."""
+    if _snapshots.holders(facts):
+        return Step(
+            "A compaction frees no page while a snapshot is read. Run `diagnose` again after that."
+        )
     text = (
         "Drop all history but the last 5 seconds. Watchers that are further behind must list again:"
     )
-    return Step(text, facts.command("compact", "--interval=5s"))
+    return Step(text, facts.command("compact", "--interval=5s"), Call(Verb.COMPACT))
 
 
 def lasting_compaction(facts: Facts) -> Step:
@@ -383,9 +366,3 @@ def _stop(evidence: tuple[Evidence, ...], *, armed: bool) -> Step:
         "deleting its Pod works only after the rescue."
     )
     return Step(f"Stop {most.writer}, or etcd fills again.{how if armed else ''}")
-
-
-def _rounded(seconds: float) -> float:
-    """To the hour, the minute or ten seconds: more would pretend to be known."""
-    unit = 3600 if seconds > 2 * 3600 else 60 if seconds > 120 else 10
-    return max(round(seconds / unit), 1) * unit

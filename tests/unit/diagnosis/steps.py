@@ -35,6 +35,7 @@ flags = scene("the_flags_of_a_connection_are_corrected")
 releases = scene("releases_are_upgraded_and_a_downgrade_is_cancelled")
 unsafe = scene("a_release_that_can_lose_data_is_rescued_with_consent")
 waiting = scene("what_is_in_progress_is_waited_for")
+backup = scene("a_backup_that_holds_pages_is_named_and_stopped")
 leak = scene("a_leak_is_stopped_and_its_keys_are_deleted")
 large = scene("a_large_value_is_made_smaller")
 unreadable = scene("objects_that_cannot_be_read_are_made_readable")
@@ -95,7 +96,7 @@ STEPS = {
     "file_findings.of_directory": [removed("If it is needed")],
     "fragmentation._UNSAFE": [unsafe("accept that")],
     "fragmentation.fragmented": [Followed("test_free_pages")],
-    "fragmentation._shrink_learners": [
+    "_defrag_steps.shrink_learners": [
         learner("etcdutl defrag"),
         Followed("test_a_learner_is_promoted_and_then_defragmented", "defrag --member"),
     ],
@@ -122,18 +123,21 @@ STEPS = {
     "members._advice": [removed("Start it with"), EXPIRED, UNSTARTED],
     "overload._finding": ["See TABLES."],
     "space._IS_IT_A_BURST": [AGAIN],
-    "space._PROBE": [down("Change the probe")],
-    "space.full": [Followed("test_a_healthy_cluster_gets_no_deadline_and_no_harm")],
+    "_rescue_steps._PROBE": [down("Change the probe")],
+    "space._by_contents": [Followed("test_a_healthy_cluster_gets_no_deadline_and_no_harm")],
     "space._explain": [SMALLER, "See TABLES."],
-    "space._rescue": [
+    "_rescue_steps.rescue_steps": [
         down("The rescue waits"),
         down("Leave out --accept-down"),
         address("Make every member reachable"),
         filling("etcdmaint rescue"),
         learner("Then: etcdmaint rescue", True),
     ],
-    "space._reclaim": [HISTORY, learner("etcdmaint defrag"), HISTORY, leak("etcdmaint top")],
-    "space.compact_now": [HISTORY],
+    "space._reclaim": [learner("etcdmaint defrag"), HISTORY, leak("etcdmaint top")],
+    "space.compact_now": [AGAIN, HISTORY],
+    "_snapshots.ending": [backup("stop the backup"), AGAIN],
+    "conclusions._with_obstacles": [backup("cannot begin now")],
+    "findings.Facts": ["Its callers are listed."],
     "space._stop": [LOOK, leak("Find out who writes"), CLIENT, flood("Stop scanner")],
     "_deletion.deletion": [
         leak("Have the application"),

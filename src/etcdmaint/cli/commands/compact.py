@@ -12,13 +12,14 @@ import click
 from etcdmaint.cli.console import CommandResult, print_line, print_note, show
 from etcdmaint.cli.exits import ExitCode, sentence
 from etcdmaint.cli.options import DURATION, output_option
+from etcdmaint.cli.runs._preconditions import require_unpaused
 from etcdmaint.cli.runs.compacting import CompactResult as CompactResult
 from etcdmaint.cli.runs.compacting import compact_until_now as compact_until_now
 from etcdmaint.cli.runs.compacting import hold_round
 from etcdmaint.cli.runs.compacting import result_of as result_of
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.errors import ClusterNotHealthy, ClusterNotReady, EtcdError, RevisionCompacted
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, RevisionCompacted
 from etcdmaint.quantities import format_count, format_duration
 
 
@@ -45,8 +46,7 @@ def compact(connection: ConnectionOptions, interval: float, watch: bool, style: 
     if watch:
         run(_follow(connection, style), doing="watching for compactions")
         return ExitCode.DONE
-    if connection.target.paused:
-        raise ClusterNotReady("Paused", connection.target.paused)
+    require_unpaused(connection.target)
     result = run(hold_round(connection, interval), doing="waiting to compact")
     show(result, style)
     return result.exit_code

@@ -132,8 +132,13 @@ def diagnose(
 
         try:
             if connection.file is None:
+                from etcdmaint.cli.runs._advice_checks import with_obstacles
+
                 with working("checking the members, what they store, and who writes"):
                     facts = await examine_cluster(connection, scope, deep=deep)
+                    # --max-turn is for --deep. No advised command has it.
+                    connection.target = replace(connection.target, max_turn=target.max_turn)
+                    facts = await with_obstacles(connection, facts)
             else:
                 facts = await examine_file(connection, scope, quota, by_namespace=bool(report))
         except (EtcdError, ClusterNotHealthy) as error:

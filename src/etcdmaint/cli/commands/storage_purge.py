@@ -18,6 +18,7 @@ import click
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import DURATION, LABEL, Parsed, output_option
+from etcdmaint.cli.runs._preconditions import require_served
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.resource_names import resource_named
@@ -187,7 +188,7 @@ def purge(
         from etcdmaint.cli.source.apiserver import check_etcd
 
         async with reading_cluster(connection, scope) as etcd, connection.kubernetes.api() as api:
-            served = await _served(api, *resource)
+            served = await require_served(api, *resource)
             if namespace and not served.namespaced:
                 raise InvalidInput("--namespace", f"cannot be used: {name} are in no namespace")
             selection = replace(chosen, now=api.server_now(), namespaced=served.namespaced)
@@ -228,15 +229,6 @@ def _agreed(result: Purged, rate: int) -> bool:
     console.print_line(f"{matches} to be deleted: {names}")
     takes = format_duration(round(result.matched / rate) or 1)
     return console.confirm(f"Delete them? It takes at least {takes}")
-
-
-async def _served(api: KubeApi, group: str, plural: str) -> Resource:
-    from etcdmaint.kube.api_servers import served_resource
-
-    found = await served_resource(api, group, plural)
-    if found is None:
-        raise InvalidInput("RESOURCE", f"{named(group, plural)} is not served by the API server")
-    return found
 
 
 async def _has_one_of(api: KubeApi, served: Resource, examples: dict[Location, int]) -> bool:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from etcdmaint.cli.console import CommandResult, print_line, print_note
 from etcdmaint.cli.exits import ExitCode, code_for, sentence
 from etcdmaint.cli.progress import working
+from etcdmaint.cli.runs._preconditions import state_before_round
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.quantities import format_duration
@@ -35,15 +36,13 @@ class CompactResult(CommandResult):
 
 async def hold_round(connection: ConnectionOptions, interval: float) -> CompactResult:
     """Wait for an interval (seconds) and compact what is older, unless another client has. Raises EtcdError."""
-    from etcdmaint.compaction.election import KEY, State, ask_until_sent
-    from etcdmaint.etcd.cluster import ask_any, voters_of
+    from etcdmaint.compaction.election import ask_until_sent
+    from etcdmaint.etcd.cluster import voters_of
     from etcdmaint.health.consistency import require_same_data
 
     timeout = connection.command_timeout
     async with await connection.open() as cluster:
-        await require_same_data(cluster, timeout=timeout, thorough=False)
-        _, found = await ask_any(cluster, lambda client: client.range(KEY, timeout=timeout))
-        state = State(found.kvs[0].version if found.kvs else 0, found.header.revision)
+        state = await state_before_round(cluster, timeout)
         print_note(
             f"etcd is at revision {state.revision}; waiting {format_duration(interval)}, so that other "
             "clients can compact first and watchers can keep up"

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
-from dataclasses import replace
 
 from etcdmaint.cli.exits import missing_package
 from etcdmaint.cli.source.connection import ConnectionOptions
@@ -17,15 +15,10 @@ from etcdmaint.health.consistency import Comparison
 async def compare_cache_at(
     connection: ConnectionOptions, cluster: ClusterClient, keyspace: Keyspace
 ) -> Comparison:
-    """Compare the API server's cache with etcd, within twice --command-timeout.
-
-    ~/.kube/config is not used unasked: it may lead anywhere, and start a login.
-    """
-    kubernetes, timeout = connection.kubernetes, connection.command_timeout
-    if not (kubernetes.kubeconfig or kubernetes.context or connection.object_name):
-        if not (path := kubernetes.otherwise or os.environ.get("KUBECONFIG")):
-            return Comparison(unchecked="no --kubeconfig was given")
-        kubernetes = replace(kubernetes, kubeconfig=path)
+    """Compare the API server's cache with etcd, within twice --command-timeout."""
+    kubernetes, timeout = connection.named_kubernetes, connection.command_timeout
+    if kubernetes is None:
+        return Comparison(unchecked="no --kubeconfig was given")
     try:
         from etcdmaint.kube.watch_cache import compare_cache
 

@@ -7,6 +7,7 @@ command runs.
 from __future__ import annotations
 
 import functools
+import os
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -178,6 +179,15 @@ class ConnectionOptions:
 
         cluster = self.place.cluster_at(self.target.seeds) if self.place else None
         return cluster.probes if cluster else Probes()
+
+    @property
+    def named_kubernetes(self) -> Kubernetes | None:
+        """The API server that the user has named. ~/.kube/config may lead anywhere, and start a login."""
+        kubernetes = self.kubernetes
+        if kubernetes.kubeconfig or kubernetes.context or self.object_name:
+            return kubernetes
+        path = kubernetes.otherwise or os.environ.get("KUBECONFIG")
+        return replace(kubernetes, kubeconfig=path) if path else None
 
     async def open(self) -> ClusterClient:
         """Find the cluster; the caller closes it. Raises EtcdError subclasses."""

@@ -1,0 +1,159 @@
+"""Asks each command that `diagnose` advises whether it would begin, by that command's own checks.
+
+They are dry runs and reads: none takes the lock, or changes anything.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import copy
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from typing import Any
+
+import click
+
+from etcdmaint.cli.exits import missing_package
+from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
+from etcdmaint.cli.runs._preconditions import require_served, require_unpaused, state_before_round
+from etcdmaint.cli.runs.run_options import RunOptions
+from etcdmaint.cli.runs.terminal import TerminalRun
+from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.cli.source.resource_names import resource_named
+from etcdmaint.compaction.manual import ManualCompaction
+from etcdmaint.defrag.lock import ClusterLockObserver
+from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.rule import Rule
+from etcdmaint.defrag.run import LeaderTransfer, RunRequest
+from etcdmaint.defrag.sweep import Sweep
+from etcdmaint.defrag.tickets import TicketLock
+from etcdmaint.diagnosis._calls import Call, Verb
+from etcdmaint.diagnosis.conclusions import findings_of
+from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.errors import EtcdmaintError, KubeError, LockHeld
+from etcdmaint.etcd._absences import Absences
+from etcdmaint.etcd.cluster import ask_any
+
+_AS_ASKED = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
+_REMEDIES = NEXT_STEPS | {LockHeld.reason: f"wait for it. {BREAK_LOCK}"}
+
+
+async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
+    """Add what would stop the advised commands. It takes at most twice --command-timeout."""
+    calls = {step.call: None for each in findings_of(facts) for step in each.steps if step.call}
+    obstacles: dict[Call, str] = {}
+    unknown: set[str] = set()
+
+    async def ask(call: Call) -> None:
+        access = replace(connection.target.access, absences=Absences())
+        access.absences.accepted = frozenset(call.accept_down)
+        own = copy.copy(connection)
+        own.target = replace(connection.target, access=access)
+        doubt = f"Whether `{call.verb}` can begin"
+        try:
+            async with asyncio.timeout(2 * connection.command_timeout):
+                obstacles[call] = await _CHECKS[call.verb](own, call)
+        except ModuleNotFoundError as error:
+            unknown.add(f"{doubt}: {missing_package(error)}.")
+        except (TimeoutError, KubeError) as error:
+            unknown.add(f"{doubt}: {str(error) or 'its checks take too long'}.")
+        except (RunOver, EtcdmaintError) as error:
+            obstacles[call] = _refusal(str(error), _REMEDIES.get(error.reason, ""))
+        except click.ClickException as error:
+            obstacles[call] = _refusal(error.format_message())
+
+    await asyncio.gather(*map(ask, calls))
+    return replace(facts, obstacles=obstacles, unknown=(*facts.unknown, *sorted(unknown)))
+
+
+def _refusal(why: str, remedy: str = "") -> str:
+    why = why.replace("; nothing was touched", "").rstrip(".")
+    remedy = f" {remedy[0].upper()}{remedy[1:]}." if remedy else ""
+    return f"The next command cannot begin now: {why}.{remedy}"
+
+
+def _request(call: Call, **more: Any) -> RunRequest:
+    options = RunOptions(
+        call.rule or Rule(), {}, frozenset(call.accept_down), break_lock=False, yes=False
+    )
+    return options.request(
+        call.verb,
+        allow_unsafe_version=call.unsafe_versions,
+        patience=0.0,
+        # Leases never stop a person's run, and the diagnosis has sampled them already.
+        leader_transfer=LeaderTransfer.NEVER,
+        **more,
+    )
+
+
+async def _defrag(connection: ConnectionOptions, call: Call) -> str:
+    deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))
+    trial = await Sweep(deps, connect=connection.connect).run()
+    if trial.ending is not Ending.DONE:
+        raise RunOver(trial.ending, trial.state.reason, trial.state.message)
+    # A dry run needs no lock, so it does not look at it.
+    async with await connection.open() as cluster:
+        tickets = TicketLock(deps.clock, deps.timing)
+        _, found = await ask_any(cluster, tickets.read)
+        holder = await ClusterLockObserver(cluster).holder() or tickets.holder(found)
+    if holder:
+        raise LockHeld(f"the cluster is held by {holder}")
+    if not (skipped := [row for row in trial.state.rows if row.reason not in _AS_ASKED]):
+        return ""
+    names, first = ", ".join(row.name for row in skipped), skipped[0]
+    return (
+        f"At the present sizes, the next command skips {names}. For {first.name}, {first.message}."
+    )
+
+
+async def _rescue(connection: ConnectionOptions, call: Call) -> str:
+    from etcdmaint.protection._rescue.rescue import Rescue
+
+    terminal, timeout = TerminalRun(connection, {}, quiet=True), connection.command_timeout
+    await Rescue(
+        terminal.dependencies(_request(call)),
+        history=ManualCompaction(timeout, timeout),
+        reporter=terminal,
+        connect=connection.connect,
+    ).look()
+    return await _brake(connection, call)
+
+
+async def _compact(connection: ConnectionOptions, _: Call) -> str:
+    require_unpaused(connection.target)
+    async with await connection.open() as cluster:
+        await state_before_round(cluster, connection.command_timeout)
+    return ""
+
+
+async def _brake(connection: ConnectionOptions, call: Call) -> str:
+    if call.brake and (kubernetes := connection.named_kubernetes):
+        from etcdmaint.cli.runs.braking import BrakeRequest
+
+        prefix = "--" if call.verb is Verb.BRAKE else "--brake-"
+        async with kubernetes.api() as api:
+            await BrakeRequest(call.brake, 0.0, prefix=prefix).check(api)
+    return ""
+
+
+async def _purge(connection: ConnectionOptions, call: Call) -> str:
+    if kubernetes := connection.named_kubernetes:
+        async with kubernetes.api() as api:
+            await require_served(api, *resource_named(call.resource))
+    return await _scan(connection, call)
+
+
+async def _scan(connection: ConnectionOptions, _: Call) -> str:
+    async with await connection.open() as cluster:
+        holder = await ClusterLockObserver(cluster).holder()
+    return f"The next command waits while the cluster is held by {holder}." if holder else ""
+
+
+_CHECKS: dict[Verb, Callable[[ConnectionOptions, Call], Awaitable[str]]] = {
+    Verb.DEFRAG: _defrag,
+    Verb.RESCUE: _rescue,
+    Verb.COMPACT: _compact,
+    Verb.BRAKE: _brake,
+    Verb.PURGE: _purge,
+    Verb.REWRITE: _scan,
+}

@@ -1,0 +1,42 @@
+"""What `compact` and `storage purge` check before they begin. `diagnose` asks the same."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from etcdmaint.compression.resources import named
+from etcdmaint.errors import ClusterNotReady, InvalidInput
+
+if TYPE_CHECKING:
+    from etcdmaint.api.names import Resource
+    from etcdmaint.compaction.election import State
+    from etcdmaint.etcd.cluster import ClusterClient
+    from etcdmaint.kube.client import KubeApi
+    from etcdmaint.target import Target
+
+
+def require_unpaused(target: Target) -> None:
+    """Raise ClusterNotReady if the connection is paused."""
+    if target.paused:
+        raise ClusterNotReady("Paused", target.paused)
+
+
+async def state_before_round(cluster: ClusterClient, timeout: float) -> State:
+    """Read the election's state. Raises EtcdError, and MembersDiffer."""
+    from etcdmaint.compaction.election import KEY, State
+    from etcdmaint.etcd.cluster import ask_any
+    from etcdmaint.health.consistency import require_same_data
+
+    await require_same_data(cluster, timeout=timeout, thorough=False)
+    _, found = await ask_any(cluster, lambda client: client.range(KEY, timeout=timeout))
+    return State(found.kvs[0].version if found.kvs else 0, found.header.revision)
+
+
+async def require_served(api: KubeApi, group: str, plural: str) -> Resource:
+    """Return the resource as the API server serves it. Raises InvalidInput, and KubeError."""
+    from etcdmaint.kube.api_servers import served_resource
+
+    found = await served_resource(api, group, plural)
+    if found is None:
+        raise InvalidInput("RESOURCE", f"{named(group, plural)} is not served by the API server")
+    return found

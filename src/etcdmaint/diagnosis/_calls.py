@@ -1,0 +1,52 @@
+"""The commands that a diagnosis advises, as fields. Their words and their checks both follow from these."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from fractions import Fraction
+
+from etcdmaint.api.brake import BrakeScope
+from etcdmaint.defrag.rule import Rule
+from etcdmaint.health.quota import NEARLY_FULL
+
+SPARSE = Rule(quota_usage_above=NEARLY_FULL, fragmentation_above=Fraction(1, 2))
+"""The members whose defragmentation is advised."""
+
+
+class Verb(StrEnum):
+    """The advised commands that change something, and so have checks."""
+
+    DEFRAG = "defrag"
+    RESCUE = "rescue"
+    COMPACT = "compact"
+    BRAKE = "brake"
+    PURGE = "storage purge"
+    REWRITE = "storage rewrite"
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    """What decides whether a command may begin. `rule` is None for the command's default."""
+
+    verb: Verb
+    rule: Rule | None = None
+    accept_down: tuple[str, ...] = ()
+    unsafe_versions: str = ""
+    leader_may_stay: bool = False
+    brake: BrakeScope | None = None
+    resource: str = ""
+
+    @property
+    def run_flags(self) -> list[str]:
+        """The flags of `defrag` and `rescue` that say this."""
+        rule, flags = self.rule or Rule(), ["--move-leader=auto"] * self.leader_may_stay
+        if brake := self.brake:
+            flags += [f"--brake={brake.resource}", *brake.advised.flags("--brake-")]
+        flags += [f"--member={name}" for name in sorted(rule.members)] or ["--all"] * rule.all
+        flags += [f"--accept-down={name}" for name in self.accept_down]
+        shares = {"quota-usage": rule.quota_usage_above, "fragmentation": rule.fragmentation_above}
+        flags += [f"--{name}-above={float(share):.0%}" for name, share in shares.items() if share]
+        if self.unsafe_versions:
+            flags.append(f"--allow-unsafe-version={self.unsafe_versions}")
+        return flags

@@ -1,0 +1,54 @@
+"""Measures how each member's own file has grown during a diagnosis, whatever was written. Pure."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health._filling import seconds_until_full
+from etcdmaint.health.survey import Survey
+from etcdmaint.quantities import format_size, rough_duration
+
+
+@dataclass(frozen=True, slots=True)
+class MemberGrowth:
+    """The bytes that the `file` and its pages `in_use` have gained in so many `seconds`.
+
+    `full_in`: the seconds until either reaches the quota, at that rate. `snapshot`: whether one is being
+    read from the member; None without its /metrics.
+    """
+
+    seconds: float = 0.0
+    file: int = 0
+    in_use: int = 0
+    full_in: float = math.inf
+    snapshot: bool | None = False
+
+    def __str__(self) -> str:
+        what = "file has" if self.file >= self.in_use else "pages in use have"
+        size = format_size(max(self.file, self.in_use))
+        return f"{what} grown by {size} in {rough_duration(max(round(self.seconds), 1))}"
+
+
+def growth_since(
+    survey: Survey, statuses: Mapping[int, MemberStatus], seconds: float
+) -> dict[str, MemberGrowth]:
+    """Compare the survey's statuses with those of so many `seconds` later, by member name."""
+    found = {}
+    for member_id, name, then in survey.answers():
+        now, full_in = statuses.get(member_id, then), math.inf
+        file = max(now.db_size - then.db_size, 0)
+        in_use = max(now.db_size_in_use - then.db_size_in_use, 0)
+        if (quota := survey.quota(member_id) or 0) > 0 and seconds:
+            full_in = min(
+                seconds_until_full(quota - now.db_size, live_rate=file / seconds),
+                seconds_until_full(quota - now.db_size_in_use, live_rate=in_use / seconds),
+            )
+        snapshot = None
+        if page := survey.latest.members.get(member_id):
+            # A raft snapshot holds pages only on the leader, which sends it.
+            snapshot = page.has_snapshot if now.leader == member_id else bool(page.snapshot_streams)
+        found[name] = MemberGrowth(seconds, file, in_use, full_in, snapshot)
+    return found

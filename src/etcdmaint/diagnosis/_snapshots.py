@@ -1,0 +1,97 @@
+"""The finding that a snapshot holds a member's pages, as a slow backup does (etcd-io/etcd#18509). Pure.
+
+No page is used again while a snapshot is read. So every write takes new pages, a compaction takes more,
+and a defragmentation blocks the member until the snapshot ends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR, rough_deadline
+from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.diagnosis.time_left import HISTORY_SECONDS
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.observation import SETTLED_LAG
+from etcdmaint.health.quota import NEARLY_FULL
+
+
+def leanest(facts: Facts, member: MemberReport) -> MemberReport | None:
+    """The member that holds the same data in the fewest pages, if it needs markedly less.
+
+    etcd counts freed pages as in use until a later commit, and for as long as a snapshot is read.
+    Beside a snapshot, a smaller difference is no chance.
+    """
+    if facts.differences or AlarmKind.CORRUPT in facts.alarms:
+        return None
+    share = 0.95 if facts.growth_of(member).snapshot else 0.75
+    found = (
+        each
+        for each in facts.measured
+        if each.lag is not None
+        and each.lag <= SETTLED_LAG
+        and 0 < (each.db_size_in_use or 0) < share * (member.db_size_in_use or 0)
+    )
+    return min(found, key=lambda each: each.db_size_in_use or 0, default=None)
+
+
+def holders(facts: Facts) -> list[MemberReport]:
+    """The members from which a snapshot is read, or which grow like that and have no /metrics to tell."""
+
+    def holds(member: MemberReport) -> bool:
+        own = facts.growth_of(member)
+        if own.snapshot is None and (leaner := leanest(facts, member)):
+            other = facts.growth_of(leaner)
+            return own.file > 2 * other.file and own.in_use > other.in_use
+        return bool(own.snapshot)
+
+    return list(filter(holds, facts.measured))
+
+
+def held(facts: Facts, *, besides: MemberReport | None = None) -> Iterator[Finding]:
+    """Report each snapshot that would fill its member within an hour, or whose member is nearly full."""
+    for member in holders(facts):
+        left = facts.growth_of(member).full_in
+        urgent = member.usage > NEARLY_FULL or left < HISTORY_SECONDS
+        if member is not besides and (urgent or left < HOUR):
+            summary = (
+                f"{cause(facts, member)}. It has {member.size_of_quota}.{outlook(facts, member)}"
+            )
+            yield Finding(
+                State.AT_RISK if urgent else State.BUSY, summary, steps=ending(facts, member)
+            )
+
+
+def cause(facts: Facts, member: MemberReport) -> str:
+    """Name the snapshot, as surely as it is known."""
+    if facts.growth_of(member).snapshot:
+        return f"a snapshot is being read from {member.name}, which frees no page until that ends"
+    return (
+        f"{member.name} grows faster than another member, as it does while a snapshot is read from it. "
+        "Its /metrics would tell"
+    )
+
+
+def outlook(facts: Facts, member: MemberReport) -> str:
+    """Say how the member has grown, and where that leads; "" if it has not."""
+    growth = facts.growth_of(member)
+    if AlarmKind.NOSPACE in facts.alarms or not (growth.file or growth.in_use):
+        return ""
+    if growth.full_in >= FAR_SECONDS:
+        return f" Its {growth}."
+    return (
+        f" Its {growth}. If that goes on, etcd is full in about {rough_deadline(growth.full_in)}."
+    )
+
+
+def ending(facts: Facts, member: MemberReport) -> tuple[Step, ...]:
+    """The steps that release the pages."""
+    full = AlarmKind.NOSPACE in facts.alarms
+    stop = Step(
+        f"Unless it ends {'at once' if full else 'in time'}, stop the backup that reads from {member.name}, "
+        "and repeat it later to a local disk. On that host, `ss -tn` shows the connections. If another member "
+        "reads the snapshot to catch up, let it finish. Do not compact or defragment meanwhile."
+    )
+    again = Step("Run `diagnose` again after the snapshot. It says whether the file should shrink.")
+    return (stop,) if full else (stop, again)
