@@ -97,6 +97,16 @@ async def test_a_wrong_name_is_refused_and_a_server_name_override_names_the_righ
     assert (await read_metrics(at(cluster.members[0]), access)).server_id is not None
 
 
+async def test_a_name_may_end_in_a_dot_that_the_certificate_lacks(etcd_cluster_factory, tmp_path):
+    tls = ClusterTls(tmp_path, server_names=["etcd.invalid"])
+    (member,) = etcd_cluster_factory(size=1, tls=tls).members
+    dotted = Endpoint.parse("https://etcd.invalid.:2379")
+    access = Access(tls=tls_of(tls), address_map=AddressMap({dotted.target: at(member).target}))
+    async with MemberClient(dotted, access) as client:
+        status = await client.status()
+    assert (await read_metrics(dotted, access)).server_id == status.header.member_id
+
+
 async def test_the_address_map_changes_where_it_dials_and_not_which_name_it_verifies(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:

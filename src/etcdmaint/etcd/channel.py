@@ -43,7 +43,9 @@ class MemberConnection:
         self._endpoint = endpoint
         self._tls = access.tls
         self._dialled = access.address_map.resolve(endpoint)
-        self._server_name = (access.tls and access.tls.server_name) or endpoint.host
+        # A final dot is for the resolver. etcd refuses a handshake that has it (RFC 6066, section 3).
+        name = (access.tls and access.tls.server_name) or endpoint.host
+        self._server_name = name.removesuffix(".")
         self._keepalive = round(keepalive * 1000)
         self._channel: aio.Channel | None = None
         # A channel that was replaced may still have a call on it, which keeps it alive until its end.

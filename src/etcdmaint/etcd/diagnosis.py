@@ -196,7 +196,7 @@ async def connection(
     dialled: Endpoint, context: ssl.SSLContext | None, server_name: str
 ) -> AsyncIterator[_Streams]:
     """A plain or a TLS connection to any address of the host, dropped without a farewell at the end."""
-    name = server_name if context is not None else None
+    name = server_name.removesuffix(".") if context is not None else None
     failure: OSError = socket.gaierror()
     for address in await _addresses(dialled.host):
         try:

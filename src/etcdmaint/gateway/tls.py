@@ -30,7 +30,7 @@ async def handshake(
     secured = context.wrap_socket(
         sock,
         server_side=server_name is None,
-        server_hostname=server_name,
+        server_hostname=server_name and server_name.removesuffix("."),
         do_handshake_on_connect=False,
     )
     try:
