@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field, replace
 
-from etcdmaint.defrag.tickets import refill
+from etcdmaint.defrag.tickets import TICKETS_KEY, refill
 
 from .pretended import PretendedCluster, Process, World, timeless
 
@@ -22,7 +22,7 @@ class Scene(Process):
     shown: dict = field(default_factory=dict)
     """What /metrics shows besides."""
 
-    def before(self, call, change, *, when=lambda: True, takes=0.0):
+    def before(self, call, change=lambda: None, *, when=lambda: True, takes=0.0):
         """Make a change just before the first such call for which `when` holds, and delay that call.
 
         Calls have the names of `Process.at`. "intent" is the record that names a member as in flight.
@@ -43,7 +43,8 @@ class Scene(Process):
             _, change, _, takes = self.planned.pop(0)
             change()
             self.since = len(self.world.awaited)
-            await self.sleep(takes)
+            if takes:
+                await self.sleep(takes)
 
     @property
     def writes(self):
@@ -61,6 +62,23 @@ class Scene(Process):
         """Carry out a run that does not wait for long."""
         return timeless(self.sweep(**{"patience": 0.0, **request}).run(self.state))
 
+    def ask_to_stop(self):
+        self.world.stopping = True
+
+    def lose_lease(self):
+        """Another replica of the operator leads."""
+        self.replaced = True
+
+    def move_tickets(self, count=2):
+        """Another client deletes tickets. One takes a free lock, and two take a held one over."""
+        for key in self.tickets[:count]:
+            del self.world.keys[key]
+        self.world.ticket_holder = None
+
+    @property
+    def tickets(self):
+        return sorted(key for key in self.world.keys if key.startswith(TICKETS_KEY + b"0"))
+
     def lose_lock(self):
         self.world.hold_lock("ann@far")
 
@@ -69,10 +87,12 @@ class Scene(Process):
         self.shown["snapshot_streams"] = 1
 
     async def connect(self, *_, **__):
-        return _Cluster(self)
+        return SceneCluster(self)
 
 
-class _Cluster(PretendedCluster):
+class SceneCluster(PretendedCluster):
+    """Adds `Scene.shown` to /metrics."""
+
     async def metrics(self, member_id, timeout):
         found = await super().metrics(member_id, timeout)
         return found and replace(found, **self._process.shown)

@@ -1,0 +1,102 @@
+"""What holds back a compaction that a command asks for. The tests judge by the calls that reach a fake etcd."""
+
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.compaction._steps import SteppedCompaction
+from etcdmaint.compaction.manual import ManualCompaction
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, RPCTimeout
+from etcdmaint.health.room import QuotaUsage, ValueSizes
+from tests.unit.defrag.pretended import MIB, QUOTA, Fault, now, timeless
+
+from .history import HistoryScene
+
+GOAL = 200
+LARGE = ValueSizes.of([(MIB, 1700)])
+
+
+@pytest.fixture
+def scene():
+    scene = HistoryScene(compacted=10)
+    scene.world.revision = 2000
+    return scene
+
+
+def compact(scene, spare=300 * MIB):
+    """Compact to the goal, beside values so large that it takes several steps."""
+
+    async def snapshot_ends():
+        assert scene.compactions == []
+        scene.shown.clear()
+
+    async def main():
+        store = AsyncMock(wait_for_snapshot=snapshot_ends)
+        store.usage.return_value = QuotaUsage(QUOTA - spare, QUOTA, spare, LARGE)
+        store.read_beside.return_value = LARGE
+        await SteppedCompaction(await scene.connect(), GOAL, store, 5.0).run()
+
+    timeless(main())
+
+
+def test_each_step_waits_for_the_one_before_and_only_the_last_is_announced(scene):
+    compact(scene)
+    assert len(scene.compactions) > 2
+    assert (scene.compacted, scene.announced) == (GOAL, GOAL)
+    assert scene.world.awaited.count("election") == 1
+
+
+def test_the_announced_revision_never_goes_back(scene):
+    scene.announce(GOAL + 1)
+    compact(scene)
+    assert (scene.compacted, scene.announced) == (GOAL, GOAL + 1)
+
+
+def test_a_restored_etcd_keeps_its_history(scene):
+    scene.world.revision = GOAL - 1
+    with pytest.raises(ClusterNotHealthy) as refused:
+        compact(scene)
+    assert (refused.value.reason, scene.compactions) == ("Restored", [])
+
+
+def test_no_step_is_taken_while_a_snapshot_is_read(scene):
+    scene.shown["snapshot_streams"] = 1
+    compact(scene)
+    assert (scene.shown, scene.compacted) == ({}, GOAL)
+    assert 10 not in scene.compactions
+
+
+def test_without_room_for_a_step_only_an_etcd_that_is_full_anyway_is_compacted(scene):
+    with pytest.raises(ClusterNotHealthy) as refused:
+        compact(scene, spare=MIB)
+    assert (refused.value.reason, scene.compactions) == ("NoRoom", [])
+    scene.world.nospace = True
+    compact(scene, spare=MIB)
+    assert scene.compactions == [GOAL]
+
+
+def test_it_stops_before_a_deletion_whose_copies_do_not_fit(scene):
+    scene.bulk_at = 50
+    with pytest.raises(ClusterNotHealthy) as refused:
+        compact(scene)
+    assert (refused.value.reason, scene.compacted) == ("NoRoom", 49)
+
+
+def test_an_election_that_fails_is_not_repeated_without_end(scene):
+    scene.world.strikes["election"] = Fault.REQUEST_LOST
+    with pytest.raises(RPCTimeout):
+        compact(scene)
+
+
+def test_the_compaction_of_a_rescue_returns_only_when_etcd_shows_that_it_has_ended(scene):
+    """A defragmentation before that would copy the history."""
+
+    async def main():
+        members, history = [(await scene.connect()).client(1)], ManualCompaction(5, 60)
+        await history.compact(members, GOAL)
+        assert now() >= scene.compacts_until
+        scene.before("probe", lambda: setattr(scene, "compacted", 10))
+        with pytest.raises(EtcdError, match="it is at 10"):
+            await history.compact(members, GOAL + 1)
+
+    timeless(main())

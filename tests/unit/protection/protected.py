@@ -1,0 +1,47 @@
+"""The real protector beside a fake etcd. That has no values, so what measures them is replaced too."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+from etcdmaint.defrag.run import Timing
+from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._early_compaction import prevention
+from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.protection.contents import Contents
+from etcdmaint.protection.protector import Protector, rescue_dependencies
+from tests.unit.compaction.history import HistoryScene
+from tests.unit.defrag.pretended import QUOTA
+
+
+class Protected(HistoryScene):
+    def __init__(self, monkeypatch):
+        super().__init__()
+        self.wanted, self.values, self.brake = True, ValueSizes(), None
+        monkeypatch.setattr(prevention, "read_changes", AsyncMock(return_value=([], 0)))
+        monkeypatch.setattr(Contents, "values", self._answer("values"))
+        for owner, name in (Contents, "live_bytes"), (LiveData, "estimate"), (LiveData, "measure"):
+            monkeypatch.setattr(owner, name, self._answer("live"))
+        self.protector = None
+
+    def _answer(self, name):
+        async def answer(*_, **__):
+            return getattr(self, name)
+
+        return answer
+
+    def use(self, share):
+        """Clients write until every member has this share of its quota in use."""
+        self.world.revision += 1000
+        for member in self.world.members.values():
+            member.db_size = member.in_use = int(share * QUOTA)
+
+    async def step(self, allowed):
+        """Take one step, and return the reason of the condition."""
+        if self.protector is None:
+            deps = rescue_dependencies(self, self, self, self.world.stop_signal(), Timing())
+            deps = replace(deps, leadership=self, is_wanted=self._answer("wanted"))
+            self.protector = Protector(
+                deps, AsyncMock(return_value=None), self.connect, self._answer("brake")
+            )
+        await self.protector.step(await self.connect(), self.target, allowed)
+        return self.protector.condition.reason

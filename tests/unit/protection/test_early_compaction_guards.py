@@ -1,0 +1,149 @@
+"""What keeps protection from compacting early. The tests judge by the calls that reach a fake etcd."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdmaint.errors import PermissionDenied, RPCTimeout
+from etcdmaint.health.consistency import MembersDiffer
+from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._early_compaction.election import EarlyCompactor
+from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection.protector import Protection
+from tests.unit.defrag.pretended import MIB, Fault, now, timeless
+
+from .protected import Protected
+
+EARLY = Protection(Retention(10, 5))
+
+
+@pytest.fixture
+def scene(monkeypatch):
+    return Protected(monkeypatch)
+
+
+def grow(scene, allowed=EARLY, pause=30):
+    """Fill etcd until the last step finds a compaction due. Return the reason of the condition."""
+
+    async def main():
+        for percent in 70, 74, 78, 82:
+            await scene.sleep(pause)
+            scene.use(percent / 100)
+            reason = await scene.step(allowed)
+        return reason
+
+    return timeless(main())
+
+
+def test_without_an_obstacle_it_compacts_once_the_last_compaction_has_ended(scene):
+    scene.before("probe", lambda: setattr(scene, "compacts_until", now() + 1))
+    assert grow(scene) == "Protected"
+    assert scene.compactions == [scene.announced]
+
+
+def test_it_does_not_compact_where_only_the_rescue_is_allowed(scene):
+    assert grow(scene, Protection(rescue=True)) == "Protected"
+    assert scene.compactions == []
+
+
+def test_a_paused_cluster_is_only_read(scene):
+    scene.target = replace(scene.target, paused="by an annotation")
+    assert grow(scene, replace(EARLY, rescue=True)) == "Paused"
+    assert (scene.writes, scene.announced) == ([], None)
+
+
+CHANGES = {
+    "a stop": lambda scene: scene.ask_to_stop(),
+    "NOSPACE": lambda scene: scene.world.set_nospace(True),
+    "it is switched off": lambda scene: setattr(scene, "wanted", False),
+    "members differ": lambda scene: setattr(scene.world.members[3], "lost_writes", 3),
+    "there is room again": lambda scene: scene.use(0.1),
+    "another client compacts": lambda scene: setattr(scene, "compacted", 500),
+    "another client wins a round": lambda scene: scene.announce(scene.world.revision),
+    "the wait fails": lambda scene: scene.world.strikes.update(probe=Fault.ANSWER_LOST),
+}
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_what_changes_after_the_decision_holds_the_compaction_back(scene, change):
+    scene.before("probe", lambda: CHANGES[change](scene))
+    grow(scene)
+    assert (scene.writes, scene.compactions) == ([], [])
+
+
+def test_history_stays_while_a_snapshot_keeps_its_pages(scene):
+    scene.shown["snapshot_streams"] = 1
+    grow(scene)
+    assert scene.compactions == []
+
+
+def test_history_stays_if_further_writes_would_fill_the_disk(scene):
+    scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
+    scene.target = replace(scene.target, volume_size=5200 * MIB)
+    assert (grow(scene), scene.compactions) == ("NoDiskSpace", [])
+
+
+def test_a_step_ends_before_a_deletion_whose_copies_do_not_fit(scene):
+    scene.compacted, scene.bulk_at = 2, 20
+    scene.values = ValueSizes.of([(MIB, 1400)])
+    grow(scene, pause=300)
+    assert 2 < scene.compacted < scene.bulk_at
+
+
+@pytest.mark.parametrize(("size", "fits"), [(1000, True), (MIB, False)])
+def test_a_regular_compaction_is_left_out_if_its_copies_do_not_fit(scene, size, fits):
+    async def main():
+        scene.use(0.9)
+        scene.values = ValueSizes.of([(size, 1800 * MIB // size)])
+        await scene.step(Protection())
+        return await scene.protector.has_room_to_compact(await scene.connect(), scene.target)
+
+    assert timeless(main()) is fits
+
+
+@pytest.mark.parametrize("allowed", [EARLY, Protection(rescue=True)])
+def test_a_user_without_the_role_root_is_refused_ahead_of_time(scene, allowed):
+    scene.root = False
+    assert (timeless(scene.step(allowed)), scene.writes) == ("PermissionDenied", [])
+
+
+def hold_round(scene, revision, version=0, *, released=False):
+    """`released`: as earlier releases offer it, without the election."""
+
+    async def main():
+        cluster, compactor = await scene.connect(), EarlyCompactor(scene, 5)
+        arguments = cluster, cluster.client(1), revision, (), version
+        if released:
+            return await compactor.compact(*arguments, announce=False)
+        return await compactor.hold_round(*arguments)
+
+    return timeless(main())
+
+
+@pytest.mark.parametrize("released", [False, True])
+def test_a_round_needs_the_store_that_it_was_planned_for(scene, released):
+    assert not hold_round(scene, scene.world.revision + 5, released=released)
+    assert not hold_round(scene, 5, version=1, released=released)
+    scene.world.members[3].lost_writes = 3
+    with pytest.raises(MembersDiffer):
+        hold_round(scene, 5, released=released)
+    assert (scene.compactions, scene.announced) == ([], None)
+
+
+def test_the_announced_revision_never_goes_back(scene):
+    scene.announce(8)
+    assert hold_round(scene, 5, version=1)
+    assert (scene.compacted, scene.announced) == (5, 8)
+
+
+def test_a_user_who_may_not_compact_does_not_win_the_round(scene):
+    scene.root = False
+    with pytest.raises(PermissionDenied):
+        hold_round(scene, 5)
+    assert scene.announced is None
+
+
+def test_a_round_that_fails_is_not_taken_for_a_lost_one(scene):
+    scene.world.strikes["election"] = Fault.REQUEST_LOST
+    with pytest.raises(RPCTimeout):
+        hold_round(scene, 5)
