@@ -13,7 +13,7 @@ import yaml
 from etcdmaint.cli.compression import gateway_flags
 from etcdmaint.quantities import parse_bytes
 from tests.cluster.chart import CHART, helm, named, wait_bound
-from tests.cluster.compressing import OBJECT, Compressing
+from tests.cluster.compressing import OBJECT, PATHS, Compressing
 from tests.cluster.objects import CRDS, condition, connect, create
 from tests.cluster.operators import OperatorProcess, until
 from tests.cluster.storing import WIDGETS
@@ -39,7 +39,7 @@ class User(Compressing):
     def __init__(self, stack, folder, plane, command_line):
         pod = stack.enter_context(StaticPod(plane, folder / "etc"))
         super().__init__(plane, pod, None, command_line)
-        self.stack, self.folder = stack, folder
+        self.stack, self.folder, self.gateway = stack, folder, None
         self.deployment = stack.enter_context(ExitStack())
 
     def release(self, *flags):
@@ -82,6 +82,9 @@ class User(Compressing):
                 if last["reason"] == "WaitingForCompaction":
                     member = self.plane.etcd.leader()
                     member.gateway.compact(member.gateway.put(b"compactor", b""))
+                # While the API server restarts, the operator may not have seen all of the last step.
+                if steps and last["reason"] == "NotThroughGateways":
+                    return None
                 if step := re.search("`(.*?)`", last["message"]):
                     return step[1] not in steps and step[1]
                 saved = obj["status"].get("lastAudit", {}).get("savedBytes")
@@ -97,7 +100,7 @@ class User(Compressing):
 
     def take(self, step):
         match shlex.split(step):
-            case ["etcdmaint", "gateway", "enable", *words]:
+            case ["etcdmaint", "gateway", "enable", *words] if self.gateway is None:
                 self.enable_gateways(words)
             case ["etcdmaint", "gateway", *words]:
                 self.etcdmaint("gateway", *words, "--yes", "--history=1s")
@@ -168,6 +171,27 @@ def test_on_1_34_the_status_leads_through_a_gateway(
         there, back = there_and_back(user, POLICY | {"migration": {"enabled": migration}})
     assert there == [FEATURE, "etcdmaint gateway enable configmaps"]
     assert back == ["etcdmaint gateway disable configmaps"]
+
+
+def test_behind_a_working_gateway_the_status_asks_for_one_rewrite_of_each_resource(
+    etcd_cluster_factory, tmp_path, etcdmaint
+):
+    """Values below minSize stay as they are, and are no reason to ask again."""
+    etcd, names = etcd_cluster_factory(size=1), ["configmaps", "widgets.example.com"]
+    with (
+        GatewayProcess(tmp_path, etcd) as gateway,
+        installed(tmp_path, etcd, etcdmaint, etcd_urls=gateway.urls) as user,
+    ):
+        user.gateway = gateway
+        user.plane.apply(WIDGETS)
+        user.plane.wait_established("widgets.example.com")
+        user.request("POST", PATHS["configmaps"], {"metadata": {"name": "small"}})
+        for resource in PATHS:
+            user.fill(resource, range(2), size=60_000)
+        spec = POLICY | {"gateway": {"compress": names}, "migration": {"enabled": True}}
+        spec["resources"] = [{"resources": names, "algorithm": "Deflate"}]
+        create(user.plane, "kube-system", "StorageCompressionConfiguration", "kube-etcd", spec)
+        assert user.follow(bool) == [FEATURE, *(f"etcdmaint gateway enable {n}" for n in names)]
 
 
 def test_on_1_38_the_status_leads_through_the_api_server(etcd_cluster_factory, tmp_path, etcdmaint):

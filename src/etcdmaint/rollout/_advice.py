@@ -94,10 +94,11 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
         is_why = ready.reason in ("NotThisCluster", ClusterNotFound.reason)
         why = seen.etcd.fault or seen.etcd.unproven
         return replace(ready, message=f"{why}. {_REFER}") if is_why else ready
+    only_wildcards = gateways and not gateways.verified and seen.file.policy.compresses
     match ready.reason:
         case "ApiServerUnknown" if seen.namespaced and seen.fleet and not seen.fleet.servers:
             message = _WATCH_ALL
-        case "NoGateway" | "NotThroughGateways" if gateways and not gateways.verified:
+        case "NoGateway" | "NotThroughGateways" if only_wildcards:
             message = f"gateways ignore wildcards: {_enable_first(seen)}"
         case "NotThroughGateways" if seen.namespaced and gateways and not gateways.api_servers:
             message = _WATCH_ALL
@@ -112,6 +113,12 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
         case "NotLoaded" | "FilesDiffer" if seen.fits and seen.fits.status is False:
             # `compression install` would refuse.
             message = seen.fits.message
+        case "NotLoaded" | "FilesDiffer" if seen.fleet and not seen.fleet.too_old:
+            flag = _connection_flag(seen)
+            message = (
+                f"{ready.message}{flag and ', with'}{flag}. Without kubeadm, `etcdmaint compression "
+                f"migrate{flag}` prints what to set, and then rewrites the stored objects"
+            )
         case _:
             return ready
     return replace(ready, message=message)
@@ -150,7 +157,8 @@ def _enable_first(seen: Observation) -> str:
     has_wildcard = names != selected
     if has_wildcard:
         # ConfigMaps and custom resources, and not the Events or Leases that the audit lists first.
-        known = ("configmaps", *(row.resource for row in rows if "json" in row.forms))
+        usual = ("configmaps", *(row.resource for row in rows if "json" in row.forms))
+        known = (*(seen.spec.gateway.compress if seen.spec.gateway else ()), *usual)
         names += [name for name in known if policy.rule_for(*stored_resource(name)).compresses]
     encrypted = {row.resource for row in rows if "encrypted" in row.forms}
     name = next((name for name in names if name not in encrypted), "RESOURCE" * has_wildcard)
@@ -200,7 +208,11 @@ def _uncompressed(seen: Observation) -> list[str] | None:
 
 
 def _run(seen: Observation, words: str) -> str:
+    return f"run `etcdmaint gateway {words}{_connection_flag(seen)}` on a control-plane host"
+
+
+def _connection_flag(seen: Observation) -> str:
     ref = seen.spec.cluster_ref
     if ref and (connection := f"{seen.ref.namespace}/{ref.name}") != _DEFAULT_CONNECTION:
-        words += f" --connection {connection}"
-    return f"run `etcdmaint gateway {words}` on a control-plane host"
+        return f" --connection {connection}"
+    return ""

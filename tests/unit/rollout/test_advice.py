@@ -97,6 +97,8 @@ ROWS = {
     "all are": (OLD | encrypted("configmaps", "pods"), "NotLoaded", "upgrade Kubernetes"),
     "an upgrade is under way": (servers(V1_37, V1_38), "NotLoaded", "upgrade it"),
     "no flags": (gateways("NotThroughGateways", through=0), "NotThroughGateways", "gateway status`"),
+    "gateways and a wildcard": (
+        gateways("NoGateway", verified=(), **entry(resources=["*.*"])), "NoGateway", "enable pods`"),
     "gateways only verify": (gateways(compressed=()), "Ready", "enable pods`"),
     "stored values are left": (gateways() | LEFT, "RewriteNeeded", "enable pods`"),
     "without a migration": (gateways(migration={}) | LEFT, "Ready", "enable pods`"),
@@ -108,6 +110,7 @@ ROWS = {
     "its end": (EMPTIED, "Ready", ""),
     "which is not guessed": (EMPTIED | {"gateway_keys": None}, "GatewaysUnknown", ""),
     "1.38": (servers(V1_38), "NotLoaded", "compression install"),
+    "1.38 elsewhere": (servers(V1_38) | {"ref": replace(REF, namespace="a")}, "NotLoaded", "--connection a/"),
     "without room": (servers(V1_38) | {"fits": Condition(False, "NoRoom", "raise")}, "NotLoaded", "raise"),
     "the file is loaded": (SETTLED | with_spec(migration={}), "Ready", "spec.migration.enabled"),
 }

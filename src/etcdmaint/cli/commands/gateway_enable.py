@@ -100,8 +100,9 @@ async def _enable(
                 "warning: the stored size of a compressed Secret tells something about its content. "
                 "`etcdmaint gateway disable secrets` stops that"
             )
-        others = [*selected(known), *await _with_frames(connection)]
+        with_frames = await _with_frames(connection)
         obj = await switch.select(name, min_size, compress=compress)
+        others = [*selected(obj), *with_frames]
         try:
             await switch.wait(
                 obj, partial(_is_enabled, name), partial(print_flags, resource, gateway, others)

@@ -9,7 +9,7 @@ name of an object is told.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime
 from typing import Final
 
@@ -92,7 +92,8 @@ async def count_stored(
         keys = await read_keys(cluster, target.kubernetes_prefix) if gateways else None
         left = _Uncompressed(keyspace, keys.policy if keys else GatewayPolicy(b""))
 
-        def add(entries: Sequence[KeyValue]) -> None:
+        def add(entries: Iterable[KeyValue]) -> None:
+            entries = list(entries)
             statistics.add(entries)
             left.add(entries)
 
