@@ -2,7 +2,7 @@
 
 import asyncio
 from dataclasses import replace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -17,7 +17,7 @@ from etcdmaint.errors import LeadershipLost, LockHeld, LockLost, SpaceExceeded
 from etcdmaint.etcd.types import Compare, DeleteOp, KeyValue
 
 from .interference import Scene
-from .pretended import MIB, PretendedCluster, Rival, World, timeless
+from .pretended import MIB, Fault, PretendedClient, PretendedCluster, Rival, World, timeless
 
 
 def holder(scene):
@@ -211,3 +211,55 @@ async def test_an_old_etcd_that_refuses_the_txn_is_asked_for_its_condition(
     unchanged = [Compare.mod_revision(LOCK_KEY, 7)]
     assert await delete_if(member, unchanged, DeleteOp(LOCK_KEY), timeout=5) is won
     assert member.delete_range.called is sent
+
+
+def test_a_lock_can_be_broken_on_such_an_etcd(monkeypatch):
+    """D63."""
+    scene = Scene(World([0.1], nospace=True))
+
+    async def delete(self, key, *_, timeout):
+        return Mock(deleted=int(bool(scene.world.keys.pop(key))))
+
+    monkeypatch.setattr(PretendedClient, "txn", AsyncMock(side_effect=SpaceExceeded("NOSPACE")))
+    monkeypatch.setattr(PretendedClient, "delete_range", delete, raising=False)
+    scene.before("status", scene.lose_lock)
+    assert scene.run(break_lock=True).ending is Ending.DONE
+
+
+def test_no_member_is_asked_whose_mark_was_not_written():
+    """D36: an earlier write of the lock arrives late."""
+    scene = Scene()
+
+    def rewrite():
+        scene.world.keys[LOCK_KEY] = scene.world.keys[LOCK_KEY]._replace(mod_revision=999)
+
+    scene.before("intent")
+    scene.before("txn", rewrite)
+    scene.run()
+    assert "defragment" not in scene.writes
+
+
+def test_the_mark_of_a_predecessor_survives_a_lost_answer_of_the_takeover():
+    """D36, D62."""
+    world = World([20.0] * 3, strikes={"defragment": Fault.DIES_AFTER})
+    successor = Scene(world, "two")
+
+    async def main():
+        await asyncio.wait([asyncio.create_task(Scene(world).sweep().run())])
+        world.strikes["txn"] = Fault.ANSWER_LOST
+        task = asyncio.create_task(successor.sweep().run(world.state))
+        await asyncio.sleep(18)
+        assert (world.lock().epoch, world.lock().defrag_count) == ("two", 0)
+        return await task
+
+    assert timeless(main()).state.defragmented == 3
+
+
+def test_no_lock_is_taken_beside_tickets_that_were_written_and_taken_meanwhile():
+    """D64."""
+    scene, other = Scene(), Scene()
+    other.fill()
+    other.move_tickets(1)
+    scene.before("txn", lambda: scene.world.keys.update(other.world.keys))
+    assert scene.run().ending is Ending.HELD
+    assert LOCK_KEY not in scene.world.keys

@@ -164,3 +164,27 @@ def test_the_ticket_of_another_client_is_freed_only_after_the_takeover_time(scen
             assert (held in scene.tickets) is stays
 
     timeless(main())
+
+
+def test_history_stays_if_a_client_fills_etcd_again_as_soon_as_it_is_disarmed(scene):
+    """The next outage is judged anew, with its own obstacles."""
+    scene.use(0.2)
+    scene.before("disarm")
+    scene.before("alarms", lambda: scene.world.set_nospace(True))
+    timeless(scene.step(RESCUE))
+    assert not {"compact", "defragment", "disarm"} & {*scene.writes}
+
+
+@pytest.mark.parametrize("change", ["ask_to_stop", "lose_lock"])
+def test_no_member_is_defragmented_if_the_rescue_may_not_go_on_after_its_compaction(scene, change):
+    scene.before("compact", getattr(scene, change))
+    timeless(scene.step(RESCUE))
+    assert not {"defragment", "disarm"} & {*scene.writes}
+
+
+def test_the_compaction_of_a_rescue_that_has_died_is_announced(scene):
+    scene.use(0.2)
+    scene.world.nospace, scene.compacted = False, 500
+    scene.move_tickets(1)
+    timeless(scene.step(RESCUE))
+    assert scene.announced == 500

@@ -1,0 +1,81 @@
+"""What a run makes sure of between one change of a fake etcd and the next."""
+
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.defrag.record import Ending
+from etcdmaint.health._lease_sample import TRANSFER_KEY
+from etcdmaint.health._leases import Leases
+
+from . import pretended
+from .interference import Scene
+from .pretended import MIB, Fault, World, now
+
+
+@pytest.mark.parametrize("accepted", [(), ("m2",)])
+def test_without_metrics_a_member_is_waited_for_until_its_backend_answers(accepted, monkeypatch):
+    """D16, D33: Status may answer during a defragmentation. A member that does so is not down."""
+    status = pretended.PretendedClient.status
+
+    async def unblocked(self, *, timeout):
+        other = pretended.PretendedClient(self._process, self._member)
+        other._free = AsyncMock()
+        return await status(other, timeout=timeout)
+
+    monkeypatch.setattr(pretended.PretendedClient, "status", unblocked)
+    scene = Scene(World([0.1, 120.0, 0.1], tells=False))
+    assert scene.run(accept_down=frozenset(accepted)).state.defragmented == 3
+
+
+def test_a_member_that_is_removed_during_its_turn_ends_the_run():
+    """D39."""
+    scene = Scene(World([0.1] * 3, strikes={"defragmented": Fault.ANSWER_LOST}))
+    scene.before("defragmented", lambda: scene.world.members.pop(2))
+    assert scene.run().state.reason == "MemberGone"
+    assert "defragment" not in scene.writes
+
+
+def test_a_member_is_judged_by_its_sizes_after_a_compaction():
+    """D23: an idle etcd counts the freed pages only at a later write."""
+    scene = Scene(World([0.1]), shown={"compactions_begun": 1})
+    member = scene.world.members[1]
+    member.in_use = member.db_size
+    scene.before("metrics", scene.shown.clear, when=lambda: now() > 5)
+    scene.before("txn", lambda: setattr(member, "in_use", 100 * MIB))
+    assert scene.run().state.defragmented == 1
+
+
+def test_a_transfer_that_prolongs_keys_is_recorded_before_it_is_asked_for(monkeypatch):
+    """D31: later runs must not prolong them again."""
+    monkeypatch.setattr(Leases, "rest", 3600)
+    scene = Scene()
+    scene.before("move leader", when=lambda: TRANSFER_KEY in scene.world.keys)
+    scene.run()
+    assert "move leader" in scene.writes
+
+
+def test_without_a_lock_another_client_is_noticed_during_the_last_turn_too():
+    """D64."""
+    scene = Scene(World([0.1] * 3, nospace=True))
+    other = scene.world.members[2]
+    scene.before(
+        "defragmented",
+        lambda: setattr(other, "count", 2),
+        when=lambda: scene.state.defragmented == 2,
+    )
+    assert scene.run().state.reason == "ForeignDefragmentation"
+
+
+@pytest.mark.parametrize("too_large", [False, True])
+def test_with_an_unknown_quota_etcd_checks_it_by_a_put_that_is_not_carried_out(
+    too_large, monkeypatch
+):
+    """D40."""
+    monkeypatch.setattr(pretended, "QUOTA", 0)
+    scene = Scene(World([0.1], nospace=True))
+    scene.before("disarm")
+    scene.before("txn", lambda: scene.world.set_nospace(too_large))
+    revision = scene.world.revision
+    assert scene.run().ending is (Ending.ALARM_LEFT if too_large else Ending.DONE)
+    assert (scene.writes, scene.world.revision) == (["txn"], revision)
