@@ -16,6 +16,7 @@ PYTEST = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest
 # A worker that dies ends the run and names its test: xdist may wait for ever for one that replaces it.
 IN_PARALLEL = -n $(WORKERS) --max-worker-restart=0 --dist loadfile --no-loadscope-reorder --costs=$(COSTS)
 COSTS = 40
+MODELS = tests/unit/defrag/test_sweep_model.py tests/unit/protection/test_healer_model.py
 # Compiles the tests once, and not in every worker.
 COMPILE = $(PYTEST) --collect-only -q tests >/dev/null || true
 NO_PYTHON = etcdmaint needs Python 3.11 or newer: install python3.11 (Debian 12: apt-get install python3 python3-venv) or name it with PYTHON=…
@@ -88,7 +89,8 @@ test-kind: ## Follow docs/getting-started.md on a new kind cluster; it needs Doc
 	@$(NEEDS_PYTHON) -m tests.node.on_kind
 
 soak: programs $(WITH_NODE) ## Run the long sweeps over faults, seeds and releases that `make test-all` takes samples of
-	@$(PYTEST) $(IN_PARALLEL) -m "soak $(LEFT_OUT)" tests
+	@$(PYTEST) $(IN_PARALLEL) -m "soak $(LEFT_OUT)" tests; sweeps=$$?; \
+	ETCDMAINT_EXAMPLES=$${ETCDMAINT_EXAMPLES:-2000} $(PYTEST) -n auto --timeout=3600 $(MODELS) && exit $$sweeps
 
 # What pytest makes of the assertions is kept: making it anew takes an eighth of a run.
 unit: install ## Run only the quick tests that need no server
