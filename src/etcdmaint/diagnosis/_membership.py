@@ -1,4 +1,4 @@
-"""Findings on who belongs to the cluster: the number of voters, and endpoints of no member. Pure."""
+"""Findings on the members: the number of voters, a distant leader, and endpoints of no member. Pure."""
 
 from __future__ import annotations
 
@@ -31,6 +31,27 @@ def voters(facts: Facts) -> Iterator[Finding]:
             f"than {number}, so let {learner.name} vote only in place of a voter, or together with another."
         )
     yield Finding(State.WORKS, f"{check.message}.", steps=(Step(text),))
+
+
+def distant_leader(facts: Facts) -> Iterator[Finding]:
+    """The leader is far from the other voters. A transfer is advised only where nothing is urgent."""
+    if (found := facts.distant_leader) is None:
+        return
+    names = {each.member_id: each.name for each in facts.members}
+    leader, nearest = names[found.leader], names[found.nearest]
+    step = Step(
+        f"If {leader} is far away, and not just short of CPU, run `etcdctl move-leader {found.nearest:x}` with "
+        "its endpoint. A new leader gives every lease its whole time again. So check first that the quota has "
+        "room for twice the keys that expire, such as Events."
+    )
+    urgent = any(each.has_failed and each.urgent for each in facts.checks)
+    yield Finding(
+        State.WORKS,
+        f"the leader {leader} is distant, which slows every write. By etcd's metrics, a round trip from a "
+        f"majority takes about {1000 * found.seconds:.0f} ms to it, and "
+        f"{max(1, 1000 * found.nearest_seconds):.0f} ms to {nearest}.",
+        steps=() if urgent else (step,),
+    )
 
 
 def strays(facts: Facts) -> Iterator[Finding]:

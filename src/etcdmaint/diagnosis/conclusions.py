@@ -133,6 +133,7 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
         values.faulty,
         _busy,
         fragmentation.fragmented,
+        _membership.distant_leader,
     )
     found = [finding for rule in rules for finding in rule(facts)]
     if damaged := [*members.damaged(facts), *file_findings.cannot_start(facts)]:

@@ -28,6 +28,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health._distance import distant_leader
 from etcdmaint.health._lease_sample import LeaseSampler
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.consistency import Comparison
@@ -112,6 +113,8 @@ class Examination:
         if compare_hashes is not None:
             # Last, so that the members' latencies do not include it.
             self.survey = replace(self.survey, hashes=await compare_hashes())
+        seen = self.survey.observation
+        voters = [each.id for each in seen.voters]
         return replace(
             facts,
             differences=self.survey.data.differences or self.survey.hashes.differences,
@@ -122,6 +125,7 @@ class Examination:
                 if (each.uptime or RECENT_SECONDS) < RECENT_SECONDS
                 and 10 * (each.now.put_bytes or 0) < (each.now.in_use or 0)
             ),
+            distant_leader=distant_leader(self.survey.latest.members, voters, seen.leader),
             loads=loads_behind(self.survey),
             deep=compare_hashes is not None,
             unknown=tuple(self._unknown),

@@ -15,6 +15,7 @@ from etcdmaint.diagnosis._pace import Pace
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health._distance import DistantLeader
 from etcdmaint.health._leases import Leases
 from etcdmaint.health.availability import ArmedAlarm
 from etcdmaint.health.consistency import Difference
@@ -181,6 +182,7 @@ class Facts:
     has_leader: bool = False
     """Whether a member that answers follows a leader, and so a majority may run."""
     lease_sample: Leases | None = None
+    distant_leader: DistantLeader | None = None
     compacting: frozenset[str] = frozenset()
     """The members that were working on a compaction when they told their sizes."""
     growth: Mapping[str, MemberGrowth] = field(default_factory=dict)

@@ -1,12 +1,19 @@
 """Distant members, by round trips in milliseconds. Member 1 leads."""
 
+from dataclasses import replace
+
 import pytest
 
+from etcdmaint.compaction.manual import History
 from etcdmaint.defrag.members import transferee
+from etcdmaint.diagnosis.conclusions import findings_of
+from etcdmaint.diagnosis.evidence import of_summary
+from etcdmaint.diagnosis.summary import summarize
 from etcdmaint.etcd.metrics import parse_metrics
 from etcdmaint.health._distance import distant_leader
 
 from .observations import observation
+from .test_checks import SLOW, survey, took
 
 NAME = "etcd_network_peer_round_trip_time_seconds"
 
@@ -66,6 +73,18 @@ def test_a_leader_is_distant_if_a_majority_reaches_another_voter_much_sooner(pla
     pages = along_a_line(*places)
     found = distant_leader(pages, pages, 1)
     assert (found and found.nearest) == nearest
+
+
+@pytest.mark.parametrize("slow_disk", [False, True])
+def test_diagnose_names_it_and_advises_a_transfer_unless_something_is_urgent(slow_disk):
+    surveyed = survey(wal_fsync=took(*SLOW)) if slow_disk else survey()
+    facts = of_summary(summarize(surveyed, {}, None, History(100, 50, 1, 50)))
+    found = distant_leader(along_a_line(60, 0, 0), (1, 2, 3), 1)
+    finding = findings_of(replace(facts, distant_leader=found))[-1]
+    assert finding.state == "WORKS"
+    assert "the leader m1 is distant" in finding.summary
+    assert "61 ms to it, and 1 ms to m2" in finding.summary
+    assert any("move-leader 2`" in step.text for step in finding.steps) != slow_disk
 
 
 def test_no_leader_is_called_distant_without_the_metrics_of_its_peers():
