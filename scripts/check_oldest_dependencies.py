@@ -20,7 +20,7 @@ TEST_TOOLS = re.compile(r"^(?:pytest[\w-]*|hypothesis|h2)==\S+", re.MULTILINE)
 
 
 def oldest() -> list[str]:
-    """Return each dependency of each extra, pinned to its lower bound."""
+    """Return each dependency, pinned to its lower bound."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     allowed = project["dependencies"]
     return sorted({each.partition(",")[0].replace(">=", "==") for each in allowed})
