@@ -75,6 +75,8 @@ async def policys_run(cluster):
     world = sweeping.World(sweeping.target(cluster))
     result = await sweeping.run(world, sweeping.request(rule=Rule(all=True), waits_for_room=True))
     assert result.state.phase is Phase.COMPLETE, result.state
+    for row in result.state.rows:
+        assert row.reason != "ExpiringKeys" or row.keys_expire_at > row.finished_at
     return {row.name: row.reason for row in result.state.rows if row.reason}
 
 

@@ -1,11 +1,14 @@
 """What a clusterRef without a kind means, to a run and to a policy."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.policy import DEFRAG_POLICIES
+from etcdmaint.cli.connect._values.other_objects import active_objects
 from etcdmaint.defrag.record import Phase, RunState
 from etcdmaint.errors import StopRequested
 from etcdmaint.handlers.policy import PolicyController
@@ -97,3 +100,13 @@ async def test_a_policy_makes_runs_for_the_connection_until_etcd_clusters_are_in
     (run,) = world.api.created
     assert run["spec"]["clusterRef"] == {"name": "etcd", "kind": "EtcdConnection"}
     assert world.events == ["StampedRun", "ClusterNotFound"]
+
+
+@pytest.mark.parametrize("kind", SERVED)
+async def test_the_check_before_a_trial_sees_the_same_cluster(kind):
+    api = Api()
+    discovering(api, SERVED[kind])
+    api.put(DEFRAG_POLICIES, asked("EtcdCluster") | {"kind": "EtcdDefragPolicy"})
+    header = {"kind": "EtcdConnection", "metadata": {"namespace": "ns", "name": "etcd"}}
+    change = SimpleNamespace(wanted=SimpleNamespace(header=header), result={})
+    assert len(await active_objects(api, [change], ())) == (kind == "EtcdConnection")

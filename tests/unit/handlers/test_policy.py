@@ -19,6 +19,7 @@ from etcdmaint.api.policy import DEFRAG_POLICIES, EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import Role
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.errors import ClusterNotReady, KubeError
+from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.authority import Authority, Deferral
@@ -760,3 +761,19 @@ async def test_an_etcdcluster_that_a_policy_acts_on_is_measured_and_nothing_is_w
         assert world.policies.measured[-1].cluster_id == world.cluster_id
         assert (len(world.dialled), world.dialled[0].closed) == (1, False)
         assert world.api.writes == []
+
+
+async def test_a_policy_without_conditions_also_says_that_etcd_is_full():
+    world = World()
+    world.put()
+    down = Condition(False, "MemberUnreachable", "")
+    measurements = {
+        "NoSpaceAlarm": replace(full(), healthy=down, alarms={AlarmKind.NOSPACE}),
+        "NoRunYet": replace(full(), healthy=Condition(True, "Healthy", "")),
+    }
+    async with world.running():
+        for reason, found in measurements.items():
+            world.policies.on_measured(CLUSTER, found, compacted=True)
+            await settle()
+            assert {c["type"]: c["reason"] for c in world.status().conditions}["Healthy"] == reason
+    assert not world.api.created
