@@ -13,11 +13,12 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from etcdmaint.defrag._write_load import NoRoom
+from etcdmaint.defrag.cluster_view import PAUSED
 from etcdmaint.defrag.members import judge_member, member_sizes
 from etcdmaint.defrag.record import MemberRow, Outcome, Phase
 from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.errors import LockHeld, LockLost, StopRequested
-from etcdmaint.etcd.types import Member
+from etcdmaint.errors import EtcdmaintError, LockHeld, LockLost, StopRequested
+from etcdmaint.etcd.types import AlarmKind, Member
 from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import format_count
 
@@ -99,11 +100,11 @@ class RunQueue:
     def check(self, ticket: Ticket) -> None:
         """Raise Queued, naming the run to wait for, when another one goes first as far as is known."""
         ticket.crowded = False
+        if ticket.running:
+            return
         for other in self._tickets:
             if other is not ticket and other.goes_before(ticket):
                 raise Queued(f"waiting for {other.name}, which goes first")
-        if ticket.running:
-            return
         running = Counter(each.namespace for each in self._tickets if each.running)
         own = running[ticket.namespace]
         # A place that is free goes to a namespace with fewer runs, so that none can keep them all.
@@ -153,12 +154,36 @@ class Admission:
         self._ticket.deferred = request.dry_run
         self.granted = False
         self._lacking: NoRoom | None = None
+        self._away = False
+        """Whether the run has begun, and has given its lock back."""
 
     async def make_way(self, lacking: NoRoom) -> None:
         """Leave the cluster to other runs until there is room: that can take until the deadline."""
-        self.granted, self._lacking = False, lacking
-        self._ticket.running, self._ticket.deferred = False, True
+        self._lacking = lacking
+        await self._give_lock_back(keep_place=False)
+
+    async def before_wait(self, error: EtcdmaintError, waited: float) -> None:
+        """Between two members: make way for anyone if the run is paused, and else only for a rescue."""
+        if not self._record.state.begun or self._record.at_stake or self._deps.presence:
+            return
+        if error.reason == PAUSED:
+            await self._give_lock_back(keep_place=False)
+        elif waited >= self._deps.timing.note_after and await self._blocks_rescue():
+            await self._give_lock_back(keep_place=True)
+
+    async def _blocks_rescue(self) -> bool:
+        # A run that passes the gate would take the lock again at once.
+        if not (self._lock.held and self._view.refused):
+            return False
+        if seen := self._view.observed:
+            return any(alarm.kind is AlarmKind.NOSPACE for alarm in seen.alarms)
+        return await self._lock.blocks_rescue()
+
+    async def _give_lock_back(self, *, keep_place: bool) -> None:
+        self.granted, self._away = False, True
         await self._lock.release()
+        if not keep_place:
+            self._ticket.running, self._ticket.deferred = False, True
 
     def leave(self) -> None:
         """Give the place in the queue to others."""
@@ -166,38 +191,63 @@ class Admission:
 
     async def ask(self) -> None:
         """Let the run in, or raise what stands against it now."""
-        begun = self._record.state.begun
+        begun, keeps_place = self._record.state.begun, self._away and self._ticket.running
         try:
-            if begun:
+            if self._away:
+                await self._check_return()
+            elif begun:
                 # A member in flight may block. It is dealt with first, whether the run is paused or not,
                 # and every turn has a gate of its own.
                 await (await self._view.reach(heed_pause=False)).refresh()
-                if (turn := self._lacking) and (await self._view.gate()).status(turn.member_id):
-                    self._view.load.check(self._view.target, turn.member_id, turn.expected)
             else:
                 self._queue.check(self._ticket)
                 await self.check()
             self._queue.start(self._ticket, self._view.cluster.cluster_id)
             before = self._deps.clock.monotonic()
             await self._lock.take(partial(self._queue.is_running, besides=self._ticket))
-            if not (self._lock.locked or self._lock.tickets.held):
+            if not self._lock.held:
                 self._queue.go_without_lock(self._ticket)
-            if not begun:
-                await self._begin(self._deps.clock.monotonic() - before)
+            if self._away or not begun:
+                await self._refresh_sizes(self._deps.clock.monotonic() - before)
+                await (self._resume() if begun else self._begin())
         except BaseException as error:
-            if self._record.unsaved:
+            if self._record.unsaved and not self._away:
                 # That it has begun may be durable: it is, as soon as the next step has written it again.
                 raise
-            self._ticket.running = False
-            self._ticket.deferred = not isinstance(error, LockHeld)
+            self._ticket.running = keeps_place
+            # After a restart, the run whose member the lock names may stand behind this one.
+            overtaken = begun and self._lock.behind_sibling and not isinstance(error, Queued)
+            self._ticket.deferred = not keeps_place and (
+                overtaken or not isinstance(error, LockHeld)
+            )
             self._ticket.crowded &= isinstance(error, Queued)
-            if not begun:
+            if self._away or not begun:
                 await self._lock.release()
-            if isinstance(error, Queued):
+            if isinstance(error, Queued) and not self._away:
                 # Those who wait for their turn keep no connection.
                 await self._view.close()
             raise
-        self.granted, self._lacking = True, None
+        self.granted, self._lacking, self._away = True, None, False
+
+    async def _check_return(self) -> None:
+        """Raise while a run that has made way would only wait again."""
+        await self._view.reach()
+        turn = self._lacking
+        if turn is None:
+            self._queue.check(self._ticket)
+            if self._record.state.defragmented:
+                await self._view.settled()
+        observation = await self._view.gate()
+        if turn and observation.status(turn.member_id):
+            self._view.load.check(self._view.target, turn.member_id, turn.expected)
+
+    async def _resume(self) -> None:
+        """Judge the cluster again under the lock. Another client may have made its files smaller."""
+        observation = await self._view.gate()
+        waiting = {row.member_id for row in self._record.state.waiting_members}
+        for member in observation.members:
+            if member.id in waiting:
+                self._record.amend_row(self._new_row(observation, member))
 
     async def check(self) -> Observation:
         """The gate, and whether there is time enough for the whole sweep."""
@@ -212,13 +262,15 @@ class Admission:
         self._view.check_time(needed, "the run")
         return observation
 
-    async def _begin(self, took: float) -> None:
-        """Judge the cluster again under the lock, and record that the run has begun (D1)."""
+    async def _refresh_sizes(self, took: float) -> None:
         try:
             await self._lock.refresh_sizes(took)
         except LockLost as lost:
             # Nothing has been touched under it: whoever has it now is waited for.
             raise LockHeld(str(lost)) from lost
+
+    async def _begin(self) -> None:
+        """Judge the cluster again under the lock, and record that the run has begun (D1)."""
         observation = await self._lock.gate()
         if self._deps.stop.is_set():
             # What is begun now would be left behind at once, Running beside another run (D3).

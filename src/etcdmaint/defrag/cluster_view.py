@@ -30,6 +30,9 @@ from etcdmaint.health.observation import SETTLED_LAG, Observation, judge, observ
 from etcdmaint.health.versions import find_hazards, refused_releases
 from etcdmaint.target import Target
 
+PAUSED = "Paused"
+"""The reason of a run that an annotation holds back (D9)."""
+
 Connect = Callable[..., Awaitable[ClusterClient]]
 """How a cluster is connected: as `ClusterClient.connect` does it."""
 
@@ -133,6 +136,10 @@ class ClusterView(ClusterConnection):
         self.load = WriteLoad(deps)
         self.timeouts: dict[int, float] = {}
         """The longest that each voter's turn may take, as far as is known: the deadline follows from it."""
+        self.refused = False
+        """Whether the latest check of the cluster has not passed the gate."""
+        self.observed: Observation | None = None
+        """What the members said in that check, if it came so far."""
         self._looked = self._gated = self._counted = -math.inf
         self._waiting = 0
         """How many members had no outcome at the last look."""
@@ -181,13 +188,14 @@ class ClusterView(ClusterConnection):
 
         Looked up anew after each member, and else each second at most: it costs several requests.
         """
+        self.refused, self.observed = True, None
         waiting, now = len(self._record.state.waiting_members), self._deps.clock.monotonic()
         keeps = self._deps.timing.queue_interval
         if waiting != self._waiting or now - self._looked >= keeps or not self.connected:
             self.target = await self._deps.environment.look()
             self._looked, self._waiting = now, waiting
         if self.target.paused and heed_pause:
-            raise ClusterNotReady("Paused", self.target.paused)
+            raise ClusterNotReady(PAUSED, self.target.paused)
         return await self.connect(self.target, same_cluster=self._record.state.begun)
 
     async def reach_somehow(self) -> ClusterClient:
@@ -212,6 +220,7 @@ class ClusterView(ClusterConnection):
         if presence := self._deps.presence:
             presence.note(observation.statuses)
         self.down = frozenset(member.id for member in observation.down)
+        self.observed = observation
         return observation
 
     async def gate(self) -> Observation:
@@ -233,7 +242,7 @@ class ClusterView(ClusterConnection):
                 self.allow(member.id, status.db_size_in_use)
         if self._deps.request.defragment:
             self._check_releases(observation)
-        self._gated = self._deps.clock.monotonic()
+        self._gated, self.refused = self._deps.clock.monotonic(), False
         self.load.note(observation)
         return observation
 

@@ -11,8 +11,9 @@ import math
 from collections.abc import Callable
 from dataclasses import replace
 
+from etcdmaint.defrag._foreign import DefragCounts
+from etcdmaint.defrag._retry import Retry
 from etcdmaint.defrag.cluster_view import ClusterView
-from etcdmaint.defrag.evidence import shrank_unasked
 from etcdmaint.defrag.lock import (
     LOCK_KEY,
     HeldLock,
@@ -31,6 +32,7 @@ from etcdmaint.errors import (
     EtcdError,
     ForeignDefragmentation,
     LeadershipLost,
+    LeaseNotFound,
     LockHeld,
     LockLost,
     SpaceExceeded,
@@ -70,13 +72,22 @@ class RunLock:
         self._timeout = deps.timing.rpc_timeout
         self.locked = False
         """Whether the run has the lock: it goes without one under NOSPACE."""
+        self.behind_sibling = False
+        """Whether the lock was last found with another run of the same holder."""
+        self._written = False
+        """Whether a lock of this run may be in etcd, though a call has gone without an answer."""
+        self._retry = Retry(deps.clock, deps.timing)
         self._ttl = 0
         self.leases: set[int] = set()
         """Those that were granted for the lock."""
         self.evidence: LockValue | None = None
         """What the member in flight counted before it was asked, by this process or an earlier one (D36)."""
-        self._counts: dict[int, int] = {}
-        """How many defragmentations each member had when the run began, and ours since."""
+        self._counts = DefragCounts()
+
+    @property
+    def held(self) -> bool:
+        """Whether the run has the lock or a ticket."""
+        return self.locked or self.tickets.held
 
     async def gate(self) -> Observation:
         """What the members say; raises unless the cluster may be touched now, and by us."""
@@ -86,28 +97,17 @@ class RunLock:
 
     def check_foreign(self, observation: Observation) -> None:
         """Without a lock: end the run when another client has defragmented a member (D64)."""
-        for member_id, metrics in observation.metrics.items():
-            if metrics is None or metrics.defrag_count is None:
-                foreign = shrank_unasked(self.record.state, observation.status(member_id))
-            else:
-                known = metrics.defrag_count
-                if self.record.state.begun:
-                    known = self._counts.get(member_id, known)
-                # A member that has restarted counts from zero.
-                self._counts[member_id] = min(known, metrics.defrag_count)
-                foreign = metrics.defrag_count > known
-            if foreign and not self.locked:
-                name = observation.name(member_id)
-                raise RunOver(
-                    Ending.HELD,
-                    ForeignDefragmentation.reason,
-                    f"member {name} was defragmented by another client meanwhile",
-                )
+        foreign = self._counts.foreign(self.record.state, observation)
+        if foreign and not self.locked:
+            raise RunOver(
+                Ending.HELD,
+                ForeignDefragmentation.reason,
+                f"member {observation.name(foreign[0])} was defragmented by another client meanwhile",
+            )
 
     def expect(self, member_id: int) -> None:
         """The next defragmentation that this member counts is our own."""
-        if member_id in self._counts:
-            self._counts[member_id] += 1
+        self._counts.expect(member_id)
 
     def client(self, prefer: int = 0) -> MemberClient:
         """A voter that can answer: not the one in flight, if there is another."""
@@ -125,7 +125,8 @@ class RunLock:
         if self.tickets.held:
             return
         client = self.client()
-        held = await read_lock(client, timeout=self._timeout)
+        await self.tickets.release_once(client)
+        held = await self._retry(lambda: read_lock(client, timeout=self._timeout))
         # What is broken is the lock that its owner has looked at, not that of whoever comes later.
         break_lock, self._break_lock = self._break_lock, False
         other = blocked_by(held, self._mine.holder, self._mine.uid)
@@ -135,6 +136,7 @@ class RunLock:
             and is_running(held.value.run)
         ):
             other = held.value
+        self.behind_sibling = other is not None and other.holder == self._mine.holder
         now = self.deps.clock.now()
         if held is not None and other is not None:
             if not break_lock:
@@ -142,7 +144,7 @@ class RunLock:
                 told = f"the cluster is held by {shown(other.holder)}{run}{age(other.since, now)}"
                 raise LockHeld(told)
             # Not overwritten: under NOSPACE etcd takes no put, but a delete.
-            if not await self._swap(client, DeleteOp(LOCK_KEY), held.mod_revision):
+            if not await self._delete(client, held.mod_revision):
                 raise _taken(LockHeld)
             held = None
         tickets = await self.tickets.free(client, break_lock=break_lock)
@@ -155,10 +157,20 @@ class RunLock:
         if held is not None and ours:
             self.evidence = held.value
             value = replace(held.value, holder=value.holder, epoch=value.epoch, run=value.run)
+        longest = max(self.view.timeouts.values(), default=0.0)
+
+        async def put() -> bool:
+            if await self._put(client, value, lease, revision, tickets.unchanged):
+                return True
+            # An earlier attempt may have been carried out. No other client knows this lease.
+            found = await read_lock(client, timeout=self._timeout)
+            return found is not None and found.lease == lease and self._owns(found.value)
+
         try:
-            lease, ttl = await self._grant(client, max(self.view.timeouts.values(), default=0.0))
+            lease, ttl = await self._retry(lambda: self._grant(client, longest))
+            self._written = True
             try:
-                taken = await self._put(client, value, lease, revision, tickets.unchanged)
+                taken = await self._retry(put)
             except BaseException:
                 # The key may be ours: only the answer was lost. A mark that we took over must not go then.
                 if not ours:
@@ -182,12 +194,12 @@ class RunLock:
         await self.record.save(message=f"etcd is full: taking ticket {found.lowest}")
         if lock_revision:
             # That of a predecessor, which cannot be rewritten and would expire.
-            await self._swap(client, DeleteOp(LOCK_KEY), lock_revision)
+            await self._delete(client, lock_revision)
         await self.tickets.take(client, found)
 
     async def blocks_rescue(self) -> bool:
         """Whether this run holds a cluster that is full."""
-        if self.locked or self.tickets.held:
+        if self.held:
             with contextlib.suppress(EtcdError):
                 alarms = await self.client().alarms(timeout=self._timeout)
                 return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
@@ -208,7 +220,8 @@ class RunLock:
             # Where NOSPACE has come up meanwhile the lock stays ours, but cannot be written.
             with contextlib.suppress(SpaceExceeded):
                 await self._write(client, value, timeout)
-        await self.assert_ours(client)
+        # Not repeated here: the run checks the cluster again first.
+        await self._assert_ours(client)
 
     async def _write(self, client: MemberClient, value: LockValue, timeout: float = 0.0) -> None:
         """Write the lock. Its lease lasts for so many seconds from now on: a leader that blocks renews none."""
@@ -218,21 +231,25 @@ class RunLock:
             lease, ttl = await self._grant(client, timeout)
         elif timeout:
             await client.lease_keep_alive(lease, timeout=self._timeout)
-        if not await self._put(client, value, lease, held.mod_revision):
-            raise _taken(LockLost)
+        while not await self._put(client, value, lease, held.mod_revision):
+            # An unanswered write of our own may have arrived late.
+            held = await self._read_own(client)
         self._ttl = ttl
 
     async def put(self, key: bytes, value: bytes, lease: int = 0) -> None:
         """Write another key, only as long as the lock is ours. Raises LockLost when it is not."""
         if not self.locked:
             raise LockLost("this run has no lock")
-        client = self.client()
+        client, change = self.client(), PutOp(key, value, lease=lease)
         held = await self._read_own(client)
-        if not await self._swap(client, PutOp(key, value, lease=lease), held.mod_revision):
+        if not await self._retry(lambda: self._swap(client, change, held.mod_revision)):
             raise _taken(LockLost)
 
     async def assert_ours(self, client: MemberClient) -> None:
         """Directly before an RPC that changes etcd: the Lease and the lock are still ours (D37)."""
+        await self._retry(lambda: self._assert_ours(client))
+
+    async def _assert_ours(self, client: MemberClient) -> None:
         self.deps.leadership.assert_held()
         if self.locked:
             await self._read_own(client)
@@ -252,32 +269,40 @@ class RunLock:
         is still open just then: so it may take a second one. And it tells what was free before it, so one
         more says so. The taking of the lock was the first write; `took`: seconds of that.
         """
+        # Taking needs four calls. More time than that went to a lost one, and says nothing of the disk.
+        took = min(took, 4 * self._retry.answered_in)
         pause = max(self.deps.timing.commit_interval / 3, 2 * took)
         await self.deps.clock.sleep(pause)
         for _ in range(2):
             if self.locked:
-                await self._write(self.client(), self._mine)
+                await self._retry(lambda: self._write(self.client(), self._mine))
                 await self.deps.clock.sleep(pause)
 
     async def release(self) -> str:
         """Give the lock back; the sentence that says why it stays until it expires, or ""."""
-        busy = self.record.state.in_flight
-        if not (self.locked or self.tickets.held):
-            return ""
-        if busy is not None:
+        if (busy := self.record.state.in_flight) is not None:
+            if not self.held:
+                return ""
             self.tickets.abandon()
             return f"the cluster's lock stays until it expires, since {busy.name} may still be defragmenting"
-        self.locked = False
+        # Other clients may defragment from now on.
+        self.locked, self._counts = False, DefragCounts()
         try:
-            client = self.view.client()
-            if self._own_tickets:
-                await self.tickets.release(client)
-            held = await read_lock(client, timeout=self._timeout)
-            if held is not None and self._owns(held.value):
-                await client.lease_revoke(held.lease, timeout=self._timeout)
+            if self.view.connected:
+                await self._retry(lambda: self._release_once(self.view.client()))
         except EtcdError:
             return "the cluster's lock could not be given back; it expires by itself"
         return ""
+
+    async def _release_once(self, client: MemberClient) -> None:
+        if self._own_tickets:
+            await self.tickets.release_once(client)
+        if self._written:
+            held = await read_lock(client, timeout=self._timeout)
+            if held is not None and self._owns(held.value):
+                with contextlib.suppress(LeaseNotFound):
+                    await client.lease_revoke(held.lease, timeout=self._timeout)
+            self._written = False
 
     async def keep(self) -> None:
         """Keep the lease alive on which the lock hangs, for ever."""
@@ -327,13 +352,17 @@ class RunLock:
         return await self._swap(client, change, mod_revision, *also)
 
     async def _swap(
-        self, client: MemberClient, change: PutOp | DeleteOp, mod_revision: int, *also: Compare
+        self, client: MemberClient, change: PutOp, mod_revision: int, *also: Compare
     ) -> bool:
         """Carry out a change, unless the lock has been written since; whether it was."""
         unchanged = Compare.mod_revision(LOCK_KEY, mod_revision)
-        if isinstance(change, DeleteOp):
-            return await delete_if(client, [unchanged], change, timeout=self._timeout)
         return (await client.txn([unchanged, *also], [change], timeout=self._timeout)).succeeded
+
+    async def _delete(self, client: MemberClient, mod_revision: int) -> bool:
+        """Delete the lock, unless it has been written since; whether there is none now."""
+        same, key = [Compare.mod_revision(LOCK_KEY, mod_revision)], DeleteOp(LOCK_KEY)
+        deleted = await self._retry(lambda: delete_if(client, same, key, timeout=self._timeout))
+        return deleted or await read_lock(client, timeout=self._timeout) is None
 
     async def _revoke(self, client: MemberClient, lease: int) -> None:
         with contextlib.suppress(EtcdError):

@@ -80,6 +80,8 @@ class Steps:
                 await self._dry_run()
             else:
                 await self._admission.ask()
+                self._readiness.compactions.stop_waiting()
+                self._readiness.compactions.forget()
                 self._began = self._deps.clock.monotonic()
         elif state.in_flight is not None and self.over is None:
             await self._members.resolve(state.in_flight)
@@ -136,7 +138,6 @@ class Steps:
             raise BoundedWait(decision.reason, decision.message)
         if decision.action is Action.MAKE_WAY:
             lacking = NoRoom(decision.reason, decision.message, row.member_id, expected)
-            self._readiness.compactions.forget()
             await self._admission.make_way(lacking)
             raise lacking
 

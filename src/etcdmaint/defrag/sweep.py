@@ -12,7 +12,7 @@ import math
 from etcdmaint.clock import _accompanied, wait_for_event
 from etcdmaint.defrag._write_load import BoundedWait
 from etcdmaint.defrag.admission import Admission, Queued, RunQueue
-from etcdmaint.defrag.cluster_view import ClusterView, Connect
+from etcdmaint.defrag.cluster_view import PAUSED, ClusterView, Connect
 from etcdmaint.defrag.record import Ending, RunGone, RunOver, RunResult, RunState
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
@@ -74,7 +74,7 @@ class Sweep:
         admission = Admission(self._lock, self._queue)
         try:
             steps = Steps(self._lock, admission)
-            ending = await _accompanied(self._take_steps(steps), self._lock.keep())
+            ending = await _accompanied(self._take_steps(steps, admission), self._lock.keep())
         except StopRequested:
             await self._lock.release()
             ending = Ending.STOPPED
@@ -86,7 +86,7 @@ class Sweep:
             await self._view.close()
         return RunResult(self._record.durable, ending)
 
-    async def _take_steps(self, steps: Steps) -> Ending:
+    async def _take_steps(self, steps: Steps, admission: Admission) -> Ending:
         """Step after step. What defers one is waited for, here and nowhere else."""
         clock, record, limit = self._deps.clock, self._record, self._deps.timing.settle_limit
         deferred: float | None = None
@@ -123,6 +123,7 @@ class Sweep:
                 if steps.over is None and (hopeless := self._hopeless(error, waited)):
                     steps.over = hopeless
                 else:
+                    await admission.before_wait(error, waited)
                     await self._wait(error, waited)
 
     def _hopeless(self, error: EtcdmaintError, waited: float) -> RunOver | None:
@@ -140,6 +141,9 @@ class Sweep:
             return RunOver(Ending.FAILED, reason, told)
         if request.patience is None or state.in_flight or isinstance(error, BoundedWait):
             return None
+        if error.reason == PAUSED and self._deps.presence and self._lock.held:
+            # A rescue has its ticket until it ends, and can be run again.
+            return RunOver(Ending.DEFERRED, error.reason, str(error))
         grace = 0.0
         if state.begun:
             grace = timing.settle_limit if state.defragmented else timing.transfer_timeout

@@ -3,6 +3,10 @@
 A full etcd refuses every put, but it deletes. So numbered keys are written in advance, and the lowest is the
 state: even is free, odd is held. Each move deletes the lowest tickets in one transaction, which only one client
 can win. docs/concepts/lock.md has the protocol.
+
+Tickets name no owner. A client therefore acts at number n only if etcd has answered that its own moves led to
+n - 2 and to n. So no other client ever acts at n + 2, and after a renewal without an answer the holder of n may
+move on from there, even if it was another client that broke the hold and took n + 2.
 """
 
 from __future__ import annotations
@@ -15,6 +19,7 @@ from typing import Final
 
 from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.clock import Clock
+from etcdmaint.defrag._retry import Retry
 from etcdmaint.defrag.lock import delete_if
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import EtcdError, LockHeld, LockLost
@@ -122,15 +127,20 @@ class TicketLock:
         self._timeout = timing.rpc_timeout
         self._validity = timing.lock_margin / 2
         self._reserve = RESERVE if self.unattended else 1
+        self._retry = Retry(clock, timing)
+        self._held = False
         self._number: int | None = None
-        self._renewed_at = -math.inf
+        """Where the last answered move has led, until the hold is known to have ended."""
+        self._unanswered: int | None = None
+        """Where a move without an answer would have led."""
+        self._renewed_at = self._released_at = -math.inf
         self._seen: Compare | None = None
         self._seen_at = 0.0
 
     @property
     def held(self) -> bool:
         """Whether this client held the lock at its last move."""
-        return self._number is not None
+        return self._held
 
     def suffice(self, found: Tickets) -> bool:
         """Whether there are tickets to take over, take, renew once and release."""
@@ -147,49 +157,78 @@ class TicketLock:
         """Describe another client that holds the lock; "" if there is none, or its time has run out."""
         if not found.held or self._clock.monotonic() - self._seen_at >= found.takeover:
             return ""
-        return (
-            "a rescue or defragmentation that began under NOSPACE (a waiting client takes over after "
-            f"{format_duration(found.takeover)} without progress)"
-        )
+        who = "a rescue or defragmentation that began under NOSPACE"
+        if found.lowest == self._unanswered:
+            who += ", or by this client, which got no answer when it asked for that ticket"
+        takeover = format_duration(found.takeover)
+        return f"{who} (a waiting client takes over after {takeover} without progress)"
 
     async def free(self, client: MemberClient, *, break_lock: bool = False) -> Tickets:
         """Return tickets that no client holds, after ending a hold that has run out. Raises LockHeld."""
-        found = await self.read(client)
+        found = await self._retry(lambda: self.read(client))
         if found.held and (break_lock or not self.holder(found)):
-            await self._move(client, found, 1)
-            found = await self.read(client)
+            await self._retry(lambda: self._move(client, found, 1))
+            found = await self._retry(lambda: self.read(client))
         if found.held:
             raise LockHeld(f"the cluster is held by {self.holder(found)}")
         return found
 
     async def take(self, client: MemberClient, found: Tickets) -> None:
         """Take the lock, if these tickets are unchanged and there is no ordinary one. Raises LockHeld."""
-        began = self._clock.monotonic()
-        if not await self._move(client, found, 1, _NO_LOCK):
-            raise LockHeld("another client has just taken the lock of the cluster")
-        self._number, self._renewed_at = found.lowest + 1, began
+        self.abandon()
+        if not await self._retry(lambda: self._advance(client, found, 1)):
+            raise LockHeld(await self._why_not_ours(client, "has just taken"))
+        self._held = True
         self.taken += 1
 
     async def renew(self, client: MemberClient) -> None:
         """Directly before an RPC that changes etcd: restart the takeover time. Raises LockLost.
 
-        It can be repeated after a lost answer: if that move was made, the number is no longer ours.
+        It can be repeated after a lost request or a lost answer.
         """
-        if self._number is None:
+        if not self.held:
             if self.automatic:
                 raise LockLost("etcd is full, and this client holds no ticket")
             return
         found = await self.read(client)
+        if await self._renew_from(client, found):
+            return
+        if self._unanswered is not None:
+            # Read again: the lost request may have arrived only just before its repetition.
+            found = await self.read(client)
+            if (
+                self._may_adopt(found)
+                and self.suffice(found)
+                and await self._advance(client, found, 2)
+                and await self._renew_from(client, await self.read(client))
+            ):
+                return
+        raise LockLost(await self._why_not_ours(client, "has taken"))
+
+    async def _renew_from(self, client: MemberClient, found: Tickets) -> bool:
         # One more is for the release. A person goes on without moves: no automation runs with so few.
-        step = 2 if found.count >= self._reserve + 3 else 0
-        if self.unattended and not step:
+        enough = found.count >= self._reserve + 3
+        if self.unattended and not enough:
             raise LockLost(f"the last {RESERVE} tickets are left for `etcdmaint rescue`")
-        began = self._clock.monotonic()
-        if found.lowest != self._number or (
-            step and not await self._move(client, found, step, _NO_LOCK)
-        ):
-            raise LockLost("another client has taken the lock of the cluster")
-        self._number, self._renewed_at = found.lowest + step, began
+        if found.lowest != self._number:
+            return False
+        if enough:
+            return await self._advance(client, found, 2)
+        self._renewed_at = self._clock.monotonic()
+        return True
+
+    def _may_adopt(self, found: Tickets) -> bool:
+        """Whether the tickets stand where one unanswered renewal of our hold would have left them."""
+        return (
+            self._unanswered is not None
+            and self._number == found.lowest - 2
+            and self._clock.monotonic() - self._renewed_at < found.takeover
+        )
+
+    async def _why_not_ours(self, client: MemberClient, took: str) -> str:
+        if self._unanswered is not None and (holder := self.holder(await self.read(client))):
+            return f"the cluster is held by {holder}"
+        return f"another client {took} the lock of the cluster"
 
     def assert_fresh(self) -> None:
         """Raise LockLost if the process has stood still since the last renewal."""
@@ -198,17 +237,34 @@ class TicketLock:
 
     def abandon(self) -> None:
         """Leave the lock to run out, because a member may still be defragmenting."""
-        self._number = None
+        self._held, self._number = False, None
 
     async def release(self, client: MemberClient) -> None:
-        """Give the lock back if it is ours. If that fails twice, it is left to run out."""
-        number, self._number = self._number, None
-        for _ in range(2 if number else 0):
-            with contextlib.suppress(EtcdError):
-                found = await self.read(client)
-                if found.lowest == number:
-                    await self._move(client, found, 1)
-                return
+        """Give the lock back if it is ours. If etcd does not answer, a later call tries again."""
+        with contextlib.suppress(EtcdError):
+            await self._retry(lambda: self.release_once(client))
+
+    async def release_once(self, client: MemberClient) -> None:
+        """Make one attempt to give the lock back. It sends nothing if no hold of ours is left."""
+        if self._held:
+            self._held, self._released_at = False, self._clock.monotonic()
+        while self._number is not None:
+            found = await self.read(client)
+            ours = found.lowest == self._number or self._may_adopt(found)
+            # After a restore, the same numbers come again.
+            recent = self._clock.monotonic() - self._released_at < found.takeover
+            if not (ours and recent) or await self._move(client, found, 1):
+                self._number = None
+
+    async def _advance(self, client: MemberClient, found: Tickets, step: int) -> bool:
+        """Move to a number that this client then holds; whether etcd has answered that it did."""
+        began, earlier = self._clock.monotonic(), self._unanswered
+        self._unanswered = found.lowest + step
+        if not await self._move(client, found, step, _NO_LOCK):
+            self._unanswered = earlier
+            return False
+        self._number, self._unanswered, self._renewed_at = found.lowest + step, None, began
+        return True
 
     async def _move(self, client: MemberClient, found: Tickets, step: int, *also: Compare) -> bool:
         lowest = DeleteOp(_key(found.lowest), _key(found.lowest + step))

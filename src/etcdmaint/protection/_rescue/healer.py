@@ -77,6 +77,7 @@ class _Unreported:
     number: int
     since: float
     action: str
+    overdue: bool = False
 
 
 class Healer:
@@ -125,24 +126,37 @@ class Healer:
         unchanged = clock.monotonic() - self._presence.changed_at
         if unchanged > _LONGEST_BACKOFF and not self._presence.disarmed_without:
             self._presence = Presence(clock, timing.absence_limit)
+        await self._tickets.release_once(member)
         if sizes.quota and sizes.db_size + _SUPPLY_BYTES > sizes.quota:
+            self._unreported = None
             return None if self._tickets.suffice(await self._tickets.read(member)) else _NO_ROOM
         # A full member can have its whole quota in use.
         size = sizes.quota or sizes.db_size
         turns = still_valid(await read_turns(member, timeout=self._timeout), clock.now())
         longest = timing.member_timeout(size, predict(member_id, size, (), turns).seconds)
         tickets = await refill(member, longest + timing.lock_margin, timeout=self._timeout)
-        if not tickets.held:
+        if tickets.held:
+            await self._watch_holder(member, tickets.lowest)
+        else:
             self._supply_at, self._unreported = clock.monotonic() + _SUPPLY_INTERVAL, None
-        elif self._unreported is None or self._unreported.number != tickets.lowest:
-            action = await self._finish_rescue(member)
-            self._unreported = _Unreported(tickets.lowest, clock.monotonic(), action)
         self._saw_outage = False
-        if tickets.held and not self._tickets.holder(await self._tickets.read(member)):
-            await self._tickets.free(member)
-            if self._unreported is not None:
-                self._unreported.since = -math.inf
         return None
+
+    async def _watch_holder(self, member: MemberClient, number: int) -> None:
+        """Follow a ticket that is held without NOSPACE. Every rescue ends with such a moment."""
+        clock, left = self._deps.clock, self._unreported
+        if left is None or left.number != number:
+            action = await self._finish_rescue(member)
+            left = self._unreported = _Unreported(number, clock.monotonic(), action)
+        held_for = clock.monotonic() - left.since
+        found = await self._tickets.read(member)
+        if found.lowest != number:
+            self._unreported = None
+        elif self._tickets.holder(found):
+            left.overdue = held_for >= 2 * self._timeout
+        else:
+            await self._tickets.free(member)
+            left.overdue = True
 
     async def _finish_rescue(self, member: MemberClient) -> str:
         """Take the last step for a holder that may have died. Return what it did, or "" if nothing shows."""
@@ -157,7 +171,7 @@ class Healer:
     def unreported(self) -> str:
         """Return, once, the action of a rescue whose process has not released its ticket or reported it."""
         left = self._unreported
-        if left is None or self._deps.clock.monotonic() - left.since < 2 * self._timeout:
+        if left is None or not left.overdue:
             return ""
         action, left.action = left.action, ""
         return action and f"{action} The process that did this has not reported it."
@@ -182,6 +196,7 @@ class Healer:
         """
         self._saw_outage = True
         self._supply_at, deps = -math.inf, self._deps
+        await self._tickets.release_once(member)
         tickets = await self._tickets.read(member)
         if not self._tickets.suffice(tickets):
             return _NO_TICKETS

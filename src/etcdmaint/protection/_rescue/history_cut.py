@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Protocol
 
 from etcdmaint.clock import _accompanied, wait_for_event
+from etcdmaint.defrag._retry import Retry
 from etcdmaint.defrag.cluster_view import ClusterConnection
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.run import RunDependencies
@@ -91,7 +92,7 @@ class HistoryCut:
                 message = "stopped before any history was dropped"
                 raise RunOver(Ending.STOPPED, StopRequested.reason, message)
             self._reporter.say(f"compacting to revision {self._head}, on every member")
-            await self._tickets.renew(client)
+            await Retry(self._deps.clock, self._deps.timing)(lambda: self._tickets.renew(client))
         head = self.revision = self._head
         version = parse_version((await client.status(timeout=self._timeout)).version)
         # A full etcd 3.4 counts the pages that a compaction has freed only during the next one, or the

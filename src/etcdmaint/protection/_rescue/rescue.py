@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag._presence import CUT_OFF, Presence
 from etcdmaint.defrag.alarms import _LEFT_OUT, DISARMED
-from etcdmaint.defrag.cluster_view import ClusterConnection, Connect
+from etcdmaint.defrag.cluster_view import PAUSED, ClusterConnection, Connect
 from etcdmaint.defrag.lock import age, blocked_by, read_lock, shown
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Role, RunOver, RunResult
 from etcdmaint.defrag.rule import Rule
@@ -233,6 +233,7 @@ class Rescue:
                 return await attempt()
             except (RunOver, EtcdError) as failure:
                 lasting = isinstance(failure, RunOver) and failure.ending not in _PASSING
+                lasting |= failure.reason == PAUSED
                 full = any("NOSPACE" in "".join(each.errors) for each in presence.seen.values())
                 if lasting or self.harms or not (full or _disarmed(self._sweeps)):
                     raise

@@ -1,0 +1,48 @@
+"""Repeats a call about the lock that may have been lost: a lock that is left behind blocks for minutes."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import TypeVar
+
+from etcdmaint.clock import Clock
+from etcdmaint.defrag.run import Timing
+from etcdmaint.errors import EtcdError, RPCFailed, SpaceExceeded
+
+_T = TypeVar("_T")
+
+
+@dataclass(slots=True)
+class Retry:
+    """Outlasts a new connection or an election, and not an outage."""
+
+    clock: Clock
+    timing: Timing
+    answered_in: float = 0.0
+    """The most seconds that an answer has taken."""
+
+    async def __call__(self, call: Callable[[], Awaitable[_T]]) -> _T:
+        """Return the first answer, or raise the last error. etcd may carry out every attempt."""
+        timing = self.timing
+        deadline = self.clock.monotonic() + 3 * timing.rpc_timeout
+        for pause in (timing.quick_interval, timing.queue_interval, 2 * timing.queue_interval):
+            try:
+                return await self._timed(call)
+            except EtcdError as error:
+                if not _may_pass(error) or self.clock.monotonic() >= deadline:
+                    raise
+            await self.clock.sleep(pause)
+        return await self._timed(call)
+
+    async def _timed(self, call: Callable[[], Awaitable[_T]]) -> _T:
+        began = self.clock.monotonic()
+        answer = await call()
+        self.answered_in = max(self.answered_in, self.clock.monotonic() - began)
+        return answer
+
+
+def _may_pass(error: EtcdError) -> bool:
+    return (error.retryable or isinstance(error, RPCFailed)) and not isinstance(
+        error, SpaceExceeded
+    )
