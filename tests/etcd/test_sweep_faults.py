@@ -658,6 +658,7 @@ class TestTime:
         )
         assert world.states[-1].phase is Phase.RUNNING
         assert sum(counts(cluster)) == 1
+        assert cluster.members[0].gateway.get_value(LOCK_KEY) is None
         world.where = replace(world.where, paused=None)
         assert (await running).ending is Ending.DONE
         assert counts(cluster) == [1, 1, 1]

@@ -2,7 +2,7 @@
 
 Whoever defragments this cluster, by whatever name it reaches it, must hold the key. It hangs on an etcd
 lease, so that it goes when its holder has gone for good, but not while a member is blocked. The value is
-a protocol between versions of this program: docs/concepts/lock.md has it. `run_lock` takes the lock for a run,
+a protocol between versions of this program: docs/decisions/0102 has it. `run_lock` takes the lock for a run,
 keeps it alive and gives it back.
 """
 

@@ -2,7 +2,7 @@
 
 A full etcd refuses every put, but it deletes. So numbered keys are written in advance, and the lowest is the
 state: even is free, odd is held. Each move deletes the lowest tickets in one transaction, which only one client
-can win. docs/concepts/lock.md has the protocol.
+can win. docs/decisions/0102 has the protocol.
 
 Tickets name no owner. A client therefore acts at number n only if etcd has answered that its own moves led to
 n - 2 and to n. So no other client ever acts at n + 2, and after a renewal without an answer the holder of n may

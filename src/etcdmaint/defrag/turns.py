@@ -1,7 +1,7 @@
 """Whether a member's turn may begin, as far as time goes, and what is learned from each (D25 to D27, D34).
 
 Turns are kept in the etcd itself, since it is the one place that the operator and a person at a terminal both
-reach. The value is a protocol between versions of this program: docs/concepts/lock.md has it. What nobody can
+reach. The value is a protocol between versions of this program: docs/decisions/0102 has it. What nobody can
 tell stops nothing, but it is said, with the field that would tell.
 """
 
