@@ -14,7 +14,8 @@ from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.defrag.tickets import TICKETS_KEY
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis._growth import growth_since
-from etcdmaint.diagnosis._pace import Signs, Watch, pace_of
+from etcdmaint.diagnosis._pace import HOUR, Signs, Watch, pace_of
+from etcdmaint.diagnosis._snapshots import holders
 from etcdmaint.diagnosis.brake import has_brake_policy
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.diagnosis.fragmentation import is_due
@@ -284,13 +285,15 @@ class Examination:
         )
         pace = pace_of(self.report, now, signs)
         full_in, full_by = _deadline(self.report, pace, now.seconds)
-        if self.report.forecast is None and full_in is None and not facts.alarms:
+        facts = replace(facts, growth=members)
+        held = any(facts.growth_of(each).full_in < HOUR for each in holders(facts))
+        if self.report.forecast is None and full_in is None and not (facts.alarms or held):
             self._unknown.append(
                 "When etcd will be full: that takes hours of measurements. --connection shows those of the "
                 "operator." + (f" {pace.seen}" if pace and pace.history_rate else "")
             )
         full_in = full_in and max(full_in - elapsed, 0)
-        return replace(facts, pace=pace, full_in=full_in, full_by=full_by, growth=members)
+        return replace(facts, pace=pace, full_in=full_in, full_by=full_by)
 
 
 def _by_bytes(check: Check, facts: Facts) -> Check:
