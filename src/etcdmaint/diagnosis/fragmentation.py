@@ -59,7 +59,7 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
     if _alerts(worst):
         text += " The alert etcdDatabaseHighFragmentationRatio fires for this."
     advice = (
-        f"Give them back to the disk. This starts at once, and {blocking(facts)} for about "
+        f"Give them back to the disk. This starts without asking, and {blocking(facts)} for about "
         f"{defrag_duration(facts)}:"
     )
     call = run_of(facts, Verb.DEFRAG, due_rule(voters), accept_down=False)

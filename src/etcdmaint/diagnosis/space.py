@@ -305,7 +305,9 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     down = facts.accept_down if facts.silent else []
     if down or not facts.silent:
         give = "If the missing members cannot be brought back first, give" if down else "Give"
-        starts = "waits for the running compaction" if compacting else "starts at once"
+        starts = "asks first" if down else "starts without asking"
+        if compacting:
+            starts = "waits for the running compaction"
         text = f"{after}{give} free space back to the disk. This {starts}, and {blocking(facts)}:"
         voters = [each for each in facts.voters if each.usage > NEARLY_FULL]
         if any(map(is_due, voters or [member])) and not (history or deleted):
