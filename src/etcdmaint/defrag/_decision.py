@@ -183,7 +183,7 @@ def _leader(it: Moment, transfer: Transfer) -> Decision:
         warning = (EXPIRING_KEYS, "Keys may pile up after leadership has moved", why)
         return Decision(Action.MOVE_LEADER, EXPIRING_KEYS, why, (warning,))
     watch = max(_WATCH_FILE, min(_WATCH_LEASES, leases.renewal_within))
-    if transfer.watched < watch and not it.dry_run:
+    if transfer.watched < watch and not (it.dry_run or it.full):
         told = (
             f"watching the file and the leases of {it.name}, to decide whether leadership may move"
         )

@@ -109,6 +109,10 @@ TABLE = {
         sizes(85, 55) | {"full": True} | leader(events(55)),
         "SKIP ExpiringKeys",
     ),
+    "Events, at first, NOSPACE": (
+        sizes(100, 96) | {"full": True} | leader(events(96), watched=0),
+        "SKIP ExpiringKeys",
+    ),
     "Events, a large still file": (sizes(97, 55) | leader(events(55)), "SKIP ExpiringKeys"),
     "Events that barely fit, a large file": (
         sizes(97, 55) | leader(events(38)),
