@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.health.result import CheckName
 
+_OF_DISTANCE = (CheckName.READ_LATENCY, CheckName.SLOW_REQUESTS, CheckName.PEER_LATENCY)
 _ADD = (
     "with `etcdctl member add --learner`, start it with an empty data directory and "
     "--initial-cluster-state=existing, and make it a voter when it has caught up."
@@ -34,7 +35,7 @@ def voters(facts: Facts) -> Iterator[Finding]:
 
 
 def distant_leader(facts: Facts) -> Iterator[Finding]:
-    """The leader is far from the other voters. A transfer is advised only where nothing is urgent."""
+    """The leader is far from the other voters. A transfer is advised only if nothing else is urgent."""
     if (found := facts.distant_leader) is None:
         return
     names = {each.member_id: each.name for each in facts.members}
@@ -44,7 +45,9 @@ def distant_leader(facts: Facts) -> Iterator[Finding]:
         "its endpoint. A new leader gives every lease its whole time again. So check first that the quota has "
         "room for twice the keys that expire, such as Events."
     )
-    urgent = any(each.has_failed and each.urgent for each in facts.checks)
+    urgent = any(
+        each.has_failed and each.urgent and each.name not in _OF_DISTANCE for each in facts.checks
+    )
     yield Finding(
         State.WORKS,
         f"the leader {leader} is distant, which slows every write. By etcd's metrics, a round trip from a "

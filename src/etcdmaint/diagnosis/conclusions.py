@@ -133,7 +133,6 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
         values.faulty,
         _busy,
         fragmentation.fragmented,
-        _membership.distant_leader,
     )
     found = [finding for rule in rules for finding in rule(facts)]
     if damaged := [*members.damaged(facts), *file_findings.cannot_start(facts)]:

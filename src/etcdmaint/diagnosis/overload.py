@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from etcdmaint.diagnosis._membership import distant_leader
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.health import symptoms
 from etcdmaint.health.load import Load, LoadKind, loads_of, overview
@@ -54,13 +55,20 @@ def loads_behind(survey: Survey) -> tuple[tuple[CheckName, str, Load], ...]:
 
 
 def overloaded(facts: Facts) -> Iterator[Finding]:
-    """Report slow answers and much memory, as one finding if they have the same cause."""
+    """Report a distant leader, slow answers and much memory, as one finding if they have the same cause."""
     failed = {check.name: check for check in facts.checks if check.has_failed}
     slow = [failed[name] for name in _SLOWNESS if name in failed]
     large = [failed[CheckName.MEMORY]] if CheckName.MEMORY in failed else []
     busy, holding = _named(facts, CheckName.READ_LATENCY), _named(facts, CheckName.MEMORY)
     if not busy and any(failed[name].urgent for name in _DISK_OR_RAFT if name in failed):
         slow = []
+    for distant in distant_leader(facts):
+        if slow and not busy:
+            steps = [step.text for step in distant.steps]
+            yield _finding("etcd is slow.", slow, f"probably that {distant.summary}", steps)
+            slow = []
+        else:
+            yield distant
     if slow and large and set(busy) & set(holding):
         loads = list(dict.fromkeys(busy + holding))
         yield _explained("etcd is slow, and large in memory.", slow + large, loads)

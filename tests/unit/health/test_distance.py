@@ -13,7 +13,7 @@ from etcdmaint.etcd.metrics import parse_metrics
 from etcdmaint.health._distance import distant_leader
 
 from .observations import observation
-from .test_checks import SLOW, survey, took
+from .test_checks import SLOW, survey, timed, took
 
 NAME = "etcd_network_peer_round_trip_time_seconds"
 
@@ -85,6 +85,15 @@ def test_diagnose_names_it_and_advises_a_transfer_unless_something_is_urgent(slo
     assert "the leader m1 is distant" in finding.summary
     assert "61 ms to it, and 1 ms to m2" in finding.summary
     assert any("move-leader 2`" in step.text for step in finding.steps) != slow_disk
+
+
+def test_it_is_the_probable_cause_of_slow_reads_without_a_load():
+    facts = of_summary(summarize(timed(*[130] * 10), {}, None, History(100, 50, 1, 50)))
+    found = distant_leader(along_a_line(60, 0, 0), (1, 2, 3), 1)
+    (finding,) = findings_of(replace(facts, distant_leader=found))
+    assert finding.state == "AT RISK"
+    assert finding.cause.startswith("probably that the leader m1 is distant")
+    assert "move-leader 2`" in finding.steps[0].text
 
 
 def test_no_leader_is_called_distant_without_the_metrics_of_its_peers():
