@@ -17,7 +17,7 @@ from tests.controlplane.apiserver import ControlPlane
 @pytest.fixture(scope="session")
 def plane(control_plane: ControlPlane) -> ControlPlane:
     """The session's API server with our CRDs."""
-    install_crds(control_plane)
+    install_crds(control_plane, cozystack=True)
     return control_plane
 
 

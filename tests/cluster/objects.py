@@ -22,12 +22,13 @@ CRDS = (
 FOREIGN = ("etcdclusters", "etcdmembers", "etcdsnapshots")
 
 
-def install_crds(plane: ControlPlane) -> None:
-    """Install our CRDs, and another operator's, and wait until they are served."""
-    foreign = (f"--filename={ROOT}/tests/crds/{name}.yaml" for name in FOREIGN)
+def install_crds(plane: ControlPlane, *, cozystack: bool = False) -> None:
+    """Install our CRDs, and Cozystack's if asked, and wait until they are served."""
+    others = FOREIGN if cozystack else ()
+    foreign = (f"--filename={ROOT}/tests/crds/{name}.yaml" for name in others)
     # Without validation, kubectl does not make the API server build its OpenAPI documents.
     plane.kubectl("apply", "--validate=false", f"--filename={ROOT}/crds", *foreign)
-    for crd in (*CRDS, *(f"{name}.etcd-operator.cozystack.io" for name in FOREIGN)):
+    for crd in (*CRDS, *(f"{name}.etcd-operator.cozystack.io" for name in others)):
         plane.wait_established(crd)
 
 

@@ -259,7 +259,7 @@ def healthy_condition(
     if last is not None and last.phase is Phase.FAILED:
         return Condition(False, "LastRunFailed", f"{last.name} has failed: {last.reason}.")
     if _is_full(it, before or {}):
-        full = "The NOSPACE alarm is armed, so etcd refuses writes. `etcdmaint diagnose` says why."
+        full = "NOSPACE was armed at the last measurement. `etcdmaint diagnose` says why."
         return Condition(False, SpaceExceeded.reason, full)
     if last is not None and last.phase is Phase.COMPLETE:
         return Condition(True, "LastRunSucceeded", f"{last.name} is Complete.")
