@@ -19,6 +19,7 @@ from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage._parts import add_resource
 from etcdmaint.storage.footprint import Footprint
 from etcdmaint.storage.sample import ResourceSample, sample
 from etcdmaint.storage.scan import EVERYTHING
@@ -188,7 +189,7 @@ class Inventory:
 
 def _counted(resource: ResourceSample, footprint: Footprint) -> Weighted:
     """Add a sampled resource to a footprint. Return each value that was read, with the number it stands for."""
-    footprint.add_parts([(part.count, part.sizes) for part in resource.parts])
+    add_resource(footprint, resource.parts)
     return [row for part in resource.parts for row in _weighted(part.read, part.count)]
 
 

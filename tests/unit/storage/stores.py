@@ -70,7 +70,7 @@ def ordinary_store(seed, scale=1):
     return values
 
 
-def cluster_store(seed, workloads=1500):
+def cluster_store(seed, workloads=1500, helm=0.2):
     """A cluster of workloads, whose objects are neighbours and alike. Some namespaces have many of them.
 
     Half of the stores are written workload by workload, the others in a random order.
@@ -103,7 +103,7 @@ def cluster_store(seed, workloads=1500):
         add("serviceaccounts", [app], 300, 0.2)
         add("configmaps", [f"{app}-config"], 1500, 1)
         add("secrets", [f"{app}-tls"], 3000, 0.6)
-        if chance.random() < 0.2:
+        if chance.random() < helm:
             releases = [f"sh.helm.release.v1.{app}.v{n}" for n in range(len(sets))]
             add("secrets", releases, 12_000, 0.6)
     written = list(values.items())
@@ -112,8 +112,28 @@ def cluster_store(seed, workloads=1500):
     return written
 
 
+def platform_store(seed, workloads=8000, helm=0.3, history=0):
+    """A cluster of workloads with sixty custom resources.
+
+    The share `helm` was installed by Helm. One release has kept a `history` of so many revisions of 250 KB.
+    """
+    chance, values = random.Random(seed), cluster_store(seed, workloads, helm)
+    apps = [key.split(b"/", 3)[3] for key, _ in values if key.startswith(b"/registry/deployments/")]
+    for kind in range(60):
+        group = "".join(chance.choices("abcdefghiklmnoprstv", k=6)).encode()
+        for app in chance.sample(apps, len(apps) // (kind + 2)):
+            size = chance.lognormvariate(7.5, 0.5) if kind != 3 else chance.lognormvariate(11, 0.8)
+            values.append((b"/registry/%s.io/things/%s" % (group, app), min(int(size), 10**6)))
+    namespace = chance.choice(apps).partition(b"/")[0]
+    release = b"/registry/secrets/%s/sh.helm.release.v1.monitoring.v" % namespace
+    return values + [(release + b"%d" % (n + 1), 250_000) for n in range(history)]
+
+
 class Ranges:
-    """Answers ranges as a member does. `load` has the requests, the keys counted and the bytes read."""
+    """Answers ranges as a member does. `load` has the requests, the keys counted and the bytes read.
+
+    The values of keys that are only `listed` are not sent, but etcd loads them before 3.7.
+    """
 
     def __init__(self, values=()):
         self.written = {key: (size, revision) for revision, (key, size) in enumerate(values, 2)}
@@ -123,10 +143,13 @@ class Ranges:
         size, revision = self.written[key]
         return KeyValue(key, bytes(size), 1, revision, revision, 0)
 
-    async def range(self, key, end=None, *, limit=0, count_only=False, **_):
+    async def range(self, key, end=None, *, limit=0, count_only=False, keys_only=False, **_):
         first = bisect_left(self.keys, key)
         last = len(self.keys) if end == b"\0" else bisect_left(self.keys, end or key + b"\0")
         keys = [] if count_only else self.keys[first : min(last, first + (limit or last))]
         count, read = max(last - first, 0), sum(self.written[each][0] for each in keys)
-        self.load.update(requests=1, counted=count, bytes=read)
-        return RangeResult(None, tuple(map(self.entry, keys)), False, count)
+        self.load.update({"listed" if keys_only else "bytes": read}, requests=1, counted=count)
+        entries = (
+            KeyValue(each, b"", 1, 0, 0, 0) if keys_only else self.entry(each) for each in keys
+        )
+        return RangeResult(None, tuple(entries), False, count)

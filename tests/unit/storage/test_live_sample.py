@@ -10,7 +10,7 @@ from etcdmaint.storage.footprint import ByteRange, Footprint
 from etcdmaint.storage.sample import sample
 from tests.sampling import soak
 
-from .stores import Ranges, cluster_store, drawn_store, ordinary_store
+from .stores import Ranges, cluster_store, drawn_store, ordinary_store, platform_store
 
 REPORTS = b"/registry/example.com/reports/"
 
@@ -75,14 +75,60 @@ async def test_a_large_ordinary_store_has_such_a_range_with_90_percent_in_use(sc
 )
 async def test_a_sample_loads_etcd_no_more_than_that_of_772e5193(draw, seeds, released):
     """`released` is the sum for that release's `sample_sizes`. For one store, either can be the higher."""
-    load = Counter()
+    load, secrets = Counter(), 0
     for seed in range(seeds):
         store = Ranges(draw(seed))
         await sample_live(store, Keyspace())
         load += store.load
+        if any(b"sh.helm" in key for key in store.keys):
+            secrets += sum(size for key, (size, _) in store.written.items() if b"/secrets/" in key)
     assert load["requests"] <= released["requests"]
     assert load["counted"] <= released["counted"]
     assert load["bytes"] <= 1.05 * released["bytes"]
+    assert load["listed"] <= secrets
+
+
+@pytest.mark.parametrize(("helm", "history"), [(1, 0), (0.3, 0.3), (0, 0.3)])
+@pytest.mark.parametrize(
+    ("workloads", "seeds"), [(600, 1), pytest.param(2000, 10, marks=pytest.mark.soak)]
+)
+async def test_the_releases_of_helm_are_seen_behind_the_other_secrets(
+    workloads, seeds, helm, history
+):
+    for seed in range(seeds):
+        store = Ranges(platform_store(seed, workloads, helm, round(history * workloads)))
+        live, real = await sample_live(store, Keyspace()), packed(store)
+        assert live.count == len(store.keys)
+        assert live.size.least <= real <= live.size.most
+        assert live.size.likely == pytest.approx(real, rel=0.2)
+
+
+async def test_a_long_helm_history_is_counted_and_not_listed():
+    others = [(b"/registry/secrets/team-%d/app-%d" % divmod(n, 40), 3000) for n in range(12_000)]
+    history = [
+        (b"/registry/secrets/team-17/sh.helm.release.v1.a.v%d" % n, 250_000) for n in range(600)
+    ]
+    store = Ranges(others + history)
+    assert (await sample_live(store, Keyspace())).size.likely == pytest.approx(
+        packed(store), rel=0.05
+    )
+    assert store.load["listed"] < packed(store) / 2
+
+
+async def test_a_guess_that_cuts_off_one_key_does_not_end_the_division_of_many(monkeypatch):
+    monkeypatch.setattr("etcdmaint.storage._parts.COUNTED", 3000)
+    heartbeats = [(b"/app/leases/%d" % n, 400) for n in range(20)]
+    objects = [(b"/app/objects/%d" % n, 1200) for n in range(5000)]
+    store = Ranges([*heartbeats, *objects, (b"/app/state", 250_000)])
+    _, likely, most = (await sample_live(store, Keyspace())).size
+    assert likely == pytest.approx(packed(store), rel=0.05)
+    assert most < 4 * likely
+
+
+async def test_a_resource_between_two_built_in_ones_is_not_taken_for_either():
+    folders = b"/registry/pods/", b"/registry/podsecurity.io/rules/", b"/registry/podtemplates/"
+    live = await sample_live(Ranges((each + b"a/b", 100) for each in folders), Keyspace())
+    assert (tuple(start for start, _ in live.resources), live.count) == (folders, 3)
 
 
 async def test_diagnose_and_the_operator_read_the_same_values_and_only_diagnose_keeps_them():

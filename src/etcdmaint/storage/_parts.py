@@ -1,0 +1,173 @@
+"""Divides the keys of a resource into parts, and reads some values of each.
+
+etcd counts the keys of a range in memory, and writes nothing meanwhile. It cannot go to the nth key, and before
+3.7 it loads the value of each key that it lists. So a resource is divided at guessed names.
+"""
+
+from __future__ import annotations
+
+import random
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from statistics import fmean, median_high, median_low
+from typing import Final
+
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.types import KeyValue, common_prefix, prefix_end
+from etcdmaint.storage.footprint import Footprint, packed_sizes
+
+VALUES: Final = 192
+"""So many values of a resource are read."""
+COUNTED: Final = 300_000
+"""Beyond its first division, no more keys of a resource are counted."""
+# The most values of one request, and the most guesses for a resource.
+_PAGE, _REQUESTS = 24, 64
+_LEAST_PARTS: Final = 3
+_PAGE_BYTES: Final = 512 << 10
+_NO_END: Final = b"\0"
+_LETTERS: Final = b"0123456789abcdefghijklmnopqrstuvwxyz"
+_TEXT: Final = range(ord(" "), ord("~") + 1)
+# After so many guesses with nothing behind them, the names are not spelt as expected.
+_MISSES: Final = 2
+_DECIMAL, _HEX = re.compile(rb"\d+\b"), re.compile(rb"[\da-f]{4,}\b")
+_END_OF_WORD: Final = re.compile(rb"[-.:/]|0{4,}")
+
+
+@dataclass(slots=True)
+class Part:
+    """`count` neighbouring keys before `end`. Some of them were `read`, and have these `sizes`."""
+
+    end: bytes
+    count: int
+    read: list[KeyValue]
+    sizes: list[int]
+    misses: int = 0
+    alike: bool = False
+    """Whether the keys are the revisions of one Helm release."""
+
+    @property
+    def unread(self) -> int:
+        return self.count - len(self.read)
+
+    @property
+    def size(self) -> float:
+        return self.count * max(fmean(self.sizes), 1)
+
+    @property
+    def weight(self) -> float:
+        """The number of values that each one stands for."""
+        return self.count / len(self.read)
+
+    def middle(self) -> bytes:
+        """Guess a key that halves what was not read."""
+        last = self.read[-1].key
+        lowest, shared = (len(common_prefix(last, key)) for key in (self.end, self.read[0].key))
+        if self.misses >= _MISSES and shared - lowest > 1:
+            # All names may begin alike for long.
+            guess = prefix_end(last[: (lowest + shared) // 2 + 1])
+            if last < guess and (guess < self.end or self.end == _NO_END):
+                return guess
+        chance = random.Random(last)  # noqa: S311  # the same guess each time
+        for at in range(lowest, len(last)):
+            base = 10 if _DECIMAL.match(last, at) else 16 if _HEX.match(last, at) else None
+            letters = _LETTERS.upper() if last[at : at + 4].isupper() else _LETTERS
+            letters = letters if last[at] in _TEXT else bytes(range(256))
+            # Sizes may change at round numbers, so parts should not all begin there.
+            rest = last[at + 1 :] if base == 10 else b""
+            rest = re.sub(rb"\d", lambda _: b"%d" % chance.randrange(10), rest)
+            names = (last[:at] + bytes([each]) + rest for each in letters[:base])
+            if later := [n for n in names if last < n and (n < self.end or self.end == _NO_END)]:
+                if self.misses % 2 and (word := _END_OF_WORD.search(last, at, shared)):
+                    # Nothing was behind the last guess: perhaps all names have this word.
+                    return prefix_end(last[: word.end()])
+                return median_low(later)
+        return last + b"\0"
+
+    def further(self) -> bytes:
+        """Guess a later key in the folder of the last one, spelt like those that were read."""
+        last = self.read[-1].key
+        words = _END_OF_WORD.finditer(common_prefix(self.read[0].key, last))
+        kept = max([len(_folder(last)), *(word.end() for word in words)])
+        names = (last[:kept] + bytes([each]) for entry in self.read for each in entry.key[kept:])
+        return median_high([each for each in names if last < each < self.end] or [last + b"\0"])
+
+
+@dataclass(frozen=True)
+class PartReader:
+    """Reads from one member, by its own word. Its methods raise EtcdError."""
+
+    member: MemberClient
+    keep_values: bool
+
+    async def part(self, start: bytes, end: bytes, limit: int) -> Part | None:
+        answer = await self.member.range(start, end, limit=limit, serializable=True)
+        read = [each if self.keep_values else each._replace(value=b"") for each in answer.kvs]
+        return Part(end, answer.count, read, packed_sizes(answer.kvs)) if read else None
+
+    async def more(self, part: Part, start: bytes, limit: int) -> int:
+        """Add values from `start` on to a part. Return how many keys etcd has counted."""
+        limit = min(limit, part.unread)
+        if limit > 0 and (rest := await self.part(start, part.end, limit)):
+            part.read += rest.read
+            part.sizes += rest.sizes
+            return rest.count
+        return 0
+
+    async def whole(self, part: Part) -> None:
+        """Read the rest of a part, in pages that grow while the values are small."""
+        limit = first = len(part.read)
+        while await self.more(part, part.read[-1].key + b"\0", limit):
+            limit = max(first, min(_PAGE, _PAGE_BYTES // max(*part.sizes, 1)))
+        part.count = len(part.read)
+
+    async def divide(self, parts: list[Part], wanted: int, negligible: float) -> None:
+        """Divide the part that seems to hide most bytes, again and again. Its first values stand for it.
+
+        A few parts are enough if they show only a `negligible` number of bytes.
+        """
+        counted, saved, beginnings = 0, 0, list[Part]()
+        for _ in range(_REQUESTS):
+            if len(parts) >= _LEAST_PARTS and sum(each.size for each in parts) < negligible:
+                return
+            # A few small values may stand before many large ones.
+            least = max(fmean([size for part in parts for size in part.sizes]), 1)
+            part = max(parts, key=lambda each: each.unread * max(fmean(each.sizes), least))
+            left = min(wanted - len(parts), (COUNTED - counted) // max(part.unread, 1))
+            # A guess with a few keys behind it has divided nothing.
+            divided = 10 * counted > min(part.unread, COUNTED) or len(parts) >= wanted
+            if part.unread <= 0 or (left <= 0 and divided):
+                break
+            middle, limit = part.middle(), max(_limit(parts, max(left, 1), saved), 1)
+            # A namespace often begins with its oldest keys, or with one kind. So most is read further on.
+            inside = left <= 1 or middle.startswith(_folder(part.read[-1].key))
+            later = 0 if inside else 2 * limit // 3
+            if behind := await self.part(middle, part.end, limit - later):
+                parts.insert(parts.index(part) + 1, behind)
+                beginnings += [behind] if later else []
+                counted, saved = counted + behind.count, saved + later
+                part.count = max(part.count - behind.count, len(part.read))
+            part.end, part.misses = middle, 0 if behind else part.misses + 1
+        for done, part in enumerate(beginnings):
+            if counted + part.unread <= COUNTED:
+                limit = _limit(parts, len(beginnings) - done)
+                counted += await self.more(part, part.further(), limit)
+
+
+def add_resource(footprint: Footprint, parts: Sequence[Part]) -> None:
+    """Count the parts of one resource. One that was read whole, or is `alike`, says nothing of the others."""
+    footprint.add_parts(
+        [(each.count, each.sizes) for each in parts if each.unread and not each.alike]
+    )
+    for each in parts:
+        if each.alike or not each.unread:
+            footprint.add_parts([(each.count, each.sizes)])
+
+
+def _limit(parts: list[Part], requests: int, saved: int = 0) -> int:
+    """Share out the values of a resource that are neither read nor `saved` among so many requests."""
+    return min((VALUES - saved - sum(len(part.read) for part in parts)) // requests, _PAGE)
+
+
+def _folder(key: bytes) -> bytes:
+    return key[: key.rfind(b"/") + 1]
