@@ -347,6 +347,8 @@ class Protector:
             self._full_since = _outage_start(self.incidents, self._now())
             self._full_at = self._clock.monotonic()
             self.condition = Condition(None, "Rescuing", "etcd is full, and waits for its rescue.")
+            if allowed.rescue:
+                self._recorder.event(Severity.NORMAL, "Rescuing", self.condition.message)
             cause = await self._find_cause(member, target.kubernetes_prefix)
             self._note(kind, self._full_since, cause=cause)
             self._recorder.event(Severity.WARNING, kind, describe(self.incidents[-1]))
