@@ -1,5 +1,7 @@
 """What a run makes sure of between one change of a fake etcd and the next."""
 
+import asyncio
+from dataclasses import replace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -10,7 +12,7 @@ from etcdmaint.health._leases import Leases
 
 from . import pretended
 from .interference import Scene
-from .pretended import MIB, Fault, World, now
+from .pretended import MIB, Fault, World, now, timeless
 
 
 @pytest.mark.parametrize("accepted", [(), ("m2",)])
@@ -79,3 +81,40 @@ def test_with_an_unknown_quota_etcd_checks_it_by_a_put_that_is_not_carried_out(
     revision = scene.world.revision
     assert scene.run().ending is (Ending.ALARM_LEFT if too_large else Ending.DONE)
     assert (scene.writes, scene.world.revision) == (["txn"], revision)
+
+
+def test_a_silent_member_that_may_be_down_still_gets_the_time_of_its_turn():
+    """D28, D33: without /metrics, nothing tells it from one that is at work."""
+    scene = Scene(World([0.1, 50.0, 0.1], tells=False, strikes={"defragment": Fault.ANSWER_LOST}))
+    assert scene.run(accept_down=frozenset({"m2"})).state.defragmented == 3
+
+
+def test_a_successor_waits_for_a_silent_member_in_flight_even_if_it_may_be_down():
+    """D28, D36."""
+    world = World([0.1, 200.0, 0.1], tells=False, strikes={"defragment": Fault.DIES_AFTER})
+
+    async def main():
+        await asyncio.wait([asyncio.create_task(Scene(world).sweep().run())])
+        return await Scene(world, "two").sweep(accept_down=frozenset({"m2"})).run(world.state)
+
+    assert timeless(main()).state.defragmented == 3
+
+
+@pytest.mark.parametrize("obstacle", ["snapshot", "lag"])
+def test_after_a_pause_the_lock_is_not_taken_again_before_the_cluster_is_healthy(obstacle):
+    """D9, D14."""
+    scene = Scene()
+    target, paused = scene.target, replace(scene.target, paused="by an annotation")
+
+    def resume():
+        scene.target = target
+        if obstacle == "snapshot":
+            scene.turn_unhealthy()
+        else:
+            scene.world.members[2].lags_until = float("inf")
+
+    scene.before("defragmented", lambda: setattr(scene, "target", paused))
+    scene.before("revoke")
+    scene.before("look", resume)
+    scene.run()
+    assert scene.writes == []

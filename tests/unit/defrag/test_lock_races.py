@@ -235,20 +235,23 @@ def test_no_member_is_asked_whose_mark_was_not_written():
 
     scene.before("intent")
     scene.before("txn", rewrite)
+    scene.before("defragment", when=lambda: scene.world.lock().member == 2)
     scene.run()
-    assert "defragment" not in scene.writes
+    assert scene.writes.count("defragment") == 3
 
 
-def test_the_mark_of_a_predecessor_survives_a_lost_answer_of_the_takeover():
+@pytest.mark.parametrize("lost", [1, 12])
+def test_the_mark_of_a_predecessor_survives_lost_answers_of_the_takeover(lost):
     """D36, D62."""
-    world = World([20.0] * 3, strikes={"defragment": Fault.DIES_AFTER})
+    world = World([0.1, 100.0, 0.1], strikes={"defragment": Fault.DIES_AFTER})
     successor = Scene(world, "two")
 
     async def main():
         await asyncio.wait([asyncio.create_task(Scene(world).sweep().run())])
-        world.strikes["txn"] = Fault.ANSWER_LOST
+        for _ in range(lost):
+            successor.before("txn", lambda: world.strikes.update(txn=Fault.ANSWER_LOST))
         task = asyncio.create_task(successor.sweep().run(world.state))
-        await asyncio.sleep(18)
+        await asyncio.sleep(90)
         assert (world.lock().epoch, world.lock().defrag_count) == ("two", 0)
         return await task
 

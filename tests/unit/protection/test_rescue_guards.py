@@ -188,3 +188,18 @@ def test_the_compaction_of_a_rescue_that_has_died_is_announced(scene):
     scene.move_tickets(1)
     timeless(scene.step(RESCUE))
     assert scene.announced == 500
+
+
+@pytest.mark.parametrize(("volume", "first"), [(4500, "compact"), (8000, "defragment")])
+def test_history_is_kept_only_if_the_copy_fits_beside_a_log_of_all_of_it(scene, volume, first):
+    for member in scene.world.members.values():
+        member.in_use = 1000 * MIB
+    state(scene, volume_size=volume * MIB)
+    assert timeless(scene.step(RESCUE)) == "Rescued"
+    assert next(call for call in scene.writes if call in ("compact", "defragment")) == first
+
+
+def test_without_metrics_a_silent_member_in_flight_is_never_taken_for_down(scene):
+    scene.world.tells, scene.world.members[2].takes = False, 400.0
+    assert timeless(scene.step(RESCUE)) == "Rescued"
+    assert [member.count for member in scene.world.members.values()] == [1, 1, 1]
