@@ -71,5 +71,5 @@ def test_the_checks_of_each_command_are_asked_and_change_nothing(start):
     assert "skips etcd-0" in obstacles(facts, volume_size=4096)["defrag"]
     assert "skips etcd-0" in obstacles(facts, max_turn=1e-9)["defrag"]
     assert (revision(), scene.first.defrag_count()) == (before, 0)
-    scene.first.gateway.put(LOCK_KEY, LockValue(holder="nightly").encode())
+    scene.first.gateway.put(LOCK_KEY, LockValue(holder="nightly", epoch="1").encode())
     assert "held by nightly" in obstacles(facts)["defrag"]
