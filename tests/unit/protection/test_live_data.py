@@ -10,6 +10,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
+from etcdmaint.defrag.tickets import Tickets
 from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.health.quota import HEADROOM_LIMIT
@@ -66,6 +67,18 @@ def test_a_store_of_many_resources_is_not_read_before_its_compaction():
         assert member.load["bytes"] < 25 << 20
 
     timeless(main())
+
+
+@pytest.mark.parametrize(
+    ("ticket", "supplied", "counts"), [(6, 1, True), (5, 1, False), (6, 200, False)]
+)
+async def test_only_a_finished_rescue_of_this_outage_makes_the_next_one_count_first(
+    monkeypatch, ticket, supplied, counts
+):
+    tickets = [Tickets(3, supply_revision=1), Tickets(ticket, supply_revision=supplied)]
+    monkeypatch.setattr(live_data, "read_compacted", AsyncMock(return_value=100))
+    monkeypatch.setattr(live_data, "read_tickets", AsyncMock(side_effect=tickets))
+    assert (await live_data.LiveData(FakeClock(), 5).estimate(Ranges(), Keyspace()) == 0) == counts
 
 
 @pytest.mark.parametrize("seed", range(3))

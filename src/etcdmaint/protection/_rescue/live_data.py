@@ -140,11 +140,12 @@ class LiveData:
         return max(self._lasting, 1)
 
     async def _compacted_by_rescue(self, member: MemberClient) -> int:
-        """Return the revision to which history is compacted if a rescue in this outage did that, else 0."""
+        """Return the revision to which history is compacted if a finished rescue of this outage did that."""
         compacted = await read_compacted(member, timeout=self._timeout)
         then = await read_tickets(member, timeout=self._timeout, revision=compacted)
         now = await read_tickets(member, timeout=self._timeout)
-        return compacted if then.held and then.supply_revision == now.supply_revision else 0
+        finished = then.held and not now.held
+        return compacted if finished and then.supply_revision == now.supply_revision else 0
 
     async def _learn(self, member: MemberClient, sizes: MemberSizes, now: Tickets) -> None:
         """If a rescue has compacted, and nothing was written since, measure its result."""
