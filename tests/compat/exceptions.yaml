@@ -32,3 +32,7 @@ e0de46e: &named-0-2-0
       gone: ["values | defaultsVersion=0.2.0"]
 "772e5193": *named-0-2-0
 302b06fa: *named-0-2-0
+ba1b26f0:
+  chart:
+    - why: Not lost. This value is the chart's own version, and nobody sets it.
+      gone: ["values | defaultsVersion=0.3.0"]

@@ -10,7 +10,14 @@ from functools import partial
 import yaml
 
 from tests.cluster import objects
-from tests.compat import kubernetes_outputs, member_stories, outputs, stories, surface
+from tests.compat import (
+    kubernetes_outputs,
+    member_stories,
+    outputs,
+    setup_stories,
+    stories,
+    surface,
+)
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.processes import wait_until
@@ -45,6 +52,10 @@ def record(root, folder, scratch):
     if (root / "src/etcdmaint/etcd/_last_seen.py").exists():
         stored["objects"].insert(-1, member_stories.replaced(root, scratch))
         stored["restarts"] = member_stories.restarted(scratch)
+    if (root / "src/etcdmaint/health/_lease_sample.py").exists():
+        stored["transfer"], policy = setup_stories.transferred(root, scratch)
+        stored["objects"].insert(-1, policy)
+        stored["applied"] = setup_stories.applied(scratch)
     for each in [*stored["objects"], *stored.get("brakes", ())]:
         del each["metadata"]["managedFields"]
     text = yaml.safe_dump(stored, default_flow_style=None, width=120)

@@ -10,6 +10,7 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection, EtcdConne
 from etcdmaint.api.defrag import ClusterRef, EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import ClusterKind
+from etcdmaint.cli.connect._values.model import RECORD, AppliedValues
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
 from etcdmaint.defrag import lock, tickets, turns
@@ -17,8 +18,11 @@ from etcdmaint.defrag._restarts import holds_back
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import LockHeld
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
+from etcdmaint.health._lease_sample import LeaseSampler
+from etcdmaint.health.observation import observe
 from etcdmaint.kube.targets.clusters import Clusters
-from tests.compat import outputs, stories, surface
+from tests.compat import outputs, setup_stories, stories, surface
+from tests.etcd.compacting import connect
 from tests.etcd.dialling import client_of
 from tests.unit.kube.fakes import FakeApi
 
@@ -110,6 +114,38 @@ def test_a_record_of_a_restart_loses_nothing_and_keeps_its_effect(release, kind,
     (turn,) = turns.decode(value.encode())
     assert surface.leaves(json.loads(value)) <= surface.leaves(json.loads(turns.encode([turn])))
     assert (turn.restarted, holds_back(turn, None)) == (True, holds)
+
+
+def test_a_skipped_leader_is_among_what_is_read():
+    objects = surface.stored("ba1b26f0")["objects"]
+    (stored,) = (each for each in objects if "skippedLeader" in each["status"])
+    skipped = EtcdDefragPolicyStatus.of(stored).skipped_leader
+    assert skipped.member_id == int(stored["status"]["skippedLeader"]["memberID"], 16)
+
+
+@pytest.mark.parametrize("release", surface.releases_with("applied"))
+@pytest.mark.parametrize("mode", ["observe", "protect", "off"])
+def test_the_record_of_applied_values_loses_nothing(release, mode):
+    for each in surface.stored(release)["applied"][mode]:
+        record, stored = AppliedValues.of(each), each["metadata"]["annotations"][RECORD]
+        assert record.mode == mode
+        assert surface.leaves(json.loads(stored)) <= surface.leaves(record.model_dump(mode="json"))
+
+
+@pytest.mark.etcd
+@pytest.mark.parametrize("release", surface.releases_with("transfer"))
+async def test_the_key_of_a_transfer_still_says_that_keys_are_prolonged(
+    release, etcd_cluster_factory
+):
+    stored, etcd = surface.stored(release)["transfer"], etcd_cluster_factory(size=1)
+    gateway = etcd.members[0].gateway
+    setup_stories.put_events(gateway)
+    lease = int(gateway.post("/v3/lease/grant", {"TTL": stored["ttl"]})["ID"])
+    gateway.put(stored["key"].encode(), stored["value"].encode(), lease)
+    async with await connect(etcd) as cluster:
+        seen = await observe(cluster, timeout=30)
+        sampler = LeaseSampler(SystemClock(), 30)
+        assert (await sampler.sample(cluster.client(seen.leader), seen, "/registry")).are_prolonged
 
 
 def etcd_with(etcd_cluster_factory, stored):

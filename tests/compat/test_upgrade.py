@@ -61,7 +61,7 @@ def restore(plane, release, namespace):
     [
         *((release, "reuse") for release in surface.releases()),
         *(
-            pytest.param(release, "repeat", marks=() if release == "302b06fa" else pytest.mark.soak)
+            pytest.param(release, "repeat", marks=() if release == "ba1b26f0" else pytest.mark.soak)
             for release in surface.releases()
         ),
     ],

@@ -1,0 +1,69 @@
+"""Keeps what a release stores about a transfer of leadership, and about the chart's values."""
+
+import subprocess
+import sys
+from types import SimpleNamespace
+
+from tests.cluster import objects
+from tests.cluster.team import CONNECTION, POLICY, Team, reachable_plane
+from tests.compat.stories import install_crds, operator
+from tests.controlplane.apiserver import ControlPlane
+from tests.controlplane.etcd import EtcdCluster
+from tests.controlplane.gateway import text
+from tests.controlplane.processes import wait_until
+
+TRANSFER = "etcdmaint.io/transfer"
+
+
+def _etcdmaint(*words):
+    command = [sys.executable, "-m", "etcdmaint", *words]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    return SimpleNamespace(code=done.returncode, everything=done.stdout + done.stderr)
+
+
+def put_events(gateway):
+    lease = int(gateway.post("/v3/lease/grant", {"TTL": 3600})["ID"])
+    for number in range(16):
+        gateway.put(b"/registry/events/shop/%d" % number, b"x" * 60_000, lease)
+
+
+def transferred(root, scratch):
+    """The key that a policy's first run leaves, and the policy after its second has skipped the leader."""
+    with (
+        EtcdCluster(scratch / "leased", quota_backend_bytes=16 << 20) as etcd,
+        ControlPlane(scratch / "transferred") as plane,
+    ):
+
+        def skipped():
+            path = objects.path_of("etcddefragpolicies", "default", "often")
+            found = plane.api.request("GET", path)
+            return "skippedLeader" in found["status"] and found
+
+        gateway = etcd.members[0].gateway
+        put_events(gateway)
+        install_crds(root, plane)
+        objects.connect(plane, "default", etcd)
+        spec = {
+            "clusterRef": {"kind": "EtcdConnection", "name": "etcd"},
+            "schedule": {"cron": "* * * * *"},
+            "rule": {"all": True},
+        }
+        objects.create(plane, "default", "EtcdDefragPolicy", "often", spec)
+        with operator(plane):
+            policy = wait_until(skipped, "the leader is skipped", 600, pause=1)
+        (kv,) = gateway.post("/v3/kv/range", {"key": text(TRANSFER.encode())})["kvs"]
+        ttl = gateway.post("/v3/lease/timetolive", {"ID": kv["lease"]})["grantedTTL"]
+        value = gateway.get_value(TRANSFER.encode()).decode()
+        return {"key": TRANSFER, "value": value, "ttl": int(ttl)}, policy
+
+
+def applied(scratch):
+    """The connection and the policy in each mode of the chart, with the owners of their fields."""
+    (folder := scratch / "applied").mkdir()
+    found = {}
+    with reachable_plane(folder) as plane:
+        team = Team(plane, folder, _etcdmaint)
+        for mode in ("observe", "protect", "off"):
+            team.release(mode=mode, connection={"compaction": {"interval": "10m"}})
+            found[mode] = [team.get(path) for path in (CONNECTION, POLICY)]
+    return found
