@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.vocabulary import LOCK_KEY
-from etcdmaint.cli.runs._advice_checks import with_obstacles
+from etcdmaint.cli._advice_checks import with_obstacles
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.defrag.lock import LockValue

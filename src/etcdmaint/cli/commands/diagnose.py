@@ -132,7 +132,7 @@ def diagnose(
 
         try:
             if connection.file is None:
-                from etcdmaint.cli.runs._advice_checks import with_obstacles
+                from etcdmaint.cli._advice_checks import with_obstacles
 
                 with working("checking the members, what they store, and who writes"):
                     facts = await examine_cluster(connection, scope, deep=deep)
