@@ -42,12 +42,13 @@ async def connect(tmp_path):
         sock, ours = await dial(Endpoint(*server.sockets[0].getsockname())), Receiver()
         transport = TlsTransport(await handshake(sock, context, name), ours)
         reader, writer = await peers.get()
-        opened.extend((transport, writer.transport))
+        opened.append((transport, writer))  # newer Pythons close a writer that nothing holds
         return transport, ours, reader, writer
 
     yield connected
-    for each in opened:
-        each.abort()
+    for transport, writer in opened:
+        transport.abort()
+        writer.transport.abort()
     server.close()
     await asyncio.sleep(0)
 
