@@ -54,7 +54,7 @@ def test_a_backup_that_holds_pages_is_named_and_stopped(start):
 def test_the_checks_of_each_command_are_asked_and_change_nothing(start):
     scene = start()
     target = target_from(endpoints=(scene.first.client_url,))
-    facts = Facts(members=(member(size=1900, in_use=1800),), live=MIB, old=1799 * MIB)
+    facts = Facts(members=(member(size=1800, in_use=1800),), live=MIB, old=1799 * MIB)
 
     def obstacles(facts, **changes):
         connection = ConnectionOptions(replace(target, **changes), 30, 30)
