@@ -65,6 +65,8 @@ class DefragResult(CommandResult):
             "reclaimedBytes": state.reclaimed_bytes,
         }
         found["members"] = sorted(found.pop("rows"), key=lambda row: row["name"])
+        for row in found["members"]:
+            del row["keysExpireAt"]  # only the run of a policy skips the leader
         return found
 
     def tell(self, *, wide: bool) -> None:
