@@ -200,6 +200,10 @@ def test_history_is_kept_only_if_the_copy_fits_beside_a_log_of_all_of_it(scene, 
 
 
 def test_without_metrics_a_silent_member_in_flight_is_never_taken_for_down(scene):
-    scene.world.tells, scene.world.members[2].takes = False, 400.0
+    """It refuses this client's connections, and goes on with its work."""
+    cut_off = scene.world.members[2]
+    scene.world.tells, cut_off.takes = False, 400.0
+    scene.before("defragment", lambda: setattr(cut_off, "stopped", True))
+    scene.before("refresh", lambda: setattr(cut_off, "stopped", False), when=lambda: cut_off.count)
     assert timeless(scene.step(RESCUE)) == "Rescued"
     assert [member.count for member in scene.world.members.values()] == [1, 1, 1]
