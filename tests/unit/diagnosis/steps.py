@@ -81,6 +81,7 @@ STEPS = {
     "_membership.voters": [
         Followed("test_a_learner_is_promoted_where_that_gives_an_odd_number", "member promote")
     ],
+    "_membership.distant_leader": [NETWORK],
     "_membership.strays": [removed("leave it out"), removed("To bring it back")],
     "brake.brake_now": [WARNING, flood("helm upgrade"), flood("etcdmaint brake")],
     "brake.brake_in_rescue": [flood("rescue --brake")],
