@@ -27,14 +27,16 @@ PROTECTED = {
 
 
 @contextmanager
-def reachable_plane(folder, quota=None):
+def reachable_plane(folder, quota=None, controllers=False):
     """A control plane whose etcd advertises an address that a Pod could reach."""
     tls = ClusterTls(folder / "tls", server_names=[*LOOPBACK, HOST])
     options = {"advertise": lambda _, url: [url.replace("127.0.0.1", HOST)], "tls": tls}
     (folder / "plane").mkdir()
     with (
         EtcdCluster(folder, size=1, quota_backend_bytes=quota, **options) as etcd,
-        ControlPlane(folder / "plane", etcd=etcd, compaction_interval="0s") as plane,
+        ControlPlane(
+            folder / "plane", etcd=etcd, compaction_interval="0s", controllers=controllers
+        ) as plane,
     ):
         plane.api.create_namespace("sys")
         yield plane
@@ -42,6 +44,8 @@ def reachable_plane(folder, quota=None):
 
 class Team:
     """Installs with Helm."""
+
+    program = "helm"
 
     def __init__(self, plane, folder, etcdmaint):
         self.plane, self.folder, self.etcdmaint = plane, folder, etcdmaint
@@ -55,7 +59,9 @@ class Team:
 
     def helm(self, *words):
         admin = self.plane.kubeconfig()
-        return helm(*words, "--namespace=sys", folder=self.folder, kubeconfig=admin).stdout
+        return helm(
+            *words, "--namespace=sys", folder=self.folder, kubeconfig=admin, program=self.program
+        ).stdout
 
     def release(self, **connect):
         """Install or upgrade from a values file. Returns what the Job said."""
@@ -83,10 +89,13 @@ class Team:
         self._ran.add(job["metadata"]["uid"])
         for crd in CRDS:
             self.plane.wait_established(crd)
-        words, user = self._pod(job)
-        said = self.connect(*words[1:], user=user)
+        said = self.run(job)
         assert said.code == 0, said.everything
         return said
+
+    def run(self, job):
+        words, user = self._pod(job)
+        return self.connect(*words[1:], user=user)
 
     def connect(self, *flags, user="admin"):
         here = (f"--root={self.folder}/host", f"--endpoints={self.plane.etcd.client_urls[0]}")

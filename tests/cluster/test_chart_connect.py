@@ -62,6 +62,22 @@ def test_on_talos_the_folder_with_the_key_of_the_ca_cannot_be_mounted(tmp_path):
     assert pod["volumes"][-1]["hostPath"] == {"path": "/system/secrets/etcd", "type": "File"}
 
 
+def test_every_mode_has_the_same_roles_and_none_may_change_a_job(tmp_path):
+    def roles(mode):
+        found = rendered(tmp_path, f"{KUBEADM},connect.mode={mode}", "--no-hooks")
+        return [each for each in found if "Role" in each["kind"]]
+
+    unset = roles("")
+    assert unset == roles("observe") == roles("protect") == roles("off")
+    assert "batch" not in yaml.safe_dump(unset)
+
+
+def test_the_image_of_the_last_release_gets_only_values_that_it_knows(tmp_path):
+    found = rendered(tmp_path, f"{KUBEADM},connect.mode=off,image.tag=0.3.0-abc", "--no-hooks")
+    (pod,) = pods(of_kind(found, "Job"))
+    assert '--values={"mode":"off"}' in pod["containers"][0]["args"]
+
+
 def test_the_cron_job_may_write_only_the_two_secrets(tmp_path):
     role = named(rendered(tmp_path, KUBEADM), "Role", "x-etcdmaint-renew")
     written = {name for (_, name), verbs in rights(role).items() if verbs - {"get", "list"}}

@@ -6,7 +6,9 @@ import random
 import pytest
 import yaml
 
-from etcdmaint.kube.client import KubeApi, Unavailable
+from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.kube.client import KubeApi, Rejected, Unavailable
 from tests.cluster.objects import install_crds, path_of
 from tests.cluster.team import CONNECTION, HOST, POLICY, PROTECTED, Team, reachable_plane
 from tests.controlplane.etcd import EtcdCluster
@@ -29,6 +31,9 @@ class Owners(Team):
         said = self.job(code=2, **values)
         assert self.specs() == before
         return said
+
+    def is_off(self):
+        return self.get(POLICY)["spec"]["suspend"] and not self.settings().keys() & PROTECTED.keys()
 
     def patch(self, path, **spec):
         self.plane.api.request("PATCH", f"{path}?fieldManager=kubectl-patch", {"spec": spec})
@@ -193,18 +198,109 @@ def test_protection_that_a_person_has_turned_off_is_a_conflict(team, values):
     assert "spec.quotaProtection.rescue" in team.refused(**values)
 
 
-@pytest.mark.parametrize("mode", ["observe", "off"])
-def test_another_owners_action_fails_a_passive_mode(team, mode):
+def test_another_owners_action_fails_a_trial(team):
     team.job(mode="observe")
     team.connect("--policy")
     team.patch(CONNECTION, quotaProtection={"rescue": True})
     team.patch(POLICY, dryRun=False, suspend=False)
-    said = team.refused(mode=mode)
+    said = team.refused(mode="observe")
     assert "etcdmaint has set spec.compaction.interval" in said
     assert "kubectl-patch has set spec.quotaProtection.rescue" in said
-    assert {"observe": "spec.dryRun", "off": "spec.suspend"}[mode] in said
-    team.job(mode=mode, forceConflicts=True)
+    assert "spec.dryRun" in said
+    team.job(mode="observe", forceConflicts=True)
     assert team.settings() == {}
+
+
+@pytest.mark.parametrize("mode", ["", "protect"])
+def test_off_overrides_and_names_other_owners_and_gives_their_fields_back(team, mode):
+    team.job(mode=mode)
+    team.patch(CONNECTION, compaction=None)
+    team.apply("git", compaction={"interval": "1h"}, quotaProtection={"rescue": True})
+    team.patch(POLICY, suspend=False)
+    before = team.specs()
+    said = team.job(mode="off")
+    assert 'git had set spec.compaction.interval to "1h"' in said
+    assert "kubectl-patch had set spec.suspend to false" in said
+    assert "a GitOps tool can put its fields back" in said
+    assert team.is_off()
+    team.job(mode="off")
+    team.job(mode="observe")
+    assert (team.settings(), team.get(POLICY)["spec"]["dryRun"]) == ({}, True)
+    for _ in range(2):
+        team.job(mode=mode)
+        assert team.specs() == before
+    team.apply("git", quotaProtection={"rescue": True})
+    assert "compaction" not in team.settings()
+
+
+def test_leaving_off_keeps_what_was_changed_since(team):
+    team.job()
+    team.patch(CONNECTION, compaction={"interval": "1h"})
+    team.patch(POLICY, suspend=False)
+    team.job(mode="off")
+    team.patch(CONNECTION, compaction={"interval": "2h"}, quotaProtection={"rescue": False})
+    team.apply("git", POLICY, suspend=True)
+    team.job()
+    assert team.settings() == {
+        "compaction": {"interval": "2h"},
+        "quotaProtection": {"earlyCompaction": True, "rescue": False},
+    }
+    assert team.get(POLICY)["spec"]["suspend"]
+
+
+@pytest.mark.parametrize("recorded", [False, True])
+@pytest.mark.parametrize("obstacle", ["conflict", "invalid", "no etcd"])
+def test_off_holds_although_the_job_fails(team, monkeypatch, recorded, obstacle):
+    async def unreachable(*_, **__):
+        raise ClusterNotHealthy("MemberUnreachable", "no member answers")
+
+    team.job() if recorded else team.connect("--policy")
+    team.patch(CONNECTION, volumeSize="20Gi", kubernetesStorage=None)
+    before = team.specs()
+    with monkeypatch.context() as patch:
+        if obstacle == "no etcd":
+            patch.setattr(ClusterClient, "connect", unreachable)
+            team.job(mode="off", code=3)
+        else:
+            bad = {"volumeSize": "30Gi"} if obstacle == "conflict" else {"maxTurn": "soon"}
+            assert "off is applied, but no other" in team.job(mode="off", code=2, connection=bad)
+    assert team.is_off()
+    team.job()
+    assert team.specs() == before
+
+
+@pytest.mark.parametrize("managers", ["cleared", "one has only the map"])
+def test_off_works_with_unusual_managers(team, managers):
+    team.job()
+    if managers == "cleared":
+        team.plane.api.request("PATCH", CONNECTION, {"metadata": {"managedFields": [{}]}})
+    else:
+        team.patch(CONNECTION, compaction=None)
+        team.plane.api.request("PATCH", CONNECTION, {"spec": {"compaction": {"interval": "2h"}}})
+        team.patch(CONNECTION, compaction={"interval": "1h"})
+    before = team.specs()
+    team.job(mode="off")
+    assert team.is_off()
+    team.job()
+    assert team.specs() == before
+
+
+def test_off_goes_on_after_a_refused_write_and_remembers_the_owner(team, monkeypatch):
+    real = KubeApi.apply
+
+    async def apply(api, resource, *arguments, **options):
+        if resource.kind == "EtcdDefragPolicy":
+            raise Rejected("denied")
+        return await real(api, resource, *arguments, **options)
+
+    team.job()
+    team.patch(POLICY, suspend=False)
+    with monkeypatch.context() as patch:
+        patch.setattr(KubeApi, "apply", apply)
+        team.job(mode="off", code=1)
+    assert team.settings() == {}
+    assert "kubectl-patch had set spec.suspend" in team.job(mode="off")
+    assert team.is_off()
 
 
 def test_a_trial_names_other_objects_that_would_change_this_etcd(team):
@@ -221,6 +317,7 @@ def test_a_trial_names_other_objects_that_would_change_this_etcd(team):
     said = team.refused(mode="observe")
     for named in ("sys/kube-etcd: spec.compaction", "kube-system/real", "spec.migration.enabled"):
         assert named in said
+    assert "does not stop EtcdDefragPolicy kube-system/real" in team.job(mode="off")
 
 
 @pytest.mark.parametrize(

@@ -118,8 +118,24 @@ spec:
 {{- toJson $values -}}
 {{- end -}}
 
+{{/*
+Identifies what the Job does. It includes the values at which the API server may refuse the Deployment: the Job
+then gives up, and their correction needs a new one.
+*/}}
+{{- define "etcdmaint.connectHash" -}}
+{{- $flags := list (include "etcdmaint.connectValues" .) .Values.connect.policy .Values.rbac.create (include "etcdmaint.namespace" .) -}}
+{{- $deployment := pick .Values "nodeSelector" "affinity" "topologySpreadConstraints" "podSecurityContext" "securityContext"
+  "podAnnotations" "podLabels" "openshift" "hostNetwork" "dnsPolicy" "nameOverride" "serviceAccount" -}}
+{{- print (include "etcdmaint.connectPod" (list . "connector" $flags)) (toJson $deployment) | sha256sum | trunc 8 -}}
+{{- end -}}
+
 {{- define "etcdmaint.connectJobPod" -}}
-{{- $flags := list (print "--values=" (include "etcdmaint.connectValues" .)) -}}
+{{- $revision := dict "namespace" (include "etcdmaint.namespace" .) "name" (include "etcdmaint.fullname" .) "hash" (include "etcdmaint.connectHash" .) -}}
+{{- if not .Values.rbac.create }}{{ $_ := set $revision "customRoles" true }}{{ end -}}
+{{- $values := include "etcdmaint.connectValues" . | fromJson -}}
+{{- /* Reused values can keep the image of 0.3.0, which refuses this field. */ -}}
+{{- if not (hasPrefix "0.3." (toString .Values.image.tag)) }}{{ $_ := set $values "revision" $revision }}{{ end -}}
+{{- $flags := list (print "--values=" (toJson $values)) -}}
 {{- if .Values.connect.policy }}{{ $flags = append $flags "--policy" }}{{ end -}}
 {{- include "etcdmaint.connectPod" (list . "connector" $flags) -}}
 {{- end -}}
@@ -134,17 +150,24 @@ spec:
   verbs: [list]
 {{- end -}}
 
-{{/* A Job's Pod template cannot be changed, so each template has a Job of its own name. */}}
+{{- define "etcdmaint.connectJobPrefix" -}}
+{{- include "etcdmaint.fullname" . | trunc 46 }}-connect-
+{{- end -}}
+
+{{/* A Job runs once, and its Pod template cannot be changed. So values that are not in effect get a Job of a new name. */}}
 {{- define "etcdmaint.connectJobName" -}}
-{{- $prefix := printf "%s-connect-" (include "etcdmaint.fullname" . | trunc 46) -}}
-{{- $hash := include "etcdmaint.connectJobPod" . | sha256sum | trunc 8 -}}
-{{- /* Helm does not prune the Job of a failed upgrade. A Job that another has followed must run again. */ -}}
-{{- with $job := (lookup "batch/v1" "Job" "kube-system" (print $prefix $hash)).metadata -}}
-{{- range (lookup "batch/v1" "Job" "kube-system" "").items -}}
-{{- if and (hasPrefix $prefix .metadata.name) (ne .metadata.name $job.name) (ge .metadata.creationTimestamp $job.creationTimestamp) -}}
-{{- $hash = print $job.name $.Release.Revision | sha256sum | trunc 8 -}}
+{{- $prefix := include "etcdmaint.connectJobPrefix" . -}}
+{{- $hash := include "etcdmaint.connectHash" . -}}
+{{- $namespace := include "etcdmaint.namespace" . -}}
+{{- $fullname := include "etcdmaint.fullname" . -}}
+{{- $last := (lookup "v1" "ConfigMap" $namespace (print $fullname "-connect")).data | default dict -}}
+{{- $deployed := lookup "apps/v1" "Deployment" $namespace $fullname | dig "metadata" "labels" "etcdmaint.io/connect-hash" "" -}}
+{{- $inEffect := and (eq (get $last "hash") $hash) (eq $deployed $hash) -}}
+{{- $name := ternary (get $last "job") "" $inEffect | default (print $prefix $hash) -}}
+{{- with lookup "batch/v1" "Job" "kube-system" $name -}}
+{{- if or (not $inEffect) (dig "metadata" "annotations" "helm.sh/hook" "" .) -}}
+{{- $name = print $prefix (print $name $.Release.Revision | sha256sum | trunc 8) -}}
 {{- end -}}
 {{- end -}}
-{{- end -}}
-{{- print $prefix $hash -}}
+{{- $name -}}
 {{- end -}}

@@ -35,7 +35,6 @@ rules:
   resources: [etcddefragpolicies]
   resourceNames: [kube-etcd, kube-etcd-events]
   verbs: [get, create, patch]
-{{- if has (include "etcdmaint.mode" $) (list "observe" "off") }}
 {{ include "etcdmaint.otherObjectRules" $ }}
 {{- if not $.Values.watchNamespaces }}
 ---
@@ -55,7 +54,31 @@ roleRef:
 subjects:
 - {kind: ServiceAccount, name: {{ $name }}, namespace: kube-system}
 {{- end }}
-{{- end }}
+{{- $revision := dict "name" (print $name "-revision") "namespace" (include "etcdmaint.namespace" $) "labels" $metadata.labels }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- toYaml $revision | nindent 2 }}
+rules:
+# Whether the Job is of the release's present revision.
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [{{ include "etcdmaint.fullname" $ }}-connect]
+  verbs: [get]
+- apiGroups: [apps]
+  resources: [deployments]
+  resourceNames: [{{ include "etcdmaint.fullname" $ | quote }}]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- toYaml $revision | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $revision.name }}
+subjects:
+- {kind: ServiceAccount, name: {{ $name }}, namespace: kube-system}
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

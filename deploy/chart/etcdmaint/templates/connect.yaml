@@ -14,6 +14,17 @@
 {{- fail "connect.profile creates its Secrets in kube-system: add that to secretNamespaces" }}
 {{- end }}
 {{- $labels := include "etcdmaint.labels" . | fromYaml }}
+# A Job applies its values only while this ConfigMap and the Deployment have its hash.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "etcdmaint.fullname" . }}-connect
+  namespace: {{ include "etcdmaint.namespace" . | quote }}
+  labels: {{- toYaml $labels | nindent 4 }}
+data:
+  hash: {{ include "etcdmaint.connectHash" . | quote }}
+  job: {{ include "etcdmaint.connectJobName" . }}
+---
 # Not a hook: where the image is missing, Helm would time out without printing the notes that say so.
 apiVersion: batch/v1
 kind: Job
@@ -23,7 +34,7 @@ metadata:
   labels: {{- set $labels "app.kubernetes.io/component" "connect" | toYaml | nindent 4 }}
 spec:
   backoffLimit: 6
-  # Invalid or conflicting values fail at once. A retry could also undo the Job of a later upgrade.
+  # Invalid or conflicting values fail at once.
   podFailurePolicy:
     rules:
     - action: FailJob

@@ -10,6 +10,9 @@ metadata:
   name: {{ include "etcdmaint.fullname" . | quote }}
   namespace: {{ include "etcdmaint.namespace" . | quote }}
   labels: {{- include "etcdmaint.labels" . | nindent 4 }}
+    {{- if .Values.connect.profile }}
+    etcdmaint.io/connect-hash: {{ include "etcdmaint.connectHash" . | quote }}
+    {{- end }}
 spec:
   replicas: {{ .Values.replicaCount }}
   # The new replica stands by until the old one has let go of the Lease.

@@ -149,6 +149,8 @@ def connect(
             raise InvalidInput("--renew", fault)
         run(_renew(connection))
         return ExitCode.DONE
+    if values and not run(_begin_job(connection, values)):
+        return ExitCode.DONE
     target = connection.target
     connection.target = replace(
         target,
@@ -270,6 +272,25 @@ async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: l
                 console.print_note(f"warning: {EVENTS_NAME} is not written: {error}")
 
 
+async def _begin_job(connection: ConnectionOptions, values: ChartValues) -> bool:
+    """Do what must not depend on etcd. Returns whether the Job goes on."""
+    from etcdmaint.cli.connect._values.model import ConnectMode
+    from etcdmaint.cli.connect._values.off import turn_off
+    from etcdmaint.cli.connect._values.revision import is_present
+
+    async with connection.kubernetes.api() as api:
+        if not await is_present(api, values.revision):
+            return False
+        if values.mode is ConnectMode.OFF:
+            await turn_off(api, values, [*_unreached(NAME), *_unreached(EVENTS_NAME)])
+    return True
+
+
+def _unreached(name: str) -> tuple[Json, Json]:
+    version = f"{ETCDMAINT_GROUP}/{ETCDMAINT_VERSION}"
+    return _with_policy(_object(version, CONNECTION_KIND, name, spec={}))
+
+
 async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json) -> None:
     from etcdmaint.cli.connect._values.job import EtcdObjects, apply_values
     from etcdmaint.cli.connect.store import require_own_etcd, store, warn_of_other_quota
@@ -278,14 +299,13 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
         plans = [await _plan(connection, cluster, NAME, False, given)]
         plans += await _plan_events(connection, cluster, False)
         await require_own_etcd(api, connection, cluster, connection.target.kubernetes_prefix)
-        *secrets, made = plans[0].objects
+        *secrets, _ = plans[0].objects
         for secret in secrets:
             await store(api, secret)
         etcds = [EtcdObjects(*_with_policy(p.objects[-1]), p.given, p.cluster_id) for p in plans]
         if len(etcds) == 1:
             # The values also hold for the objects of an etcd for Events that does not answer now.
-            events = _object(made["apiVersion"], CONNECTION_KIND, EVENTS_NAME, spec={})
-            etcds.append(EtcdObjects(*_with_policy(events), {}, None))
+            etcds.append(EtcdObjects(*_unreached(EVENTS_NAME), {}, None))
         written = await apply_values(api, values, *etcds)
     by_name = dict(zip((NAME, EVENTS_NAME), plans, strict=False))
     for before, after in written:

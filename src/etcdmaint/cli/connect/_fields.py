@@ -10,6 +10,9 @@ Json = dict[str, Any]
 Fields = dict[str, Any]
 """Values by their path below `spec`, such as `schedule.cron`."""
 
+Owner = tuple[str, str]
+"""A field manager and its operation, `Apply` or `Update`."""
+
 _ATOMIC = ("clusterRef",)
 """The CRD gives these maps one owner as a whole."""
 
@@ -44,36 +47,68 @@ def is_below(path: str, *parents: str) -> bool:
 
 def owners(obj: Json, path: str) -> set[str]:
     """The managers of a field that is set. A default of the CRD has none."""
-    entries = obj["metadata"].get("managedFields")
-    if not entries:
-        # The API server gives this name to the owner of an object whose managers were cleared.
-        return {"before-first-apply"}
-    found = set()
-    for entry in entries:
-        part = entry.get("fieldsV1", {})
-        for key in _keys(path):
-            part = None if part is None else part.get(key)
-        if part is not None:
-            found.add(entry.get("manager", ""))
-    return found
+    return {manager for manager, _ in owners_with_operations(obj, path)}
+
+
+def owners_with_operations(obj: Json, path: str) -> list[Owner]:
+    """The same, as `handed_back` takes them."""
+    return [_owner(entry) for entry in _entries(obj) if _has(entry, path)]
 
 
 def handed_over(obj: Json, manager: str, taken: Mapping[str, Collection[str]]) -> list[Json]:
     """Build the managedFields in which `manager` has applied each field instead of the listed owners."""
-    entries: list[Json] = deepcopy(obj["metadata"].get("managedFields", []))
-    identity = {"manager": manager, "operation": "Apply"}
-    own = next((each for each in entries if identity.items() <= each.items()), None)
-    if own is None:
-        own = {**identity, "apiVersion": obj["apiVersion"], "fieldsType": "FieldsV1"}
-        entries.append(own)
+    entries = deepcopy(_entries(obj))
     for path, earlier in taken.items():
         for entry in entries:
-            if entry.get("manager", "") in earlier:
+            # An entry without the field can still own the map around it.
+            if entry.get("manager", "") in earlier or not _has(entry, path):
                 _remove(entry.get("fieldsV1", {}), _keys(path))
-        part = own.setdefault("fieldsV1", {})
-        for key in _keys(path):
-            part = part.setdefault(key, {})
+        _add(entries, obj, (manager, "Apply"), path)
     return [each for each in entries if each.get("fieldsV1")]
+
+
+def handed_back(obj: Json, manager: str, returned: Mapping[str, Collection[Owner]]) -> list[Json]:
+    """Build the managedFields in which the listed owners have each field instead of `manager`."""
+    entries = deepcopy(_entries(obj))
+    for path, earlier in returned.items():
+        for entry in entries:
+            if entry.get("manager") == manager:
+                _remove(entry.get("fieldsV1", {}), _keys(path))
+        for owner in earlier:
+            _add(entries, obj, owner, path)
+    return [each for each in entries if each.get("fieldsV1")]
+
+
+def _entries(obj: Json) -> list[Json]:
+    entries: list[Json] = obj["metadata"].get("managedFields") or []
+    if not entries:
+        # The API server gives this name to the owner of an object whose managers were cleared.
+        for path in flatten(obj.get("spec", {})):
+            _add(entries, obj, ("before-first-apply", "Update"), path)
+    return entries
+
+
+def _owner(entry: Json) -> Owner:
+    return entry.get("manager", ""), entry["operation"]
+
+
+def _has(entry: Json, path: str) -> bool:
+    part = entry.get("fieldsV1", {})
+    for key in _keys(path):
+        part = None if part is None else part.get(key)
+    return part is not None
+
+
+def _add(entries: list[Json], obj: Json, owner: Owner, path: str) -> None:
+    entry = next((e for e in entries if _owner(e) == owner and not e.get("subresource")), None)
+    if entry is None:
+        manager, operation = owner
+        entry = {"manager": manager, "operation": operation, "fieldsType": "FieldsV1"}
+        entry["apiVersion"] = obj["apiVersion"]
+        entries.append(entry)
+    part = entry.setdefault("fieldsV1", {})
+    for key in _keys(path):
+        part = part.setdefault(key, {})
 
 
 def _keys(path: str) -> list[str]:

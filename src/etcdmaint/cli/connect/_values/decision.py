@@ -3,20 +3,31 @@
 The base is what holds without `connect.mode` and the values for the spec: what was there, what the host
 says, and what `connect.policy` added when it became true. The base yields to every other owner. The mode
 and the values lie over it and do not yield, so another owner's different setting is a conflict.
+Only `off` overrides such a setting, and gives it back when it ends.
 """
 
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from etcdmaint.api.policy import DEFRAG_POLICIES
-from etcdmaint.cli.connect._fields import Fields, Json, flatten, is_below, owners
+from etcdmaint.cli.connect._fields import (
+    Fields,
+    Json,
+    Owner,
+    flatten,
+    is_below,
+    owners,
+    owners_with_operations,
+)
 from etcdmaint.cli.connect._values.model import (
     CHART_MANAGER,
     AppliedValues,
     ChartValues,
     ConnectMode,
+    OverriddenField,
 )
 from etcdmaint.kube.resources import FIELD_MANAGER
 
@@ -25,6 +36,8 @@ ACTIONS = ("compaction.interval", *_PROTECTION)
 """The fields of a connection that make the operator change etcd."""
 STOPS = ("dryRun", "suspend")
 """The fields of a policy that keep it from changing etcd."""
+OFF: Fields = {**dict.fromkeys(ACTIONS), "suspend": True}
+"""What `off` sets in a connection and in a policy; None for unset."""
 _ACCESS = ("endpoints", "tls", "kubernetesStorage")
 _ONLY_NEW = ("maxTurn", "controlPlane.enforce")
 
@@ -61,6 +74,10 @@ class ObjectChange:
     applied: Fields
     result: Fields
     conflicts: list[str]
+    returned: dict[str, list[Owner]] = field(default_factory=dict)
+    """The owners that applied fields get afterwards."""
+    interim: AppliedValues | None = None
+    """The record to write with `taken`, so that an interrupted change does not forget their owners."""
 
 
 def acts(value: object) -> bool:
@@ -73,6 +90,9 @@ def last_applied(
 ) -> AppliedValues:
     """The object's record, or one that changes nothing. `main` is the record of the main connection."""
     if record := AppliedValues.of(it.before):
+        if record.host_pending and it.found is not None:
+            known = {"found": it.found, "flags": it.flags, "host_pending": False}
+            return record.model_copy(update=known)
         return record
     if not it.before:
         return AppliedValues(policy=main.policy if main else None, on_request=it.is_policy)
@@ -90,7 +110,7 @@ def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> Object
     """Work out the change. It must not be written if it has conflicts."""
     live = it.live
     held = {path: owners(it.before, path) for path in live}
-    others = {p: who for p in live if (who := _other_owners(p, live[p], held[p], last))}
+    others = other_owners(it, last)
     turns_on = last.turns_on(values)
     # connect.policy=false removes nothing, also where it follows a mode.
     keeps_mode = bool(last.mode and not (values.mode or values.policy) and last.policy is not False)
@@ -130,6 +150,13 @@ def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> Object
         # The rest of a schedule is invalid without it.
         wanted["schedule.cron"] = wanted.get("schedule.cron") or live["schedule.cron"]
 
+    returned, overridden = ({}, {}) if keeps_mode else _restorable(last, others, required)
+    for path in returned:
+        wanted[path] = last.overridden[path].value
+        base[path] = None if path in required else wanted[path]
+    if values.mode is ConnectMode.OFF:
+        overridden |= overrides(it, (path for path in contested if path in OFF))
+
     inherited = {
         path: value
         for path, value in last.inherited.items()
@@ -159,16 +186,53 @@ def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> Object
         on_request=on_request,
         found=found,
         inherited=inherited,
+        overridden=overridden,
+        host_pending=last.host_pending and not it.is_policy,
         flags={path: value for path, value in last.flags.items() if it.flags.get(path) == value},
     )
     conflicts = [
         f"{' and '.join(sorted(others[path]))} has set spec.{path} to {json.dumps(live[path])}, but the "
         f"values {'remove it' if required[path] is None else 'ask for ' + json.dumps(required[path])}"
         for path in contested
-        if not values.force_conflicts
+        if not (values.force_conflicts or path in overridden)
     ]
     result = {path: value for path, value in (live | wanted).items() if value is not None}
-    return ObjectChange(it, record, taken, applied, result, conflicts)
+    return ObjectChange(it, record, taken, applied, result, conflicts, returned)
+
+
+def overrides(it: WantedObject, paths: Iterable[str]) -> dict[str, OverriddenField]:
+    """What to record of other owners' fields before `off` replaces them."""
+    return {
+        path: OverriddenField(
+            value=it.live[path],
+            owners=[o for o in owners_with_operations(it.before, path) if o[0] != CHART_MANAGER],
+        )
+        for path in sorted(paths)
+    }
+
+
+def _restorable(
+    last: AppliedValues, others: dict[str, set[str]], required: Fields
+) -> tuple[dict[str, list[Owner]], dict[str, OverriddenField]]:
+    """Of the overridden fields that no other owner has set since: those that return, and those that wait."""
+    returned, waiting = {}, {}
+    for path, earlier in last.overridden.items():
+        if path in others:
+            continue
+        if required.get(path, earlier.value) == earlier.value:
+            returned[path] = earlier.owners + [(CHART_MANAGER, "Apply")] * (path in required)
+        else:
+            waiting[path] = earlier
+    return returned, waiting
+
+
+def other_owners(it: WantedObject, last: AppliedValues) -> dict[str, set[str]]:
+    """The fields that a person or another tool has set, with their managers."""
+    return {
+        path: who
+        for path, value in it.live.items()
+        if (who := _other_owners(path, value, owners(it.before, path), last))
+    }
 
 
 def _other_owners(path: str, value: object, held: set[str], last: AppliedValues) -> set[str]:

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.cli import console
-from etcdmaint.cli.connect._fields import Fields, flatten, handed_over, is_below, nest
+from etcdmaint.cli.connect._fields import Fields, flatten, is_below, nest
 from etcdmaint.cli.connect._values.decision import (
     ACTIONS,
     ObjectChange,
@@ -17,22 +14,25 @@ from etcdmaint.cli.connect._values.decision import (
     last_applied,
 )
 from etcdmaint.cli.connect._values.model import (
-    CHART_MANAGER,
-    RECORD,
     AppliedValues,
     ChartValues,
     ConnectMode,
 )
 from etcdmaint.cli.connect._values.other_objects import active_objects
 from etcdmaint.cli.connect._values.report import SUMMARIES, differences, title
+from etcdmaint.cli.connect._values.revision import is_present
+from etcdmaint.cli.connect._values.writes import (
+    header_of,
+    print_change,
+    ref_of,
+    retry_on_conflict,
+    write,
+)
 from etcdmaint.cli.connect.store import stored
 from etcdmaint.defrag.scheduling.schedule import parse_schedule
 from etcdmaint.errors import InvalidInput
-from etcdmaint.kube.client import Conflict, Forbidden, Json, KubeApi, Rejected, merge_patch
-from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.kube.client import Forbidden, Json, KubeApi, Rejected, merge_patch
 
-_RETRIES = 8
-"""The operator's status writes change the objects' versions too."""
 _SHARED = ("compaction", "quotaProtection", "maxTurn", "controlPlane")
 """The fields of `connect.connection` that also apply to an etcd for Events."""
 _REMEDY = (
@@ -55,10 +55,7 @@ async def apply_values(
     api: KubeApi, values: ChartValues, main: EtcdObjects, events: EtcdObjects
 ) -> list[tuple[Json, Json]]:
     """Return each object before and after. Bad or conflicting values raise InvalidInput before any write."""
-    for _ in range(_RETRIES):
-        with suppress(Conflict):
-            return await _attempt(api, values, main, events)
-    return await _attempt(api, values, main, events)
+    return await retry_on_conflict(lambda: _attempt(api, values, main, events))
 
 
 async def _attempt(
@@ -69,24 +66,31 @@ async def _attempt(
     if values.mode.is_passive:
         ids = [each.cluster_id for each in (main, events) if each.cluster_id]
         active = await active_objects(api, changes, ids)
-        (faults if values.mode is ConnectMode.OBSERVE else notes).extend(active)
+        if values.mode is ConnectMode.OBSERVE:
+            faults += active
+        else:
+            for text in active:
+                console.print_note(f"warning: connect.mode=off does not stop {text}")
         notes.append(SUMMARIES[values.mode])
+    # The release can have changed while the Job waited for etcd.
+    if not await is_present(api, values.revision):
+        return []
+    outcome = "no setting is changed"
+    if values.mode is ConnectMode.OFF:
+        outcome = "connect.mode=off is applied, but no other value"
     if faults:
-        raise InvalidInput("", f"no setting is changed. {'. '.join(faults)}. {_REMEDY}")
+        raise InvalidInput("", f"{outcome}. {'. '.join(faults)}. {_REMEDY}")
     for change in changes:
-        await _validate(api, change)
+        await _validate(api, change, outcome)
 
     # The main connection's record says that all is done, so it is written last.
     first, *rest = changes
     if not first.wanted.before:
-        await _write(api, replace(first, record=first.record.model_copy(update={"policy": None})))
+        await write(api, replace(first, record=first.record.model_copy(update={"policy": None})))
     written = []
     for change in (*rest, first):
-        before, after = change.wanted.before, await _write(api, change)
-        old, new = change.wanted.live, flatten(after["spec"])
-        changed = ", ".join(path for path in sorted(old | new) if old.get(path) != new.get(path))
-        outcome = f"changed: {changed}" if changed else "unchanged"
-        console.print_line(f"{title(after)} {outcome if before else 'created'}")
+        before, after = change.wanted.before, await write(api, change)
+        print_change(change, after)
         notes += [f"{title(after)}: {text}" for text in differences(change, values, after)]
         written.append((before, after))
     for note in notes:
@@ -119,7 +123,7 @@ async def _plan(
                 raise
             return
         it = WantedObject(
-            _header(made), before, flatten(made["spec"]), flatten(values.defrag_policy)
+            header_of(made), before, flatten(made["spec"]), flatten(values.defrag_policy)
         )
         if before or creates or (follows_policy and it.values):
             wanted.append(it)
@@ -145,7 +149,7 @@ async def _connection(api: KubeApi, etcd: EtcdObjects, values: Fields) -> Wanted
     made = flatten(etcd.connection["spec"])
     found = {path: value for path, value in made.items() if path not in (*ACTIONS, *etcd.flags)}
     return WantedObject(
-        _header(etcd.connection),
+        header_of(etcd.connection),
         await stored(api, etcd.connection),
         {path: made[path] for path in ACTIONS},
         values,
@@ -154,21 +158,9 @@ async def _connection(api: KubeApi, etcd: EtcdObjects, values: Fields) -> Wanted
     )
 
 
-def _header(made: Json) -> Json:
-    return {key: value for key, value in made.items() if key != "spec"}
-
-
-def _ref(it: WantedObject) -> ObjectRef:
-    resource, metadata = (
-        DEFRAG_POLICIES if it.is_policy else ETCD_CONNECTIONS,
-        it.header["metadata"],
-    )
-    return ObjectRef(resource, metadata["namespace"], metadata["name"])
-
-
-async def _validate(api: KubeApi, change: ObjectChange) -> None:
+async def _validate(api: KubeApi, change: ObjectChange, outcome: str) -> None:
     """Have the API server check the result by the CRD's rules, which cannot read a schedule."""
-    it, spec, ref = change.wanted, nest(change.result), _ref(change.wanted)
+    it, spec, ref = change.wanted, nest(change.result), ref_of(change.wanted)
     try:
         if it.before:
             await api.merge(ref, {"spec": merge_patch(nest(it.live), spec)}, dry_run=True)
@@ -177,23 +169,4 @@ async def _validate(api: KubeApi, change: ObjectChange) -> None:
         if "schedule" in spec and any(is_below(path, "schedule") for path in it.values):
             parse_schedule(spec["schedule"].get("cron", ""), spec["schedule"].get("timezone", ""))
     except (Rejected, InvalidInput) as error:
-        raise InvalidInput("", f"no setting is changed. {title(it.header)}: {error}") from None
-
-
-async def _write(api: KubeApi, change: ObjectChange) -> Json:
-    """Raises Conflict if the object is no longer the one that the change was decided for."""
-    it, ref, current = change.wanted, _ref(change.wanted), change.wanted.before
-    if change.taken:
-        managers = handed_over(current, CHART_MANAGER, change.taken)
-        current = await api.merge(
-            ref, {"metadata": {"managedFields": managers, **_version(current)}}
-        )
-    annotations = {RECORD: change.record.model_dump_json(exclude_defaults=True)}
-    metadata = {**it.header["metadata"], "annotations": annotations, **_version(current)}
-    spec = {"spec": nest(change.applied)} if change.applied else {}
-    body = {**it.header, "metadata": metadata, **spec}
-    return await api.apply(ref.resource, ref.namespace, body, manager=CHART_MANAGER)
-
-
-def _version(obj: Json) -> Json:
-    return {"resourceVersion": obj["metadata"]["resourceVersion"]} if obj else {}
+        raise InvalidInput("", f"{outcome}. {title(it.header)}: {error}") from None

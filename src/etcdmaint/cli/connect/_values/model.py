@@ -11,7 +11,7 @@ from pydantic.alias_generators import to_camel
 
 from etcdmaint.api.objects import part_of
 from etcdmaint.api.schema import parse
-from etcdmaint.cli.connect._fields import Fields, Json
+from etcdmaint.cli.connect._fields import Fields, Json, Owner
 from etcdmaint.errors import InvalidInput
 
 CHART_MANAGER = "etcdmaint-chart"
@@ -34,6 +34,26 @@ class ConnectMode(StrEnum):
         return self in (ConnectMode.OBSERVE, ConnectMode.OFF)
 
 
+class ChartRevision(BaseModel):
+    """The Deployment of the Job's release, and the hash that it has in the Job's revision."""
+
+    model_config = ConfigDict(frozen=True, extra="forbid", alias_generator=to_camel)
+
+    namespace: str = Field(min_length=1)
+    name: str = Field(min_length=1)
+    hash: str
+    custom_roles: bool = False
+
+
+class OverriddenField(BaseModel):
+    """Another owner's setting that `off` has replaced."""
+
+    model_config = ConfigDict(frozen=True)
+
+    value: bool | str
+    owners: list[Owner]
+
+
 class ChartValues(BaseModel):
     """The values below `connect` that are settings of the objects."""
 
@@ -45,6 +65,7 @@ class ChartValues(BaseModel):
     events_connection: _Map
     defrag_policy: _Map
     force_conflicts: bool = False
+    revision: ChartRevision | None = None
 
     @classmethod
     def read(cls, text: str, *, policy: bool) -> Self:
@@ -77,6 +98,9 @@ class AppliedValues(BaseModel):
     """What `connect` or an earlier release's Job had set before the first record."""
     flags: Fields = {}
     """The fields of `connect.extraArgs` before the first record, which are no new values."""
+    overridden: dict[str, OverriddenField] = {}
+    host_pending: bool = False
+    """`off` wrote the first record before the host was read, so `found` and `flags` are not known."""
 
     @classmethod
     def of(cls, obj: Json) -> Self | None:

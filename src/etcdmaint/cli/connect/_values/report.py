@@ -14,7 +14,8 @@ from etcdmaint.cli.connect._values.model import ChartValues, ConnectMode
 SUMMARIES = {
     ConnectMode.OBSERVE: "This is a trial: the operator measures, and the policy makes dry runs. etcd is NOT "
     "protected. To end the trial, set connect.mode=protect.",
-    ConnectMode.OFF: "Compaction, quota protection and the policy are off. etcd is NOT protected.",
+    ConnectMode.OFF: "The chart's compaction, quota protection and policy are off, and do NOT protect etcd. "
+    "The operator still measures, finishes a run that has begun, and runs your own EtcdDefrags.",
 }
 
 
@@ -34,6 +35,16 @@ def actions_of(connection: Json) -> list[str]:
     """The fields with which a connection changes etcd."""
     fields = flatten(connection["spec"])
     return [f"spec.{path}" for path in ACTIONS if acts(fields.get(path))]
+
+
+def overridden(change: ObjectChange) -> Iterator[str]:
+    """One sentence for each field that this change takes from other owners for `off`, and what follows."""
+    taken = {p: each for p, each in change.record.overridden.items() if p in change.taken}
+    for path, earlier in taken.items():
+        who = " and ".join(sorted({manager for manager, _ in earlier.owners}))
+        yield f"{who} had set spec.{path} to {json.dumps(earlier.value)}; connect.mode=off overrides that"
+    if taken:
+        yield "a GitOps tool can put its fields back, which turns them on again. Change them in Git too"
 
 
 def differences(change: ObjectChange, values: ChartValues, after: Json) -> Iterator[str]:

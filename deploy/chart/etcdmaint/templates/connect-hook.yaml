@@ -1,0 +1,31 @@
+{{- include "etcdmaint.defaults" . -}}
+{{- /*
+Helm prunes nothing when an upgrade fails. A rollback would then find its Job still there: Helm 3 fails at that, and
+Helm 4 does not run it again. So Helm deletes the earlier Jobs before it upgrades. It does that for a hook of the same
+name, which completes without a Pod. `helm template` renders none.
+*/ -}}
+{{- if and .Values.connect.profile .Release.IsUpgrade }}
+{{- $present := include "etcdmaint.connectJobName" . }}
+{{- $names := printf "^%s[0-9a-f]{8}$" (include "etcdmaint.connectJobPrefix" . | regexQuoteMeta) }}
+{{- range (lookup "batch/v1" "Job" "kube-system" "").items }}
+{{- $own := and (regexMatch $names .metadata.name) (eq (dig "labels" "app.kubernetes.io/instance" "" .metadata) $.Release.Name) }}
+{{- /* The Job controller writes this field. Without that controller, the hook would never complete. */}}
+{{- if and $own (ne .metadata.name $present) (hasKey (.status | default dict) "uncountedTerminatedPods") }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ .metadata.name }}
+  namespace: kube-system
+  labels: {{- include "etcdmaint.labelsWith" (list $ (dict "app.kubernetes.io/component" "prune")) | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+spec:
+  completions: 0
+  parallelism: 0
+  backoffLimit: 0
+  template: {{- include "etcdmaint.connectJobPod" $ | nindent 4 }}
+{{- end }}
+{{- end }}
+{{- end }}

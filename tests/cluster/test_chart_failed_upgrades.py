@@ -1,0 +1,111 @@
+"""The values of the present revision win, whatever a failed upgrade has left.
+
+Kubernetes' Job controller runs here, because Helm waits for it in the chart's hook. No Pod starts.
+"""
+
+import pytest
+
+from etcdmaint.cli.connect import store
+from tests.cluster.chart import CHART, ROOT, of_kind, rendered, template
+from tests.cluster.team import PROTECTED, RenderingTeam, Team, reachable_plane
+from tests.controlplane import apiserver
+from tests.controlplane.processes import wait_until
+from tests.etcd.commandline import PatientCommandLine
+
+pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(600)]
+
+LAST_RELEASE = ROOT / "tests/compat/charts/ba1b26f0.tgz"
+BAD_DEPLOYMENT = "--set=nodeSelector.pool=control plane"
+BAD_CRON_JOB = "--set=connect.renewSchedule=0 25 * * *"
+
+
+def mode(name):
+    return f"--set=connect.profile=kubeadm,connect.mode={name}"
+
+
+@pytest.fixture(scope="module")
+def plane(tmp_path_factory):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(apiserver, "CONTROLLERS", ("job-controller",))
+        with reachable_plane(tmp_path_factory.mktemp("upgrades"), controllers=True) as plane:
+            patch.undo()
+            yield plane
+
+
+@pytest.fixture
+def team(request, plane, tmp_path, capsys, monkeypatch):
+    team = getattr(request, "param", Team)(plane, tmp_path, PatientCommandLine(capsys, monkeypatch))
+    yield team
+    team.uninstall()
+    plane.kubectl("delete", "jobs,crds", "--all", "-A")
+
+
+def jobs(team):
+    def started():
+        found = team.get("/apis/batch/v1/jobs")["items"]
+        return all("startTime" in each["status"] for each in found) and found
+
+    return wait_until(started, "the controller has seen the Jobs", 120)
+
+
+@pytest.mark.parametrize("program", ["helm", "helm-4"])
+@pytest.mark.parametrize("chart", [CHART, LAST_RELEASE], ids=["this", "last"])
+def test_a_rollback_undoes_the_job_of_a_failed_upgrade(team, program, chart):
+    team.program = program
+    team.sync(mode("protect"), chart=chart)
+    before = team.specs()
+    jobs(team)
+    with pytest.raises(AssertionError, match=r"spec\.schedule"):
+        team.sync("--reuse-values", mode("off"), BAD_CRON_JOB)
+    (withdrawn,) = jobs(team)
+    team.run_job(team.helm("get", "manifest", "x"))
+    assert team.settings() == {}
+    team.rollback()
+    assert team.specs() == before
+    late = team.run(withdrawn)
+    assert ("has superseded it" if chart is CHART else "cannot get resource") in late.err
+    assert team.specs() == before
+
+
+def test_a_job_that_is_superseded_while_it_runs_changes_nothing(team, monkeypatch):
+    team.sync(mode("observe"))
+    team.helm("upgrade", "x", str(CHART), mode("protect"))
+    (job,) = jobs(team)
+    real = store.require_own_etcd
+
+    async def slow(*arguments):
+        await real(*arguments)
+        team.helm("rollback", "x")
+
+    monkeypatch.setattr(store, "require_own_etcd", slow)
+    said = team.run(job)
+    assert (said.code, team.settings()) == (0, {})
+    assert "has superseded it" in said.err
+
+
+@pytest.mark.parametrize("team", [RenderingTeam], indirect=True)
+def test_rendered_values_apply_only_with_their_deployment(team):
+    def apply(*flags):
+        before = {each["metadata"]["uid"] for each in jobs(team)}
+        text = template(team.folder, "--no-hooks", *flags).stdout
+        words = ("apply", "--server-side", "--field-manager=git", "-f-")
+        team.plane.kubectl(*words, stdin=text, check=BAD_DEPLOYMENT not in flags)
+        (new,) = (each for each in jobs(team) if each["metadata"]["uid"] not in before)
+        return new
+
+    team.sync(mode("observe"))
+    (first,) = jobs(team)
+    said = team.run(apply(mode("protect"), BAD_DEPLOYMENT))
+    assert (said.code, team.settings()) == (3, {})
+    assert "the upgrade is incomplete" in said.err
+    assert team.run(apply(mode("protect"))).code == 0
+    assert (team.run(first).code, team.settings()) == (0, PROTECTED)
+
+
+def test_roles_of_the_users_own_need_no_new_right(team):
+    team.sync(mode("protect"), chart=LAST_RELEASE)
+    only = ("--set=rbac.create=false", "--show-only=templates/connect.yaml")
+    (job,) = of_kind(rendered(team.folder, mode("protect"), *only), "Job")
+    said = team.run(job)
+    assert said.code == 0, said.everything
+    assert "superseded is not checked" in said.err
