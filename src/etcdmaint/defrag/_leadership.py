@@ -60,7 +60,7 @@ class Leadership:
             leases = replace(leases, moved_ago=None)
         return Transfer(
             leases=leases,
-            file_full_in=self._view.load.file(self._view.target, leader).full_in,
+            file_full_in=self._view.load.file_full_in(self._view.target, leader),
             may_stay=request.leader_may_stay or request.leader_transfer is LeaderTransfer.AUTO,
             blocked=expected,
             history=self._view.load.until_compacted(leader),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from dataclasses import replace
 from itertools import pairwise
 
 from etcdmaint.defrag._decision import Action, FileGrowth, Moment, decide
@@ -86,6 +87,12 @@ class WriteLoad:
         # A value takes at most twice its size in pages. More than that is what a compaction has copied.
         rate = min(sum(steps) / self._span, 2 * write_rate)
         return FileGrowth(sizes.quota - sizes.db_size, stranded, rate)
+
+    def file_full_in(self, target: Target, member_id: int) -> float:
+        """Return the seconds until a member's file is full. Pages that were freed since it grew come first."""
+        file = self.file(target, member_id)
+        freed = member_sizes(target, self._seen[-1][1], member_id).reclaimable - file.stranded
+        return replace(file, spare=file.spare + freed).full_in
 
     def until_compacted(self, member_id: int) -> float:
         """Return the bytes written until the member's next compaction; 0 if it shows no interval."""

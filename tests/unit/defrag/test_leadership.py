@@ -2,10 +2,12 @@
 
 import pytest
 
+from etcdmaint.defrag._write_load import WriteLoad
 from etcdmaint.defrag.record import Ending
 from etcdmaint.errors import ConnectionLost, RPCTimeout
 from etcdmaint.health._lease_sample import LeaseSampler
 from etcdmaint.health._leases import Lease, Leases
+from tests.unit.health.observations import MIB, with_status
 
 from .pretended import PretendedClient, Process, World, now, timeless
 
@@ -96,3 +98,16 @@ def test_a_policy_does_not_wait_for_the_keys_that_its_first_attempt_has_prolonge
     assert scene.run(RETURNS, waits_for_room=True).state.defragmented == 3
     assert (scene.targets, scene.in_place) == ([2, 3], False)
     assert [ttl for ttl, _ in scene.world.leases.values()].count(3603) == 1
+
+
+def test_pages_that_expired_keys_have_just_freed_are_room_for_the_leaders_file():
+    async def full_in(expired):
+        process = Process(World([1.0]), "1")
+        load = WriteLoad(process.dependencies())
+        for file, free in (1700, 40), (1710, 40), (1720, 40), (1720, 40 + expired):
+            sizes = {"db_size": file * MIB, "db_size_in_use": (file - free) * MIB}
+            load.note(with_status(1, **sizes, db_size_quota=2048 * MIB))
+            await process.sleep(20 / 3)
+        return load.file_full_in(process.target, 1)
+
+    assert [timeless(full_in(each)) for each in (0, 600)] == pytest.approx([328, 928], rel=0.01)
