@@ -386,7 +386,7 @@ def test_a_name_that_yaml_would_take_for_another_type_stays_text(tmp_path, word)
             helm("template", name, str(CHART), *flags, *more, folder=tmp_path).stdout
             for more in (["--set=watchNamespaces=null"], [watching])
         )
-        text = re.sub(r"-connect-\w{8}", "-connect", text)
+        text = re.sub("|".join(re.findall(r"-connect-(\w{8})", text)), "HASH", text)
         return json.dumps(list(yaml.load_all(text, yaml.CSafeLoader)))
 
     assert render(word) == render("plainword").replace("plainword", word)
