@@ -7,6 +7,7 @@ controllers exit with an external etcd too.
 from __future__ import annotations
 
 import asyncio
+import math
 from contextlib import suppress
 
 from etcdmaint._prefixes import has_control_plane
@@ -14,7 +15,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.controllers import is_stacked
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.defrag.turn_limit import Probes, deadline_of
+from etcdmaint.defrag.turn_limit import TELLING_SIZE, Prediction, Probes, deadline_of
 from etcdmaint.errors import EtcdError, PermissionDenied
 from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import rough_duration
@@ -29,11 +30,13 @@ class ControllerWarning:
         self._kubernetes: bool | None = None
 
     async def warn(
-        self, observation: Observation, row: MemberRow, probes: Probes, expected: float
+        self, observation: Observation, row: MemberRow, probes: Probes, prediction: Prediction
     ) -> None:
-        """Warn if controllers may exit in a turn of so many `expected` seconds. Raises EtcdError."""
-        stated = self._lock.view.target.controllers
+        """Warn if controllers may exit in the predicted turn. Raises EtcdError."""
+        stated, expected = self._lock.view.target.controllers, prediction.seconds
         if expected < (deadline := deadline_of(probes, stated)):
+            if prediction.assumed and self._lock.deps.request.dry_run:
+                await self._note_assumption(row, deadline, known=bool(stated or probes.api_server))
             return
         times = (
             f"for about {rough_duration(expected)}, and kube-controller-manager waits "
@@ -47,6 +50,19 @@ class ControllerWarning:
             return
         what = "Controllers may lose their leader election and exit"
         self._lock.record.warn("ControllersMayRestart", what, why)
+
+    async def _note_assumption(self, row: MemberRow, deadline: float, *, known: bool) -> None:
+        """Say which rate the controllers need (D27). It is no warning, because most disks are faster."""
+        size = row.db_size_in_use_before or 0
+        # The rate of a smaller member is never recorded, so the note would stay for ever.
+        if size < TELLING_SIZE or deadline == math.inf:
+            return
+        if known or await self._stores_kubernetes():
+            self._lock.record.note_once(
+                "The disk is not measured yet",
+                f"below {size / deadline / 1e6:.0f} MB/s, {row.name} is blocked for more than "
+                f"{rough_duration(deadline)}, and kube-controller-manager may exit",
+            )
 
     async def _is_stacked(self, observation: Observation, row: MemberRow) -> bool:
         member = next(each for each in observation.members if each.id == row.member_id)

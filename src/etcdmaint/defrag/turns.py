@@ -174,7 +174,7 @@ class Turns:
                 f"{rough_duration(max(expected, 1))}",
             )
         if not self._full:
-            await self._controllers.warn(observation, row, probes, expected)
+            await self._controllers.warn(observation, row, probes, prediction)
         return replace(row, message=f"{row.message}; {prediction}"), expected
 
     def _beside_leftover(

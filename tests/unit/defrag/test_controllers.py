@@ -94,3 +94,19 @@ def test_a_leader_that_may_be_streaming_a_snapshot_hands_over(tells):
     process = Process(World([0.1, 0.1], tells=tells), "1")
     timeless(process.sweep(leader_transfer=LeaderTransfer.AUTO).run())
     assert ("LeadershipTransferred" in process.events) != tells
+
+
+def test_a_dry_run_says_when_only_the_assumed_rate_keeps_the_deadline():
+    """D27."""
+
+    def noted(seconds=3, probes=STACKED, dry_run=True, **more):
+        return "disk is not measured" in run(seconds, probes, dry_run=dry_run, **more)[0].message
+
+    state, _ = run(3, Probes(), keys=[b"/registry/namespaces/default"], dry_run=True)
+    assert "below 15 MB/s" in state.message
+    assert noted()
+    assert not noted(1)
+    assert not noted(dry_run=False)
+    assert not noted(probes=Probes(), keys=[b"/service/pg/leader"])
+    assert not noted(probes=replace(STACKED, renew_deadline=math.inf))
+    assert not noted(kept=[Turn(member_id=1, size=10**9, seconds=12, finished_at=BEGINNING)])
