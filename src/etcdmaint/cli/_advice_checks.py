@@ -132,7 +132,7 @@ async def _brake(connection: ConnectionOptions, call: Call) -> str:
 
         prefix = "--" if call.verb is Verb.BRAKE else "--brake-"
         async with kubernetes.api() as api:
-            await BrakeRequest(call.brake, 0.0, prefix=prefix).check(api)
+            await BrakeRequest(call.brake, 0.0, prefix=prefix).check(api, warn_of_helm=False)
     return ""
 
 

@@ -11,6 +11,9 @@ from etcdmaint.health._filling import seconds_until_full
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_size, rough_duration
 
+NOISE_BYTES = 64 << 10
+"""The size in use of an idle member moves by a few pages."""
+
 
 @dataclass(frozen=True, slots=True)
 class MemberGrowth:

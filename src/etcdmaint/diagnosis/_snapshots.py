@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from etcdmaint.diagnosis._growth import NOISE_BYTES
 from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR, rough_deadline
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
@@ -43,17 +44,19 @@ def holders(facts: Facts) -> list[MemberReport]:
         own = facts.growth_of(member)
         if own.snapshot is None and (leaner := leanest(facts, member)):
             other = facts.growth_of(leaner)
-            return own.file > 2 * other.file and own.in_use > other.in_use
+            return own.file > 2 * other.file and own.in_use > other.in_use + NOISE_BYTES
         return bool(own.snapshot)
 
     return list(filter(holds, facts.measured))
 
 
 def held(facts: Facts, *, besides: MemberReport | None = None) -> Iterator[Finding]:
-    """Report each snapshot that would fill its member within an hour, or whose member is nearly full."""
+    """Report each snapshot that would fill its member within an hour, or harms one that is nearly full."""
     for member in holders(facts):
         left = facts.growth_of(member).full_in
-        urgent = member.usage > NEARLY_FULL or left < HISTORY_SECONDS
+        # While free pages take the writes, a large file is no reason to stop a backup.
+        harms = facts.growth_of(member).file or AlarmKind.NOSPACE in facts.alarms
+        urgent = (member.usage > NEARLY_FULL and harms) or left < HISTORY_SECONDS
         if member is not besides and (urgent or left < HOUR):
             summary = (
                 f"{cause(facts, member)}. It has {member.size_of_quota}.{outlook(facts, member)}"

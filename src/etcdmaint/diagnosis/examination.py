@@ -13,7 +13,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.defrag.tickets import TICKETS_KEY
 from etcdmaint.diagnosis import evidence
-from etcdmaint.diagnosis._growth import growth_since
+from etcdmaint.diagnosis._growth import NOISE_BYTES, growth_since
 from etcdmaint.diagnosis._pace import HOUR, Signs, Watch, pace_of
 from etcdmaint.diagnosis._snapshots import holders
 from etcdmaint.diagnosis.brake import has_brake_policy
@@ -45,8 +45,6 @@ from etcdmaint.storage.activity import Activity, follow
 from etcdmaint.storage.inventory import Inventory
 from etcdmaint.storage.source import ClusterSource, choose
 
-# The size in use of an idle member moves by a few pages.
-_NOISE_BYTES = 64 << 10
 # An overloaded member is slow to give the metrics that show it.
 _METRICS_SECONDS = 4.0
 
@@ -266,7 +264,7 @@ class Examination:
         seconds = max(latest.at - earlier.at, self.watching_seconds)
         # What was written just before the survey is committed just after it: that is no growth.
         moving = before and after and before.proposals_applied != after.proposals_applied
-        growth = grown / seconds if moving and grown > _NOISE_BYTES else 0.0
+        growth = grown / seconds if moving and grown > NOISE_BYTES else 0.0
         elapsed = max(time.time() - first.at, seconds)
         members = growth_since(self.survey, await self._statuses(answering), elapsed)
         file_growth = members[self.survey.observation.name(member_id)].file / elapsed

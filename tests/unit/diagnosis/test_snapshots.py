@@ -78,3 +78,23 @@ def test_an_obstacle_stands_before_its_command():
 def test_the_printed_flags_give_the_rule_that_was_checked(rule):
     given = defrag.make_context("defrag", Call(Verb.DEFRAG, rule).run_flags).params
     assert rule_from(**{name: given[name] for name in rule_from.__kwdefaults__}) == rule
+
+
+@pytest.mark.parametrize(
+    ("file", "facts", "stopped"), [(0, {}, False), (4096, {}, True), (0, {"alarms": FULL}, True)]
+)
+def test_a_backup_of_a_large_file_goes_on_while_free_pages_take_the_writes(file, facts, stopped):
+    growth = {"m0": MemberGrowth(5, file, 90_000, DAY, True)}
+    found = diagnosed(member("m0", 1700, 400), live=390 * MIB, growth=growth, **facts)
+    assert ("stop the backup" in str(found.document())) == stopped
+
+
+def test_a_few_more_pages_than_another_member_are_no_sign_of_a_snapshot():
+    members = [replace(each, lag=0) for each in (member("m0", 1800, 1800), member("m1", 600, 500))]
+    growth = {
+        "m0": MemberGrowth(5, MIB, MIB + 8192, 1200, None),
+        "m1": MemberGrowth(5, 0, MIB, 7700, None),
+    }
+    found = diagnosed(*members, live=450 * MIB, old=20 * MIB, growth=growth)
+    assert "m0 lacks a defragmentation, unless a snapshot" in found.findings[0].cause
+    assert any("defrag" in each for each in commands(found))

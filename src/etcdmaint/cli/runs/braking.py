@@ -60,7 +60,7 @@ class BrakeRequest:
         until = api.server_now().replace(microsecond=0) + timedelta(seconds=round(self.seconds))
         return Brake(self.scope.name, self.scope, until, self.reason)
 
-    async def check(self, api: KubeApi) -> None:
+    async def check(self, api: KubeApi, *, warn_of_helm: bool = True) -> None:
         """Raise unless such a brake would deny something. Raises KubeError too."""
         scope = self.scope
         if replace(scope, namespace="").is_exempt:
@@ -93,7 +93,8 @@ class BrakeRequest:
         if policy.exempts(scope):
             raise InvalidInput(f"{self.prefix}namespace", f"no brake applies in {scope.namespace}")
         await self._check_names(api)
-        if scope.resource == "secrets" and not scope.user and scope.manager in ("", "helm"):
+        includes_helm = not scope.user and scope.manager in ("", "helm")
+        if warn_of_helm and scope.resource == "secrets" and includes_helm:
             where = f"in namespace {scope.namespace}" if scope.namespace else "in all namespaces"
             print_note(
                 f"this brake also blocks `helm rollback`, `upgrade` and `install` {where}. Helm stores "

@@ -1,0 +1,24 @@
+"""`diagnose` checks a brake that it advises, and does not speak as if one were being set."""
+
+import asyncio
+from contextlib import nullcontext
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+from etcdmaint.api.brake import BrakeScope
+from etcdmaint.cli import _advice_checks
+from etcdmaint.cli.runs.braking import BrakeRequest
+from etcdmaint.diagnosis._calls import Call, Verb
+
+
+def test_only_the_brake_itself_prints_its_note_on_helm(capsys):
+    api, scope = AsyncMock(), BrakeScope("secrets", "shop")
+    secrets = {"name": "secrets", "kind": "Secret", "namespaced": True, "verbs": ["list"]}
+    api.document.return_value = {"resources": [secrets]}
+    api.get.return_value = {"spec": {"validationActions": ["Deny"]}}
+    connection = SimpleNamespace(named_kubernetes=SimpleNamespace(api=lambda: nullcontext(api)))
+
+    assert asyncio.run(_advice_checks._brake(connection, Call(Verb.BRAKE, brake=scope))) == ""
+    assert capsys.readouterr().err == ""
+    asyncio.run(BrakeRequest(scope, 60.0).check(api))
+    assert "this brake also blocks" in capsys.readouterr().err
