@@ -102,7 +102,8 @@ def test_a_healthy_cluster_gets_no_deadline_and_no_harm(start, shape):
     if stored < 0.8 * 32:
         assert state in ("WORKS", "BUSY")
     else:
-        assert "The present writes do not fill it" in scene.text
+        # Even a steady load can add a few pages to the file, and then that is said instead.
+        assert re.search(r"present writes do not fill it|file has grown by [\d.]+Ki", scene.text)
     scene.follow()
     scene.wait_for_compactions(1 if how["retention"] == "1m" else 2)
     assert scene.diagnose() in ("WORKS", "BUSY")
