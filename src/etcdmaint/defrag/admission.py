@@ -45,6 +45,8 @@ class Ticket:
     """Whether it waits only for a place among those of this process."""
     unlocked: bool = False
     """Whether it runs without a lock, because its etcd is full."""
+    in_flight: bool = False
+    """Whether it has arrived with a member in flight. It then goes before others that have begun."""
 
     @property
     def namespace(self) -> str:
@@ -55,7 +57,8 @@ class Ticket:
         """Whether the other run has to wait for this one."""
         if self.namespace != other.namespace:
             return False
-        if self.deferred or (self.order > other.order and not self.running):
+        later = (not self.in_flight, self.order) > (not other.in_flight, other.order)
+        if self.deferred or (later and not self.running):
             return False
         if None not in (self.cluster_id, other.cluster_id):
             return self.cluster_id == other.cluster_id
@@ -147,9 +150,9 @@ class Admission:
         self._view = lock.view
         self._queue = queue
         request = self._deps.request
-        # A run that has begun may have a member in flight: nobody goes before it.
         created = "" if self._record.state.begun else request.created
         self._ticket = queue.arrive(request.name, created, request.cluster_ref)
+        self._ticket.in_flight = self._record.at_stake
         # It touches nothing, so it is in nobody's way.
         self._ticket.deferred = request.dry_run
         self.granted = False

@@ -9,9 +9,10 @@ from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.tickets import refill
+from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.errors import CredentialsUnavailable, KubeError, MemberUnreachable
 
-from .pretended import Fault, PretendedClient, Process, Rival, World, timeless
+from .pretended import LEASE_FREE_AFTER, Fault, PretendedClient, Process, Rival, World, timeless
 from .test_lost_calls import other_client
 
 
@@ -158,5 +159,29 @@ def test_another_wait_keeps_the_lock_until_etcd_is_full_and_its_place_throughout
         process.look, world.members[3].stopped = look, False
         assert (await run).state.defragmented == 3
         assert (await queued).ending is Ending.DONE
+
+    timeless(main())
+
+
+def test_after_a_restart_a_resumed_run_does_not_ask_the_member_that_another_run_has_in_flight():
+    """That member has restarted and the lock has expired, so only the other run knows of it (D34)."""
+
+    async def main():
+        world, queue = World([3.0] * 3, tells=False), RunQueue()
+        _, run = await paused_in_its_first_turn(world)
+        run.cancel()
+        world.strikes["defragment"] = Fault.DIES_AFTER
+        later = Rival(world, "1")
+        await asyncio.wait([asyncio.create_task(later.sweep(name="a/z", uid="z").run())])
+        member = world.members[later.own.in_flight.member_id]
+        world.restart(member)
+        await asyncio.sleep(LEASE_FREE_AFTER)
+        assert world.lock() is None
+        again = Rival(world, "2", own=later.own, liveness=Probes())
+        _, second = await asyncio.gather(
+            Process(world, "2", liveness=Probes()).sweep(queue=queue).run(world.state),
+            again.sweep(name="a/z", uid="z", queue=queue).run(later.own),
+        )
+        assert (second.state.reason, member.asked) == ("MemberRestarted", 1)
 
     timeless(main())

@@ -206,6 +206,7 @@ def endings(breakers, faults, **options):
     [
         ((False, True), 2, {}),
         pytest.param((True, True), 3, {}, marks=pytest.mark.slow),
+        pytest.param((False, False, True), 1, {}, marks=pytest.mark.slow),
         pytest.param((False, True), 2, {"old": True}, marks=pytest.mark.slow),
         pytest.param((False, True), 2, {"supply": 8}, marks=pytest.mark.slow),
     ],
