@@ -26,7 +26,7 @@ DOCTOR = $(NEEDS_PYTHON) -m scripts.doctor
 WITH_NODE := $(if $(filter 1,$(NODE)),node)
 LEFT_OUT := $(if $(WITH_NODE),,and not node)
 
-.PHONY: help install doctor programs node test test-all test-rest test-node test-kind soak unit unit-shipped unit-newest check format demo bundle image deploy release publish publish-files bench fuzz docs clean
+.PHONY: help install doctor programs node test test-all test-rest test-node test-kind soak unit unit-shipped unit-newest check format demo bundle image deploy release publish publish-files bench fuzz docs pins clean
 
 help: ## Show what can be made
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -164,6 +164,15 @@ fuzz: install ## Fuzz everything that decodes what is stored: MINUTES=n
 docs: install ## Generate the reference pages
 	@for page in cli_reference crd_reference metrics_reference requirements_table; do \
 		$(BIN)/python -m scripts.generate.$$page || exit; done
+
+# Each file's header has its command. run.txt constrains the others, so it comes first.
+pins: ## Pin the Python packages in requirements/ anew; UPGRADE=1 takes the newest that are allowed
+	@python=$$($(NEEDS_PYTHON) -m scripts.other_python shipped) && "$$python" -m venv --clear .venv-pins
+	@.venv-pins/bin/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements/compile.txt
+	@for file in requirements/run.txt $(patsubst %.in,%.txt,$(wildcard requirements/*.in)); do \
+		echo "pinning $$file"; \
+		flags=$$(sed -n 's/^#  *pip-compile //p' $$file | grep .) || { echo "$$file has no pip-compile command in its header" >&2; exit 1; }; \
+		.venv-pins/bin/pip-compile --quiet $(if $(filter 1,$(UPGRADE)),--upgrade) $$flags || exit; done
 
 clean: ## Remove what was made in the checkout
 	rm -rf $(VENV) .venv-* build dist src/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -1,0 +1,33 @@
+name: Dependencies
+
+on:
+  schedule:
+    - cron: "43 4 * * 1"
+  workflow_dispatch:
+
+# This job executes releases that nobody has reviewed, so it writes neither the repository nor a cache.
+permissions:
+  contents: read
+
+jobs:
+  upgrade:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
+      - run: make pins UPGRADE=1
+      # Before the tests, so that a failure can be reproduced.
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: requirements
+          path: requirements/*.txt
+          if-no-files-found: error
+          overwrite: true # when the job is run again
+          retention-days: 14
+      - run: make --keep-going check test
