@@ -55,7 +55,8 @@ def is_for_gateways(seen: Observation) -> bool:
     """Whether only the `gateway` commands can bring the stored values into the form of this policy."""
     if seen.file.spec is None:
         return False
-    return _is_before_1_38(seen) or bool(seen.spec.gateway and not seen.file.policy.compresses)
+    is_way_back = bool(seen.spec.gateway and not seen.file.policy.compresses)
+    return _is_before_1_38(seen) or (is_way_back and not _have_api_servers_begun(seen))
 
 
 def migrated_by_command(seen: Observation, gateways: Condition | None) -> Condition:
@@ -125,7 +126,7 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
 
 
 def _remaining_step(seen: Observation) -> str:
-    taken_over = seen.converged and seen.converged.status
+    taken_over = (seen.converged and seen.converged.status) or _have_api_servers_begun(seen)
     if is_for_gateways(seen) or (seen.spec.gateway and not taken_over):
         return _write_back(seen) or _compress_more(seen)
     if seen.fleet is None:
@@ -135,6 +136,14 @@ def _remaining_step(seen: Observation) -> str:
     had_frames = seen.fleet.framed or (seen.stored.migration and seen.stored.migration.compressed)
     may_differ = seen.file.policy.compresses or had_frames
     return _MIGRATE if may_differ and not seen.spec.migration.enabled else ""
+
+
+def _have_api_servers_begun(seen: Observation) -> bool:
+    """Whether they compress, or have done so. The gateways' markers say nothing about their frames."""
+    fleet, migration = seen.fleet, seen.stored.migration
+    if fleet and (fleet.framed or any(each.loaded and each.loaded.hash for each in fleet.servers)):
+        return True
+    return bool(migration and (migration.compressed or migration.revision))
 
 
 def _is_before_1_38(seen: Observation) -> bool:

@@ -474,11 +474,11 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
     limit = min(seen.stuck_seconds, _WEBHOOK_WAIT_SECONDS) if at_webhook else seen.stuck_seconds
     if (seen.now - status.written_at).total_seconds() <= limit:
         return _enter(status, MigrationPhase.MIGRATING, "Running", message)
-    # From now on only its own room is watched. At a webhook it gives way to the others instead.
+    # From now on only its own room is watched. The others begin again when theirs is measured.
     has_company = any(
         succeeded(each) is None for each in _started_companions(seen, status).values()
     )
-    if has_company and not at_webhook and Action.STOP_COMPANIONS not in seen.done:
+    if has_company and Action.STOP_COMPANIONS not in seen.done:
         return status, Action.STOP_COMPANIONS
     # It may go on at any time, so it is deleted once the room that it began with is gone.
     if seen.size is None and Action.SCAN_RESOURCE not in seen.done:

@@ -9,7 +9,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.rollout.decision import Action, decide
-from etcdmaint.rollout.fleet import Fleet, converged
+from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy, converged
 from etcdmaint.rollout.observation import EtcdIdentity
 from etcdmaint.rollout.policy import read_version
 from etcdmaint.storage.gateway_keys import GatewayKeys
@@ -131,6 +131,23 @@ def test_what_was_complete_for_gateways_is_planned_when_api_servers_take_over():
     stored = decide(replace(APPLIED, **gateways() | NONE_LEFT)).report.status
     assert stored.migration.phase == "Complete"
     assert decide(replace(APPLIED, **NEW, stored=stored)).action is Action.CONFIRM
+
+
+def test_the_way_back_leads_through_api_servers_that_have_taken_over_from_gateways():
+    """A manifest may keep spec.gateway, which only `compression enable` removes."""
+    facts = gateways(compressed=(), verified=(), resources=[]) | {"server": read_version(V1_38)}
+    policy = facts["file"].policy
+
+    def with_file(file_hash, **more):
+        loaded = Fleet((FleetServer("a:6443", V1_38, LoadedPolicy(file_hash)),))
+        seen = facts | {"fleet": loaded, "converged": converged(loaded, policy)}
+        return decide(replace(APPLIED, **seen | more))
+
+    ready = with_file(FILE.hash).report.conditions["Ready"]
+    assert (ready.status, "compression install" in ready.message) == (False, True)
+    # `install` has removed the file, and the frames are still there.
+    assert with_file("", **at("Waiting", compressed=("pods",))).action is Action.CONFIRM
+    assert with_file("").report.conditions["Migrated"].status
 
 
 HALFWAY = at("Migrating", migrated_revision=20)

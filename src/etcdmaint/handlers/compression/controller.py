@@ -81,8 +81,8 @@ class _Audits:
     failure: EtcdmaintError | None = None
     retry_at: float = 0.0
     task: asyncio.Task[None] | None = None
-    behind: bool = False
-    """Whether it has read a member that did not have the last rewrite yet."""
+    behind: int = 0
+    """How many in a row have read a revision before that of the last rewrite."""
 
 
 @dataclass(slots=True, eq=False)
@@ -381,10 +381,12 @@ class CompressionController(Controller[TrackedConfiguration]):
             log.exception("a fault while auditing", extra={"object": str(it.ref)})
             failure = EtcdError("the audit failed by a fault of this program")
         ended = clock.monotonic()
-        behind = last is not None and (last.first_revision or 0) < revision
-        waits = failure or (behind and it.audits.behind)
-        retry_at = ended + self._intervals.audit_retry if waits else 0.0
-        it.audits = _Audits(last, failure, retry_at, behind=behind)
+        behind, wait = it.audits.behind, self._intervals.audit_retry
+        if last and not failure:
+            behind = behind + 1 if (last.first_revision or 0) < revision else 0
+            # A member that lags catches up. An etcd that the keys were copied to may never get that far.
+            wait = min(wait * max(0, behind - 1) ** 2, seen.spec.audit.interval)
+        it.audits = _Audits(last, failure, ended + wait, behind=behind)
         metrics.STORAGE_AUDITS.labels(result).inc()
         metrics.STORAGE_AUDIT_DURATION.observe(ended - begun)
         log.info("an audit is over", extra={"object": str(it.ref), "result": result})

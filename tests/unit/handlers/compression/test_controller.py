@@ -510,6 +510,16 @@ async def test_a_rewrite_by_a_command_is_audited_and_a_member_that_lags_causes_n
     assert len(world.begun) == audits
 
 
+async def test_audits_that_never_reach_the_revision_of_a_rewrite_become_rare(world):
+    """The revisions in a status stay when the keys are copied to a new etcd, which counts from 1."""
+    world.rewritten = 10**9
+    world.outcome.set_result(audit())
+    world.put(spec=AUDITED)
+    await world.until(lambda: world.begun)
+    await world.clock.advance(3000.0)
+    assert len(world.begun) == 4
+
+
 async def test_an_object_that_goes_takes_its_audit_along(world: World) -> None:
     world.put(spec=AUDITED)
     await world.until(lambda: world.begun)

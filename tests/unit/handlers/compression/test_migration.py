@@ -158,6 +158,18 @@ async def test_only_the_migration_whose_room_is_watched_stays_when_they_are_stuc
     assert list(world.unfinished) == ["a"]
 
 
+async def test_migrations_that_wait_for_a_webhook_do_not_outlast_their_room(world):
+    """Kubernetes retries them for ever, so all would write when the webhook is back."""
+    await world.begin(*(row(name, 8, 4) for name in "abcd"))
+    failure = {"type": "Running", "status": "True", "message": 'failed calling webhook "policy"'}
+    assert len(world.unfinished) == 4
+    for each in world.unfinished.values():
+        each["status"] = {"conditions": [failure]}
+    world.usage = QuotaUsage(94 * MIB, 100 * MIB, 6 * MIB)
+    await world.a_few_rounds()
+    assert (world.status["reason"], world.api.migrations) == ("NoRoom", {})
+
+
 async def test_a_pause_deletes_them_all(world):
     await world.begin(row("a", 4, 1), row("b", 3, 1))
     obj = world.api.objects[COMPRESSIONS.plural, "kube-system", "kube-etcd"]
