@@ -137,6 +137,20 @@ class PolicyController(Controller[PolicyState]):
         """Whether a policy acts on the state of this cluster, so that it is to be measured (P20)."""
         return any(_when(it) is not None and self._cluster_of(it.obj) == cluster.key for it in self)
 
+    def awaits_free_space(self, cluster: ObjectRef) -> bool:
+        """Whether a policy has no run, and would make a real one if this full cluster had more room."""
+        for it in self:
+            if it.cluster == cluster.key:
+                with suppress(InvalidInput):
+                    policy, status = (
+                        EtcdDefragPolicy.parse(it.obj),
+                        EtcdDefragPolicyStatus.of(it.obj),
+                    )
+                    when = None if policy.suspended or policy.dry_run else policy.spec.when
+                    if when and when.no_space and status.awaits_free_space and not status.active:
+                        return True
+        return False
+
     def on_measured(self, cluster: ObjectRef, found: Measurement, *, compacted: bool) -> None:
         """A cluster was measured: the policies that name it judge their conditions anew."""
         if found.cluster_id is not None:

@@ -89,6 +89,9 @@ class Policies:
     def watches(self, cluster: ObjectRef) -> bool:
         return self.all_watched
 
+    def awaits_free_space(self, cluster: ObjectRef) -> bool:
+        return self.all_watched
+
     def on_measured(self, cluster: ObjectRef, found: Measurement, *, compacted: bool) -> None:
         self.measured.append(found)
 

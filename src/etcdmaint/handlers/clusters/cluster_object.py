@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus, ForecastStatus
+from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.objects import part_of
 from etcdmaint.compaction.compactor import Compactors
-from etcdmaint.errors import NamespaceNotAllowed
+from etcdmaint.compaction.election import wait_for_compaction
+from etcdmaint.errors import EtcdError, NamespaceNotAllowed, SpaceExceeded
+from etcdmaint.etcd.cluster import voters_of
 from etcdmaint.etcd.types import AlarmKind, format_id
 from etcdmaint.handlers.clusters.compaction import CompactionRequest
-from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
+from etcdmaint.handlers.clusters.etcd_monitor import PROBE_TIMEOUT, ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
@@ -74,7 +78,16 @@ class ClusterObjectController(Controller[ClusterObject]):
     async def measure(self, it: ClusterObject) -> Measurement:
         """Measure the cluster of one object; at most 32 of a namespace are measured at the same time."""
         async with self._limit.place(it.ref.namespace):
+            await self._refresh_sizes(it)
             return await it.etcd.measure(it.generation)
+
+    async def _refresh_sizes(self, it: ClusterObject) -> None:
+        """Have a full etcd count the pages that a compaction has freed. It does so only at a later commit."""
+        full = it.measurement is not None and it.measurement.healthy.reason == SpaceExceeded.reason
+        paused = is_paused(it.obj["metadata"].get("annotations"))
+        if full and not paused and it.etcd.client and self._policies.awaits_free_space(it.ref):
+            with suppress(EtcdError):
+                await wait_for_compaction(voters_of(it.etcd.client).values(), PROBE_TIMEOUT)
 
     async def release(self, it: ClusterObject) -> None:
         """Take part in the cluster's compaction no more, and close the connection."""
