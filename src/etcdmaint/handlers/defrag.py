@@ -257,7 +257,7 @@ class DefragController(Controller[SharedObject]):
         phases: Counter[Phase] = Counter()
         orphans = 0
         newest: dict[tuple[Phase, ClusterKey], datetime] = {}
-        defragmented: dict[tuple[str, ...], float] = {}
+        by_member: dict[tuple[str, ...], float] = {}
         longest: dict[ClusterKey, timedelta] = {}
         for it in self:
             status, cluster = EtcdDefragStatus.of(it.obj), self._deps.resolver.key(it.obj)
@@ -279,10 +279,13 @@ class DefragController(Controller[SharedObject]):
                 for row in status.members:
                     if row.member_id is not None:
                         member = (*cluster, format_id(row.member_id))
-                        done = at.timestamp() if row.outcome is Outcome.DEFRAGMENTED else 0.0
-                        defragmented[member] = max(done, defragmented.get(member, done))
-        for labels, done in defragmented.items():
-            metrics.MEMBER_LAST_DEFRAGMENTED.show(done, *labels)
+                        passed = (
+                            row.outcome is Outcome.DEFRAGMENTED or row.reason == "BelowThreshold"
+                        )
+                        done = at.timestamp() if passed else 0.0
+                        by_member[member] = max(done, by_member.get(member, done))
+        for labels, done in by_member.items():
+            metrics.MEMBER_LAST_SUCCESS.show(done, *labels)
         for phase in Phase:
             # Also where there is none: "none failed" must differ from "not scraped".
             if phase is not Phase.NEW or phases[phase]:

@@ -184,9 +184,10 @@ LAST_SUCCESS = StateGauge(
     "count.",
     [*_CLUSTER, "operation"],
 )
-MEMBER_LAST_DEFRAGMENTED = StateGauge(
-    "etcdmaint_member_last_defragmented_timestamp_seconds",
-    "When the newest existing run that defragmented this member ended, as Unix time; 0 if none has.",
+MEMBER_LAST_SUCCESS = StateGauge(
+    "etcdmaint_member_last_success_timestamp_seconds",
+    "When the newest existing run that defragmented this member, or found it below its rule, ended, as Unix "
+    "time; 0 if there is none.",
     [*_CLUSTER, "member_id"],
 )
 LAST_FAILURE = StateGauge(

@@ -316,20 +316,21 @@ def test_a_policy_shows_its_next_run_its_last_success_and_the_ticks_since() -> N
         assert value("policy_unsuccessful_ticks", **new) == 0
 
 
-def test_a_success_does_not_count_for_a_member_that_it_skipped():
+def test_a_success_counts_for_a_skipped_member_only_if_that_was_not_due():
     def run(at, *outcomes):
         rows = [
-            {"name": f"m{n}", "memberID": f"{n:016x}", "outcome": each}
+            {"name": f"m{n}", "memberID": f"{n:016x}", "outcome": "Defragmented"}
+            | ({} if each == "Defragmented" else {"outcome": "Skipped", "reason": each})
             for n, each in enumerate(outcomes, 1)
         ]
         return {"phase": "Complete", "completedAt": at, "members": rows}
 
     first, second = "2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"
     known_runs = runs(
-        run(second, "Defragmented", "Skipped", "Skipped"),
-        run(first, "Defragmented", "Defragmented", "Skipped"),
+        run(second, "Defragmented", "ExpiringKeys", "TurnTooLong", "BelowThreshold"),
+        run(first, "Defragmented", "Defragmented", "NoDiskSpace", "Defragmented"),
     )
     with shown(known_runs.show_metrics) as value:
-        members = (LABELS | {"namespace": "a", "member_id": f"{n:016x}"} for n in (1, 2, 3))
-        found = [value("member_last_defragmented_timestamp_seconds", **each) for each in members]
-    assert found == [unix(second), unix(first), 0]
+        members = (LABELS | {"namespace": "a", "member_id": f"{n:016x}"} for n in (1, 2, 3, 4))
+        found = [value("member_last_success_timestamp_seconds", **each) for each in members]
+    assert found == [unix(second), unix(first), 0, unix(second)]

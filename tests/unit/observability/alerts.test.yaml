@@ -141,13 +141,13 @@ tests:
     values: 1000000000x170
   - series: etcdmaint_member_db_size_in_use_bytes{namespace="a", name="skips", kind="EtcdConnection", member_id="1"}
     values: 400000000x170
-  - series: etcdmaint_member_last_defragmented_timestamp_seconds{namespace="a", name="skips", kind="EtcdConnection", member_id="1"}
+  - series: etcdmaint_member_last_success_timestamp_seconds{namespace="a", name="skips", kind="EtcdConnection", member_id="1"}
     values: 0x170
   - series: etcdmaint_member_db_size_bytes{namespace="a", name="skips", kind="EtcdConnection", member_id="2"}
     values: 1000000000x170
   - series: etcdmaint_member_db_size_in_use_bytes{namespace="a", name="skips", kind="EtcdConnection", member_id="2"}
     values: 400000000x170
-  - series: etcdmaint_member_last_defragmented_timestamp_seconds{namespace="a", name="skips", kind="EtcdConnection", member_id="2"}
+  - series: etcdmaint_member_last_success_timestamp_seconds{namespace="a", name="skips", kind="EtcdConnection", member_id="2"}
     values: 0x70 40000x100
   - series: etcdmaint_last_success_timestamp_seconds{namespace="a", name="refills", kind="EtcdConnection", operation="defragment"}
     values: 0x70 40000x100
@@ -155,7 +155,7 @@ tests:
     values: 1000000000x170
   - series: etcdmaint_member_db_size_in_use_bytes{namespace="a", name="refills", kind="EtcdConnection", member_id="1"}
     values: 400000000x170
-  - series: etcdmaint_member_last_defragmented_timestamp_seconds{namespace="a", name="refills", kind="EtcdConnection", member_id="1"}
+  - series: etcdmaint_member_last_success_timestamp_seconds{namespace="a", name="refills", kind="EtcdConnection", member_id="1"}
     values: 0x70 40000x100
   alert_rule_test:
   - alertname: EtcdNotDefragmented

@@ -180,7 +180,7 @@ groups:
         ))[1d:10m]) > 130
         unless
         time() - max by (cluster, namespace, name, kind, member_id) (
-          max_over_time(etcdmaint_member_last_defragmented_timestamp_seconds[2d])
+          max_over_time(etcdmaint_member_last_success_timestamp_seconds[2d])
         ) < 25 * 3600
       )
       unless (
@@ -188,7 +188,7 @@ groups:
           max_over_time(etcdmaint_last_success_timestamp_seconds[2d])
         ) < 25 * 3600
         unless
-        max by (cluster, namespace, name, kind) (max_over_time(etcdmaint_member_last_defragmented_timestamp_seconds[2d]))
+        max by (cluster, namespace, name, kind) (max_over_time(etcdmaint_member_last_success_timestamp_seconds[2d]))
       )
     labels:
       severity: warning
