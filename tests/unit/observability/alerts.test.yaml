@@ -499,6 +499,10 @@ tests:
     values: 1x40 stale
   - series: etcdmaint_storage_compression_condition{namespace="ns", name="a", condition="Migrated", status="False", reason="MigrationStuck"}
     values: _x41 1x60
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="b", condition="Migrated", status="False", reason="AuditOff"}
+    values: 1x100
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="c", condition="Migrated", status="False", reason="NoGateway"}
+    values: 1x100
   alert_rule_test:
   - {alertname: EtcdCompressionMigrationStalled, eval_time: 43m}
   - alertname: EtcdCompressionMigrationStalled

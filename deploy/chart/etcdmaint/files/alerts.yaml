@@ -373,7 +373,8 @@ groups:
     expr: |-
       max by (cluster, namespace, name) (etcdmaint_storage_compression_condition{
         condition="Migrated", status="False",
-        reason!~"Running|Paused|NotLoaded|FilesDiffer|BehindGateway|ApiServerUnknown"}) > 0
+        reason!~"Running|Paused|NotLoaded|FilesDiffer|BehindGateway|ApiServerUnknown",
+        reason!~"NoGateway|NotThroughGateways|GatewaysBehind|Encrypted|PolicyOwned|AuditOff"}) > 0
     for: 30m
     labels:
       severity: warning
