@@ -130,9 +130,9 @@ def _helm(version: str, module: str) -> Program:
 PROGRAMS: dict[str, Program] = {
     program.name: program
     for program in (
-        _etcd("etcd", "3.7.3", "etcd37", 60),
-        Program("etcdctl", "3.7.3", "etcd37", "go.etcd.io/etcd/etcdctl/v3", ("version",), 10),
-        Program("etcdutl", "3.7.3", "etcd37", "go.etcd.io/etcd/etcdutl/v3", ("version",), 5),
+        _etcd("etcd", "3.7.5", "etcd37", 60),
+        Program("etcdctl", "3.7.5", "etcd37", "go.etcd.io/etcd/etcdctl/v3", ("version",), 10),
+        Program("etcdutl", "3.7.5", "etcd37", "go.etcd.io/etcd/etcdutl/v3", ("version",), 5),
         _etcd("etcd-3.6", "3.6.16", "etcd36", 20),
         _etcd("etcd-3.5", "3.5.35", "etcd35", 20),
         _etcd("etcd-3.5.21", "3.5.21", "etcd3521", 20),

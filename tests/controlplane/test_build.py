@@ -22,7 +22,7 @@ mkdir -p "$2/bin" && echo prebuilt > "$2/bin/kube-apiserver"
 def test_another_version_among_the_given_assets_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    _program(tmp_path / "etcdctl", says="etcdctl version: 3.7.31")
+    _program(tmp_path / "etcdctl", says="etcdctl version: 3.7.51")
     monkeypatch.setenv("ETCDMAINT_TEST_ASSETS", str(tmp_path))
 
     with pytest.raises(
@@ -34,7 +34,7 @@ def test_another_version_among_the_given_assets_is_refused(
 def test_the_pinned_version_among_the_given_assets_is_taken(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    _program(tmp_path / "etcdctl", says="etcdctl version: 3.7.3\\nAPI version: 3.7")
+    _program(tmp_path / "etcdctl", says="etcdctl version: 3.7.5\\nAPI version: 3.7")
     monkeypatch.setenv("ETCDMAINT_TEST_ASSETS", str(tmp_path))
 
     assert build.program("etcdctl") == tmp_path / "etcdctl"
