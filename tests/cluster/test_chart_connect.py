@@ -69,7 +69,8 @@ def test_every_mode_has_the_same_roles_and_none_may_change_a_job(tmp_path):
 
     unset = roles("")
     assert unset == roles("observe") == roles("protect") == roles("off")
-    assert "batch" not in yaml.safe_dump(unset)
+    rules = [rule for role in unset for rule in role.get("rules", [])]
+    assert [rule["verbs"] for rule in rules if "batch" in rule.get("apiGroups", [])] == [["list"]]
 
 
 def test_the_image_of_the_last_release_gets_only_values_that_it_knows(tmp_path):

@@ -3,6 +3,8 @@
 Kubernetes' Job controller runs here, because Helm waits for it in the chart's hook. No Pod starts.
 """
 
+import json
+
 import pytest
 
 from etcdmaint.cli.connect import store
@@ -109,3 +111,76 @@ def test_roles_of_the_users_own_need_no_new_right(team):
     said = team.run(job)
     assert said.code == 0, said.everything
     assert "superseded is not checked" in said.err
+
+
+def test_off_applies_without_its_deployment_if_a_rollback_can_undo_it(team):
+    team.sync(mode("protect"))
+    jobs(team)
+    with pytest.raises(AssertionError, match="nodeSelector"):
+        team.sync(mode("off"), BAD_DEPLOYMENT)
+    team.run_job(team.helm("get", "manifest", "x"))
+    assert team.settings() == {}
+    team.rollback()
+    assert team.settings() == PROTECTED
+
+    (first,) = jobs(team)
+    with pytest.raises(AssertionError, match="nodeSelector"):
+        team.sync(mode("off"), BAD_DEPLOYMENT, "--no-hooks")
+    (second,) = (job for job in jobs(team) if job["metadata"]["uid"] != first["metadata"]["uid"])
+    assert (team.run(second).code, team.settings()) == (3, PROTECTED)
+
+
+@pytest.mark.parametrize("team", [RenderingTeam], indirect=True)
+def test_kustomize_may_rename_the_release(team):
+    def apply(name):
+        (team.folder / "all.yaml").write_text(
+            template(team.folder, "--no-hooks", mode(name)).stdout
+        )
+        text = team.plane.kubectl("kustomize", str(team.folder)).stdout
+        team.plane.kubectl("apply", "--server-side", "-f-", stdin=text)
+        team.run_job(text)
+
+    renaming = {"resources": ["all.yaml"], "namePrefix": "prod-", "nameSuffix": "-eu"}
+    (team.folder / "kustomization.yaml").write_text(json.dumps(renaming))
+    apply("protect")
+    assert team.settings() == PROTECTED
+    (first,) = jobs(team)
+    team.plane.kubectl("delete", "jobs", "--all", "-A")
+    apply("off")
+    assert "has superseded it" in team.run(first).err
+    assert team.settings() == {}
+
+
+HOUSE_RULE = """
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: house}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [batch], apiVersions: [v1], operations: [CREATE], resources: [jobs]}]
+  validations:
+  - expression: object.spec.template.spec.containers[0].image.startsWith('mirror.example/')
+  - expression: has(object.metadata.labels.team) && has(object.spec.template.metadata.labels.team)
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: house}
+spec: {policyName: house, validationActions: [Deny]}
+"""
+
+
+def test_the_hook_passes_a_policy_that_a_post_renderer_satisfies(team):
+    """Helm 3 gives a post-renderer no hooks: https://github.com/helm/helm/issues/7891."""
+    edits = r's|image: "|&mirror.example/|; s|^\( *\)app.kubernetes.io/instance: .*|&\n\1team: a|'
+    flags = (str(CHART), "--post-renderer=sed", f"--post-renderer-args={edits}")
+    probe = ("create", "job", "probe", "--image=other", "--dry-run=server")
+    team.plane.kubectl("create", "-f-", stdin=HOUSE_RULE)
+    try:
+        wait_until(lambda: team.plane.kubectl(*probe, check=False).returncode, "the rule holds", 60)
+        team.helm("install", "x", *flags, mode("protect"))
+        jobs(team)
+        team.helm("upgrade", "x", *flags, mode("off"))
+        assert "pre-upgrade" in team.helm("get", "hooks", "x")
+    finally:
+        team.plane.kubectl("delete", "-f-", stdin=HOUSE_RULE)
+        wait_until(lambda: not team.plane.kubectl(*probe, check=False).returncode, "it is gone", 60)

@@ -11,13 +11,21 @@ name, which completes without a Pod. `helm template` renders none.
 {{- $own := and (regexMatch $names .metadata.name) (eq (dig "labels" "app.kubernetes.io/instance" "" .metadata) $.Release.Name) }}
 {{- /* The Job controller writes this field. Without that controller, the hook would never complete. */}}
 {{- if and $own (ne .metadata.name $present) (hasKey (.status | default dict) "uncountedTerminatedPods") }}
+{{- /* Helm 3 gives a post-renderer no hooks. So for admission policies, take the labels and the image that passed them. */}}
+{{- $pod := include "etcdmaint.connectJobPod" $ | fromYaml }}
+{{- $earlier := omit .spec.template.metadata.labels "controller-uid" "batch.kubernetes.io/controller-uid" }}
+{{- $_ := set $pod.metadata "labels" (include "etcdmaint.merged" (list $earlier $pod.metadata.labels) | fromYaml) }}
+{{- if hasPrefix "v3." $.Capabilities.HelmVersion.Version }}
+{{- $_ := set (first $pod.spec.containers) "image" (first .spec.template.spec.containers).image }}
+{{- end }}
+{{- $labels := include "etcdmaint.labelsWith" (list $ (dict "app.kubernetes.io/component" "prune")) | fromYaml }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ .metadata.name }}
   namespace: kube-system
-  labels: {{- include "etcdmaint.labelsWith" (list $ (dict "app.kubernetes.io/component" "prune")) | nindent 4 }}
+  labels: {{- include "etcdmaint.merged" (list .metadata.labels $labels) | nindent 4 }}
   annotations:
     helm.sh/hook: pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
@@ -25,7 +33,7 @@ spec:
   completions: 0
   parallelism: 0
   backoffLimit: 0
-  template: {{- include "etcdmaint.connectJobPod" $ | nindent 4 }}
+  template: {{- toYaml $pod | nindent 4 }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -35,6 +35,10 @@ rules:
   resources: [etcddefragpolicies]
   resourceNames: [kube-etcd, kube-etcd-events]
   verbs: [get, create, patch]
+# Whether an earlier Job is left, which a rollback would not run again.
+- apiGroups: [batch]
+  resources: [jobs]
+  verbs: [list]
 {{ include "etcdmaint.otherObjectRules" $ }}
 {{- if not $.Values.watchNamespaces }}
 ---

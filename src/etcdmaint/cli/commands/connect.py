@@ -279,7 +279,7 @@ async def _begin_job(connection: ConnectionOptions, values: ChartValues) -> bool
     from etcdmaint.cli.connect._values.revision import is_present
 
     async with connection.kubernetes.api() as api:
-        if not await is_present(api, values.revision):
+        if not await is_present(api, values):
             return False
         if values.mode is ConnectMode.OFF:
             await turn_off(api, values, [*_unreached(NAME), *_unreached(EVENTS_NAME)])

@@ -73,7 +73,7 @@ async def _attempt(
                 console.print_note(f"warning: connect.mode=off does not stop {text}")
         notes.append(SUMMARIES[values.mode])
     # The release can have changed while the Job waited for etcd.
-    if not await is_present(api, values.revision):
+    if not await is_present(api, values):
         return []
     outcome = "no setting is changed"
     if values.mode is ConnectMode.OFF:

@@ -2,33 +2,48 @@
 
 from __future__ import annotations
 
+from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import part_of
 from etcdmaint.cli import console
-from etcdmaint.cli.connect._values.model import ChartRevision
+from etcdmaint.cli.connect._values.model import ChartValues, ConnectMode
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
-from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS
+from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, JOBS
 
 _LABEL = "etcdmaint.io/connect-hash"
+_WHO_AM_I = Resource(
+    "authentication.k8s.io", "v1", "selfsubjectreviews", "SelfSubjectReview", namespaced=False
+)
 
 
-async def is_present(api: KubeApi, revision: ChartRevision | None) -> bool:
+async def is_present(api: KubeApi, values: ChartValues) -> bool:
     """Whether the release is at the Job's revision. Raises ClusterNotReady while it is there only in part.
 
     A tool that fails to update the Deployment creates the new Job all the same, and may not prune the
-    last one. That one does not run again after a rollback, so its settings must stay.
+    last one. That one does not run again after a rollback, so its settings must stay. Where it is
+    pruned, `off` does not wait for the Deployment.
     """
+    revision = values.revision
     if revision is None:
         return True
+    account = f"{revision.name}-connector"
+    prefix, suffix = await _affixes(api, account)
     try:
-        wanted = await api.get(CONFIG_MAPS, revision.namespace, f"{revision.name}-connect")
+        wanted = await api.get(
+            CONFIG_MAPS, revision.namespace, f"{prefix}{revision.name}-connect{suffix}"
+        )
         if part_of(wanted, "data").get("hash") != revision.hash:
             console.print_note(
                 f"This Job applies no values: Job {part_of(wanted, 'data').get('job')} has superseded it."
             )
             return False
+        # In a Role, kustomize renames a ConfigMap, but no Deployment.
+        if prefix or suffix:
+            return True
         deployment = await api.get(DEPLOYMENTS, revision.namespace, revision.name)
         if part_of(deployment, "metadata", "labels").get(_LABEL) == revision.hash:
+            return True
+        if values.mode is ConnectMode.OFF and await _is_only_job(api, account):
             return True
         cause = f"Deployment {revision.namespace}/{revision.name} is of another revision"
     except NotFound as error:
@@ -42,5 +57,24 @@ async def is_present(api: KubeApi, revision: ChartRevision | None) -> bool:
     raise ClusterNotReady(
         "UpgradeIncomplete",
         f"the values are not applied, because the upgrade is incomplete: {cause}. "
-        "Correct what has failed and upgrade again, or roll back",
+        "Correct what has failed and upgrade again, or roll back. "
+        "With rendered manifests, delete this Job first",
     )
+
+
+async def _affixes(api: KubeApi, account: str) -> tuple[str, str]:
+    """Read kustomize's `namePrefix` and `nameSuffix` from the name of the Job's ServiceAccount."""
+    body = {"apiVersion": "authentication.k8s.io/v1", "kind": _WHO_AM_I.kind}
+    try:
+        review = await api.create(_WHO_AM_I, "", body)
+    except (Forbidden, NotFound):
+        return "", ""
+    user: str = part_of(review, "status", "userInfo").get("username", "")
+    prefix, found, suffix = user.rpartition(":")[2].partition(account)
+    return (prefix, suffix) if found else ("", "")
+
+
+async def _is_only_job(api: KubeApi, account: str) -> bool:
+    jobs = await api.list(JOBS, "kube-system", labels="app.kubernetes.io/component=connect")
+    pods = (part_of(job, "spec", "template", "spec") for job in jobs)
+    return sum(pod.get("serviceAccountName") == account for pod in pods) == 1
