@@ -15,6 +15,7 @@ from tests.cluster.replicas import Replica
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.certificates import LOOPBACK
 from tests.controlplane.etcd import EtcdCluster
+from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
 
 HOST = "cp.example"
@@ -89,6 +90,9 @@ class Team:
         self._ran.add(job["metadata"]["uid"])
         for crd in CRDS:
             self.plane.wait_established(crd)
+        # The schema comes later still. Kubernetes would retry a Job that misses it.
+        schema = ("get", "--raw", "/openapi/v3" + CONNECTION.partition("/namespaces/")[0])
+        wait_until(lambda: not self.plane.kubectl(*schema, check=False).returncode, "a schema", 120)
         said = self.run(job)
         assert said.code == 0, said.everything
         return said
