@@ -12,6 +12,7 @@ from etcdmaint.defrag import _decision
 from etcdmaint.defrag.record import Phase
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.etcd.access import Access
+from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health._lease_sample import TRANSFER_KEY, LeaseSampler
 from etcdmaint.health.observation import observe
@@ -114,6 +115,9 @@ async def test_a_lease_with_too_many_keys_to_list_still_counts(etcd_cluster_fact
     found = await sampled(only)
     assert found.growth == pytest.approx(40 * len(VALUE), rel=0.1)
     assert "too many keys to list" in found.cost(QUOTA, QUOTA)
+    async with MemberClient(sweeping.target(only).seeds[0], Access()) as client:
+        _, _, keys = await client.lease_time(lease, keys=True)
+    assert len(keys) == 40
 
 
 @pytest.mark.core

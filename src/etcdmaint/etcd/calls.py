@@ -10,6 +10,7 @@ import contextlib
 import weakref
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, NamedTuple, Self
 
 from google.protobuf.message import DecodeError
@@ -157,6 +158,8 @@ class Caller:
         self.timeout = timeout
         self.read_timeout = access.read_timeout
         self._connection = MemberConnection(endpoint, access, keepalive=keepalive)
+        # gRPC bounds answers by channel, not by call. This one is dialled only for a larger answer.
+        self._unbounded = MemberConnection(endpoint, access, keepalive=keepalive, bounded=False)
         self._observer = observer
         self._login = access.login
         self._session = (session or Session(self.authenticate)) if access.login else None
@@ -177,6 +180,7 @@ class Caller:
     async def close(self) -> None:
         """Close the connection; calls that are still open end as ConnectionLost."""
         await self._connection.close()
+        await self._unbounded.close()
 
     async def authenticate(self, timeout: float) -> str:
         """Auth/Authenticate with the login of the access: a new token. Calls do this by themselves.
@@ -199,6 +203,14 @@ class Caller:
     async def unary(self, rpc: Rpc, request: Any, timeout: float | None = None) -> Any:
         """Send a request and give the one answer, from whom it should be."""
         answers, answer = await self.open(rpc, request, timeout)
+        answers.cancel()
+        return answer
+
+    async def _unary_unbounded(self, rpc: Rpc, request: Any, timeout: float | None) -> Any:
+        """Send a request again whose answer was too large for the usual channel."""
+        channel = await self._unbounded.ready(_now() + min(timeout or self.timeout, self.timeout))
+        accept = partial(self._verify_answer, rpc)
+        answers, answer = await self.open(rpc, request, timeout, accept, channel=channel)
         answers.cancel()
         return answer
 

@@ -39,7 +39,10 @@ _FAILED = (grpc.ChannelConnectivity.TRANSIENT_FAILURE, grpc.ChannelConnectivity.
 class MemberConnection:
     """Opens a channel when one is needed; a new one for each attempt, since gRPC's own wait ever longer."""
 
-    def __init__(self, endpoint: Endpoint, access: Access, *, keepalive: float) -> None:
+    def __init__(
+        self, endpoint: Endpoint, access: Access, *, keepalive: float, bounded: bool = True
+    ) -> None:
+        self._bounds = [_LARGEST_PART, _LARGEST_LEASE] if bounded else []
         self._endpoint = endpoint
         self._tls = access.tls
         self._dialled = access.address_map.resolve(endpoint)
@@ -133,7 +136,7 @@ class MemberConnection:
             # Off with every kind: a Defragment that is sent twice runs twice.
             ("grpc.enable_retries", 0),
             ("grpc.max_receive_message_length", _LARGEST_ANSWER),
-            ("grpc.service_config", json.dumps({"methodConfig": [_LARGEST_PART, _LARGEST_LEASE]})),
+            ("grpc.service_config", json.dumps({"methodConfig": self._bounds})),
             ("grpc.max_send_message_length", -1),
             # What the peer may send ahead of its reader: gRPC would widen it to tens of megabytes.
             ("grpc.http2.bdp_probe", 0),

@@ -341,14 +341,24 @@ class MemberClient(Caller):
         return [each.id for each in answer.leases]
 
     async def lease_time(
-        self, lease_id: int, *, keys: bool = False, timeout: float | None = None
+        self,
+        lease_id: int,
+        *,
+        keys: bool = False,
+        timeout: float | None = None,
+        bounded: bool = False,
     ) -> tuple[int, int, list[bytes]]:
         """Lease/LeaseTimeToLive: the seconds granted (0 if it is gone), those left, and the `keys`.
 
-        Raises MessageTooLarge if the names of the keys take more than 2 MiB.
+        `bounded`: raise MessageTooLarge if the names of the keys take more than 2 MiB.
         """
         request = pb.LeaseTimeToLiveRequest(id=lease_id, keys=keys)
-        answer = await self.unary(_LEASE_TIME, request, timeout)
+        try:
+            answer = await self.unary(_LEASE_TIME, request, timeout)
+        except errors.MessageTooLarge:
+            if bounded:
+                raise
+            answer = await self._unary_unbounded(_LEASE_TIME, request, timeout)
         return answer.granted_ttl, answer.ttl, list(answer.keys)
 
     async def lease_keep_alive(self, lease_id: int, *, timeout: float | None = None) -> int:

@@ -84,7 +84,7 @@ class LeaseSampler:
             unlisted = False
             try:
                 ttl, left, keys = await leader.lease_time(
-                    lease_id, keys=True, timeout=self._timeout
+                    lease_id, keys=True, timeout=self._timeout, bounded=True
                 )
             except MessageTooLarge:
                 unlisted = True
