@@ -118,13 +118,13 @@ class Leases:
         """
         pause = min(each.age for each in group) if self.interrupted else 0
         # After a change of leader, all earlier leases have about the age of the oldest.
-        true_ages = max(each.age for each in self._by_ttl[ttl]) - self._spread
-        span = min(_LONGEST_SPAN * ttl, true_ages - pause)
-        young = [each for each in group if each.age - pause < span and not each.unlisted]
-        began = min((key.written for each in young for key in each.keys), default=0)
-        repeated = sum(each.created_before(began) for each in young)
-        new = sum(each.size for each in young) - repeated if len(young) >= _FEWEST_OF_A_FLOW else 0
+        true_ages = max(each.age for each in self._by_ttl[ttl]) - self._spread - pause
+        span = min(_LONGEST_SPAN * ttl, true_ages)
+        new, repeated = _new_and_repeated(group, pause + span)
         lately = new / max(span, _SHORTEST_SPAN * ttl)
+        if 0 < (half := true_ages / 2) < span:
+            # A flow goes on in the later half. A batch does not, nor do the Events of a restart.
+            lately = min(lately, _new_and_repeated(group, pause + half)[0] / half)
         return max(min(lately, self.fastest), (sum(each.size for each in group) - repeated) / ttl)
 
     @cached_property
@@ -200,6 +200,15 @@ class Leases:
         if self.delay > 2 * CHECKPOINT_INTERVAL:
             told += ". etcd's lease checkpoints, an alpha feature, limit the delay to about five minutes"
         return told
+
+
+def _new_and_repeated(group: list[Lease], age: float) -> tuple[float, float]:
+    """Return the sizes of a flow of new keys, and of older keys, on the leases below this age."""
+    young = [each for each in group if each.age < age and not each.unlisted]
+    began = min((key.written for each in young for key in each.keys), default=0)
+    repeated = sum(each.created_before(began) for each in young)
+    new = sum(each.size for each in young) - repeated if len(young) >= _FEWEST_OF_A_FLOW else 0
+    return new, repeated
 
 
 def _is_of_kubernetes(group: list[Lease]) -> bool:

@@ -54,6 +54,12 @@ def test_the_ends_that_a_new_leader_has_spread_are_no_flow(ago, interrupted):
     assert Leases(sample, count=40 * 750, interrupted=interrupted).growth == 4000
 
 
+@pytest.mark.parametrize("trickle", [0, 1])
+def test_a_batch_that_has_ended_is_no_flow(trickle):
+    batch = (Lease(ttl=3600, age=360 - 3 * n, size=100) for n in range(20))
+    assert Leases((*batch, *flow(0, 5, trickle))).growth == 2000 + 5 * trickle
+
+
 def test_the_first_seconds_after_a_restart_do_not_stand_for_an_hour():
     burst = (Lease(ttl=3600, age=n, size=100) for n in range(3))
     assert Leases((*burst, Lease(ttl=3600, age=15, size=6000))).growth == 6300
