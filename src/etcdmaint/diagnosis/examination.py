@@ -124,7 +124,9 @@ class Examination:
                 if (each.uptime or RECENT_SECONDS) < RECENT_SECONDS
                 and 10 * (each.now.put_bytes or 0) < (each.now.in_use or 0)
             ),
-            distant_leader=distant_leader(self.survey.latest.members, voters, seen.leader),
+            distant_leader=distant_leader(
+                self.survey.latest.members, voters, seen.leader, self.survey.reads.values()
+            ),
             loads=loads_behind(self.survey),
             deep=compare_hashes is not None,
             unknown=tuple(self._unknown),

@@ -5,12 +5,13 @@ Every write passes the leader, so a distant leader slows all of them, and a dist
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final
 
 from etcdmaint.etcd.metrics import Durations, MemberMetrics
+from etcdmaint.health.timed_reads import TimedReads
 
 # Seconds by which a round trip must be longer. To choose another successor costs nothing, whereas advice
 # costs a change of leader, and a busy member answers late too.
@@ -35,10 +36,16 @@ def distant_peers(page: MemberMetrics | None, peers: Collection[int]) -> set[int
 
 
 def distant_leader(
-    pages: Mapping[int, MemberMetrics | None], voters: Collection[int], leader: int
+    pages: Mapping[int, MemberMetrics | None],
+    voters: Collection[int],
+    leader: int,
+    reads: Iterable[TimedReads] = (),
 ) -> DistantLeader | None:
     """Compare the voters that all others have measured. None unless one is markedly nearer than the leader."""
     if len(voters) < 3:
+        return None
+    # The metrics count from a member's start. A linearizable read takes the leader's round trip as it is now.
+    if any(seconds < _REPORT for each in reads for seconds in each.seconds):
         return None
     reached = {}
     for voter in voters:

@@ -96,5 +96,11 @@ def test_it_is_the_probable_cause_of_slow_reads_without_a_load():
     assert "move-leader 2`" in finding.steps[0].text
 
 
+@pytest.mark.parametrize(("reads", "distant"), [((130, 3, 90), False), ((130, 62, 90), True)])
+def test_one_quick_read_shows_that_the_leader_was_only_busy(reads, distant):
+    found = distant_leader(along_a_line(60, 0, 0), (1, 2, 3), 1, timed(*reads).reads.values())
+    assert bool(found) == distant
+
+
 def test_no_leader_is_called_distant_without_the_metrics_of_its_peers():
     assert distant_leader(along_a_line(60, 0, 0) | {3: None}, (1, 2, 3), 1) is None
