@@ -12,7 +12,7 @@ from itertools import groupby
 from typing import Final
 
 from etcdmaint.etcd.types import prefix_end
-from etcdmaint.storage._parts import Part, PartReader
+from etcdmaint.storage._parts import COUNTED, Part, PartReader
 from etcdmaint.storage.groups import HELM_KEY
 
 # One of so many keys is drawn, within these limits for a resource.
@@ -52,6 +52,7 @@ class _Lister:
         self._drawn = Part(part.end, part.count, [], [])
         self._histories: list[Part] = []
         self._position = part.read[0].key
+        self._counted = 0
 
     async def parts(self, share: float, *, uneven: bool) -> list[Part]:
         """List this share of the keys, which stands for the rest."""
@@ -59,6 +60,9 @@ class _Lister:
         page = min(_PAGE_KEYS, math.ceil(_PAGE_BYTES * self._part.count / self._part.size))
         while more and len(keys) < share * drawn.count:
             more = await self._list(keys, page)
+            # Each page counts the rest of the part. Further histories are worth that.
+            if self._counted >= COUNTED and not self._histories:
+                break
         if not (uneven or self._histories or any(HELM_KEY in key for key in keys)):
             return [self._part]
         await self._draw(keys, min(math.ceil(drawn.count / self._step), len(keys)))
@@ -71,6 +75,7 @@ class _Lister:
         page = await self._reader.member.range(
             self._position, end, limit=limit, keys_only=True, serializable=True
         )
+        self._counted += page.count
         for release, group in groupby((each.key for each in page.kvs), _release):
             names = list(group)
             self._position = names[-1] + b"\0"

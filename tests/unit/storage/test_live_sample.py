@@ -206,3 +206,10 @@ async def test_a_prefix_is_not_judged_by_the_small_objects_that_sort_first():
 def test_the_bytes_in_use_only_bound_a_range_from_above():
     assert ByteRange(50, 70, 90).within(80) == (50, 70, 80)
     assert ByteRange(50, 70, 90).within(1000) == (50, 70, 90)
+
+
+async def test_a_flood_of_secrets_is_not_counted_again_for_each_page_of_a_list():
+    others = [(b"/registry/secrets/team-%d/app-%d" % divmod(n, 40), 2000) for n in range(2400)]
+    store = Ranges(others + [(b"/registry/secrets/web/tls-%d" % n, 2500) for n in range(90_000)])
+    await sample_live(store, Keyspace())
+    assert store.load["counted"] < 15 * len(store.keys)
