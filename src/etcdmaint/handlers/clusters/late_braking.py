@@ -10,6 +10,7 @@ import asyncio
 import logging
 import math
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
@@ -19,6 +20,7 @@ from etcdmaint.api.protection import BrakeState
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import EtcdmaintError, KubeError
+from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.runtime.dependencies import Dependencies
@@ -57,6 +59,10 @@ class _Outage:
     scope: BrakeScope | None = None
     told: str = ""
 
+    async def find_source(self, member: MemberClient, keyspace: Keyspace) -> None:
+        if self.source is None:
+            self.source = latest_source((await read_changes(member))[0], keyspace)
+
 
 class LateBraking:
     """Implements `protector.FindBrake` for one object."""
@@ -92,6 +98,10 @@ class LateBraking:
                 self._tell(
                     outage, f"the rescue sets no brake: {str(error) or 'no answer came in time'}"
                 )
+                # The API may answer at a later search, when the rescue has dropped the history.
+                with suppress(EtcdmaintError, TimeoutError):
+                    async with asyncio.timeout(_ANSWER_SECONDS):
+                        await outage.find_source(cluster.client(member_id), keyspace)
             return None
 
     async def _find(
@@ -105,10 +115,7 @@ class LateBraking:
         if not (brakes.policy and brakes.policy.automatic):
             return None
         brakes.records = brakes.review(needed=True).records
-        if outage.source is None:
-            outage.source = latest_source(
-                (await read_changes(cluster.client(member_id)))[0], keyspace
-            )
+        await outage.find_source(cluster.client(member_id), keyspace)
         if (source := outage.source) is None:
             return None
         if why := brakes.obstacle(source):
