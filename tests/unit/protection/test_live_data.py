@@ -25,6 +25,7 @@ from etcdmaint.storage._quick_sample import sample_quickly
 from tests.unit.clock import FakeClock
 from tests.unit.defrag.pretended import QUOTA, Rival, now, timeless
 from tests.unit.protection import test_healer_model as model
+from tests.unit.protection.protected import Protected
 from tests.unit.protection.test_protector import (
     GIB,
     SHORT_PROBE,
@@ -219,3 +220,32 @@ async def test_an_old_sample_does_not_stand_in_for_one_that_has_not_finished(mon
     assert await contents.live_bytes(None, TARGET, sizes, 600)
     await clock.advance(3600)
     assert not await contents.live_bytes(None, TARGET, sizes, 600)
+
+
+def test_what_is_deleted_after_the_compaction_is_no_room_for_the_defragmentation():
+    """Those values stay in the file until the next compaction."""
+
+    async def main():
+        member = FullMember((b"/app/flood/%04d" % n, 100_000) for n in range(100))
+        live, compacted = live_data.LiveData(Rival(model.full(), "clock"), 5), member.revision
+
+        async def delete(**_):
+            member.delete(b"flood")
+            return 0
+
+        member.lease_count = delete  # the last call of a count
+        assert await live.measure(member, compacted) > 10_000_000
+        assert await live.estimate(member, Keyspace()) == 1
+
+    timeless(main())
+
+
+def test_the_count_after_a_compaction_is_made_at_its_revision(monkeypatch):
+    scene = Protected(monkeypatch)
+    scene.fill()
+    scene.use(1.0)
+    scene.live = QUOTA
+    monkeypatch.setattr(live_data.LiveData, "estimate", AsyncMock(return_value=1))
+    monkeypatch.setattr(live_data.LiveData, "measure", count := AsyncMock(return_value=QUOTA))
+    assert timeless(scene.step(protector.Protection(rescue=True))) == "LiveDataTooLarge"
+    assert scene.protector.condition.message.endswith(f"revision {count.call_args.args[1]}.")

@@ -222,9 +222,9 @@ class Healer:
         return await self._rescue(brake, find_remaining)
 
     async def _require_no_obstacle(
-        self, find: _FindRemaining, cluster: ClusterClient, member: MemberClient
+        self, find: _FindRemaining, cluster: ClusterClient, member: MemberClient, compacted: int
     ) -> None:
-        if obstacle := await find(cluster, member, partial(self._live.measure, member)):
+        if obstacle := await find(cluster, member, partial(self._live.measure, member, compacted)):
             raise RunOver(Ending.UNSAFE, obstacle.reason, obstacle.message)
 
     async def _check_cut_off(self) -> None:

@@ -109,11 +109,16 @@ class LiveData:
             return 0
         return max((await sample_quickly(member, keyspace)).size.least, 1)
 
-    async def measure(self, member: MemberClient) -> int:
+    async def measure(self, member: MemberClient, compacted: int = 0) -> int:
         """Return the size of a file with only the live data and the leases. Raises EtcdError.
 
         It reads every value, except during the rest after doing so.
+        With the revision to which a rescue has `compacted`, later deletions do not count: they free nothing yet.
         """
+        if compacted:
+            if compacted != self._revision:
+                await self._count(member, compacted)
+            return max(self._packed + self.leases * PACKED_LEASE_BYTES, 1)
         if self._clock.monotonic() >= self._rest_until:
             revision = (await member.status(timeout=self._timeout)).header.revision
             if revision != self._revision:

@@ -120,8 +120,8 @@ class Rescue:
     """Whether `look` takes another dry run, for the warnings that a person needs before the question."""
     brake: LateBrake | None = None
     """It is set as soon as NOSPACE is disarmed, which then needs less room."""
-    check: Callable[[ClusterClient, MemberClient], Awaitable[None]] | None = None
-    """It is awaited before members are defragmented, and raises RunOver if that cannot help."""
+    check: Callable[[ClusterClient, MemberClient, int], Awaitable[None]] | None = None
+    """It gets the compacted revision or 0, and raises RunOver if defragmenting the members cannot help."""
     _braked: str = field(default="", init=False)
     _sweeps: list[RunResult] = field(default_factory=list, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
@@ -342,7 +342,7 @@ class Rescue:
     async def _check(self, connection: ClusterConnection) -> None:
         if self.check is not None:
             client = connection.client()
-            work = self.check(connection.cluster, client)
+            work = self.check(connection.cluster, client, self._cut.revision)
             await (self._cut.keeping_ticket(client, work) if self._tickets.held else work)
 
     @property
