@@ -1,5 +1,6 @@
 """The range of a sample, against all values packed in their order. test_footprint.py has real files."""
 
+import random
 from collections import Counter
 
 import pytest
@@ -209,7 +210,9 @@ def test_the_bytes_in_use_only_bound_a_range_from_above():
 
 
 async def test_a_flood_of_secrets_is_not_counted_again_for_each_page_of_a_list():
-    others = [(b"/registry/secrets/team-%d/app-%d" % divmod(n, 40), 2000) for n in range(2400)]
-    store = Ranges(others + [(b"/registry/secrets/web/tls-%d" % n, 2500) for n in range(90_000)])
+    chance = random.Random(1)
+    names = [bytes(chance.choices(b"abcdefghijklmnopqrstuvwxyz", k=6)) for _ in range(90_000)]
+    others = [(b"/registry/secrets/%s/%s" % (a, b), 2000) for a in names[:60] for b in names[:40]]
+    store = Ranges(others + [(b"/registry/secrets/web/tls-" + name, 2500) for name in names])
     await sample_live(store, Keyspace())
     assert store.load["counted"] < 15 * len(store.keys)

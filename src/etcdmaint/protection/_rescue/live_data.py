@@ -113,7 +113,7 @@ class LiveData:
         """Return the size of a file with only the live data and the leases. Raises EtcdError.
 
         It reads every value, except during the rest after doing so.
-        With the revision to which a rescue has `compacted`, later deletions do not count: they free nothing yet.
+        With the revision to which a rescue has `compacted`, later deletions are ignored: they free nothing.
         """
         if compacted:
             if compacted != self._revision:
