@@ -113,3 +113,22 @@ def test_nor_is_it_where_the_file_has_no_room_for_tickets_at_the_next_step(prepa
 
 def test_a_rescuer_that_keeps_its_ticket_is_reported_once(prepared):
     assert timeless(reports(prepared, 100)) == [False, True, False]
+
+
+def test_the_ticket_is_released_through_another_member_if_the_first_stops(prepared, monkeypatch):
+    release = TicketLock.release_once
+
+    async def main():
+        world = await prepared()
+
+        async def stopping(lock, member):
+            member._member.stopped |= lock.held
+            await release(lock, member)
+
+        monkeypatch.setattr(TicketLock, "release_once", stopping)
+        process, healer = healer_of(world)
+        assert (await healer.heal(client(process), FULL)).status
+        assert sum(member.stopped for member in world.members.values()) == 1
+        assert world.ticket_holder is None
+
+    timeless(main())

@@ -17,6 +17,7 @@ from typing import Any, TypeVar
 
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag._presence import CUT_OFF, Presence
+from etcdmaint.defrag._retry import Retry
 from etcdmaint.defrag.alarms import _LEFT_OUT, DISARMED
 from etcdmaint.defrag.cluster_view import PAUSED, ClusterConnection, Connect
 from etcdmaint.defrag.lock import age, blocked_by, read_lock, shown
@@ -216,7 +217,10 @@ class Rescue:
             raise
         finally:
             if self._tickets.held:
-                await self._tickets.release(connection.client())
+                retry = Retry(self.deps.clock, self.deps.timing)
+                with suppress(EtcdError):
+                    # Each attempt asks another member.
+                    await retry(lambda: self._tickets.release_once(connection.client()))
 
     async def _repeating(
         self, attempt: Callable[[], Awaitable[_T]], connection: ClusterConnection
