@@ -13,6 +13,7 @@ from tests.unit.defrag.pretended import MIB, QUOTA, Fault, now, timeless
 from .history import HistoryScene
 
 GOAL = 200
+SMALL = ValueSizes.of([(1000, 10)])
 LARGE = ValueSizes.of([(MIB, 1700)])
 
 
@@ -23,7 +24,7 @@ def scene():
     return scene
 
 
-def compact(scene, spare=300 * MIB):
+def compact(scene, spare=300 * MIB, values=LARGE, beside_one=LARGE):
     """Compact to the goal, beside values so large that it takes several steps."""
 
     async def snapshot_ends():
@@ -32,8 +33,10 @@ def compact(scene, spare=300 * MIB):
 
     async def main():
         store = AsyncMock(wait_for_snapshot=snapshot_ends)
-        store.usage.return_value = QuotaUsage(QUOTA - spare, QUOTA, spare, LARGE)
-        store.read_beside.return_value = LARGE
+        store.usage.return_value = QuotaUsage(QUOTA - spare, QUOTA, spare, values)
+        store.read_beside.side_effect = lambda first, last, _: (
+            beside_one if last == first + 1 else values
+        )
         await SteppedCompaction(await scene.connect(), GOAL, store, 5.0).run()
 
     timeless(main())
@@ -80,6 +83,33 @@ def test_it_stops_before_a_deletion_whose_copies_do_not_fit(scene):
     with pytest.raises(ClusterNotHealthy) as refused:
         compact(scene)
     assert (refused.value.reason, scene.compacted) == ("NoRoom", 49)
+
+
+def test_a_deletion_beside_small_values_is_passed_in_a_step_of_its_own(scene):
+    scene.bulk_at = 11
+    compact(scene, beside_one=SMALL)
+    assert (scene.compactions[0], scene.compacted) == (11, GOAL)
+
+
+def test_ordinary_revisions_are_not_passed_one_by_one(scene):
+    with pytest.raises(ClusterNotHealthy) as refused:
+        compact(scene, spare=MIB, beside_one=SMALL)
+    assert (refused.value.reason, scene.compactions) == ("NoRoom", [])
+
+
+def test_the_last_resort_is_one_step_that_leaves_a_hundredth_of_the_quota(scene):
+    scene.bulk_at = 11
+    with pytest.raises(ClusterNotHealthy) as refused:
+        compact(scene, spare=60 * MIB, values=ValueSizes.of([(MIB, 45)]))
+    assert (refused.value.reason, scene.compactions) == ("NoRoom", [])
+    compact(scene, spare=60 * MIB, values=ValueSizes.of([(MIB, 35)]))
+    assert scene.compactions == [GOAL]
+
+
+def test_room_for_all_that_is_in_use_outweighs_a_sample_that_is_too_large(scene):
+    scene.bulk_at = 11
+    compact(scene, spare=1100 * MIB)
+    assert scene.compactions == [GOAL]
 
 
 def test_an_election_that_fails_is_not_repeated_without_end(scene):

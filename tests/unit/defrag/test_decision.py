@@ -64,6 +64,10 @@ TABLE = {
     "compaction, too late": (COMPACTS | grows(95, 47, 600), "BEGIN !Compacting"),
     "compaction, NOSPACE": (COMPACTS | sizes(100, 95) | {"full": True}, "WAIT Compacting"),
     "compaction, not needed": (COMPACTS | sizes(100, 50) | {"full": True}, "BEGIN !Compacting"),
+    "compaction, NOSPACE, not due yet": (
+        COMPACTS | sizes(100, 50) | {"full": True, "due": False},
+        "WAIT Compacting",
+    ),
     "no leases": (leader(Leases()), "MOVE_LEADER"),
     "leases unread": (leader(None), "MOVE_LEADER"),
     "Events with room": (leader(events(30)), "MOVE_LEADER"),
@@ -124,6 +128,18 @@ TABLE = {
     "few prolonged, a large file": (leader(events(0.1, moved_ago=600)), "MOVE_LEADER"),
     "few prolonged": (sizes(70, 55) | leader(events(0.1, moved_ago=600)), "SKIP ExpiringKeys"),
     "prolonged": (leader(events(5, moved_ago=600)), "SKIP ExpiringKeys"),
+    "prolonged, the file outlasts them": (
+        leader(events(5, moved_ago=600), file_full_in=7200),
+        "SKIP ExpiringKeys",
+    ),
+    "prolonged, no quota": (
+        sizes(83, 55, None) | leader(events(5, moved_ago=600)),
+        "SKIP ExpiringKeys",
+    ),
+    "prolonged, no quota, NOSPACE": (
+        sizes(83, 55, None) | {"full": True} | leader(events(5, moved_ago=600)),
+        "MOVE_LEADER ExpiringKeys !ExpiringKeys",
+    ),
     "prolonged, a person": (PERSON | leader(events(5, moved_ago=600)), "MOVE_LEADER"),
     "perhaps kept alive": (leader(Leases((YOUNG,)), watched=15), "WAIT WatchingLeader"),
     "never renewed": (leader(Leases((YOUNG,)), watched=math.inf), "SKIP ExpiringKeys"),

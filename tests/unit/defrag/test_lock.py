@@ -78,6 +78,14 @@ def test_a_reused_process_number_is_told_by_its_start() -> None:
     assert is_dead(holder)
 
 
+def test_a_lock_blocks_others_only_while_its_holder_lives() -> None:
+    """D63."""
+    alive = LockValue(holder=process_holder(), epoch="1")
+    dead = LockValue(holder=re.sub(r"start=\d+", "start=1", alive.holder), epoch="1")
+    assert lock.blocked_by(lock.HeldLock(alive, 1, 1), "ann@far", "uid") == alive
+    assert lock.blocked_by(lock.HeldLock(dead, 1, 1), "ann@far", "uid") is None
+
+
 @pytest.mark.parametrize(("field", "other"), [("boot", "00000000"), ("pidns", "1")])
 def test_of_another_boot_or_namespace_nothing_is_known(field: str, other: str) -> None:
     """D63: not known is not dead."""

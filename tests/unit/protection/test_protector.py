@@ -11,6 +11,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.turn_limit import Probe, Probes
 from etcdmaint.errors import FutureRevision, NotEtcd, PermissionDenied, RPCTimeout, WrongMember
+from etcdmaint.etcd._last_seen import LastSeen
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Member
@@ -160,6 +161,24 @@ async def test_a_rescue_reaches_the_cluster_that_was_sampled(at_seed):
     with pytest.raises(WrongMember):
         await dialler.connect(TARGET.seeds, Access())
     assert other.close.await_count == 2 + isinstance(at_seed, str)
+
+
+@pytest.mark.parametrize(
+    ("sampled", "given", "last_seen"),
+    [
+        ("seed", "edited", None),
+        ("member-1", "member-1", None),
+        ("seed", "seed", LastSeen(("seed",))),
+    ],
+)
+async def test_a_rescue_does_not_fall_back_on_members_that_are_outdated_or_were_tried(
+    sampled, given, last_seen
+):
+    full = cluster_of(using(99))
+    dialler = RescueDialler(AsyncMock(side_effect=[RPCTimeout("silent"), full]))
+    dialler.remember(full, Target(seeds=(sampled,)), [1])
+    with pytest.raises(RPCTimeout):
+        await dialler.connect((given,), Access(last_seen=last_seen))
 
 
 def rescuer(monkeypatch, clock, *, probes=None, live=0):

@@ -1,0 +1,52 @@
+"""D31: for how long leases are watched before leadership moves. The run and its leases are fakes."""
+
+import math
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.defrag._decision import Moment, Transfer
+from etcdmaint.defrag._readiness import Readiness
+from etcdmaint.defrag.record import Outcome, Role
+from etcdmaint.health._leases import Leases
+from tests.unit.health.observations import with_status
+
+from .interference import Scene
+from .pretended import now, timeless
+from .test_decision import POINT, YOUNG, sizes
+
+
+async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
+    async def observe(*_):
+        assert now() < 60, "the leases are watched without end"
+        await scene.sleep(0.01)
+        seen = replace(lease, renewed_at=20) if now() >= renewed_after else lease
+        return Transfer(leases=Leases((seen,)), blocked=20, watched=now())
+
+    scene = Scene()
+    scene.world.stopping = stopped
+    lock = Mock(deps=scene.dependencies())
+    lock.view.load.moment.return_value = Moment(name="m1", expected=20, **sizes(83, 55), **moment)
+    readiness = Readiness(lock)
+    readiness.leadership.observe = observe
+    readiness.compactions.wait_left = AsyncMock(return_value=None)
+    row = Mock(outcome=Outcome.PENDING, role=Role.LEADER)
+    decision = await readiness.of(with_status(1), row, 20)
+    return decision.action.name, decision.reason, round(now())
+
+
+# The action, its reason, and the seconds on the virtual clock.
+TABLE = {
+    "never renewed": ({}, ("MOVE_LEADER", "ExpiringKeys", 5)),
+    "kept alive": ({"renewed_after": 1.5}, ("MOVE_LEADER", "", 2)),
+    "keys that fit": ({"lease": replace(YOUNG, size=POINT / 100)}, ("MOVE_LEADER", "", 0)),
+    "stopped": ({"stopped": True}, ("MOVE_LEADER", "ExpiringKeys", 0)),
+    "NOSPACE": ({"full": True}, ("MOVE_LEADER", "ExpiringKeys", 0)),
+    "the plan of a rescue": ({"full": True, "dry_run": True}, ("BEGIN", "", 0)),
+}
+
+
+@pytest.mark.parametrize(("changes", "expected"), TABLE.values(), ids=TABLE)
+def test_leases_are_watched_only_while_that_can_help(changes, expected):
+    assert timeless(watch(**changes)) == expected
