@@ -77,4 +77,4 @@ async def _affixes(api: KubeApi, account: str) -> tuple[str, str]:
 async def _is_only_job(api: KubeApi, account: str) -> bool:
     jobs = await api.list(JOBS, "kube-system", labels="app.kubernetes.io/component=connect")
     pods = (part_of(job, "spec", "template", "spec") for job in jobs)
-    return sum(pod.get("serviceAccountName") == account for pod in pods) == 1
+    return [pod.get("serviceAccountName") for pod in pods].count(account) == 1
