@@ -36,7 +36,7 @@ from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.gateway import GatewayError
-from tests.controlplane.processes import wait_until
+from tests.controlplane.processes import Server, wait_until
 from tests.etcd.protecting import defragmentations
 from tests.life.story import default_setup
 from tests.unit.storage.stores import platform_store
@@ -150,14 +150,13 @@ def by_operator(python, cluster):
 
 
 @contextlib.contextmanager
-def busy(processes):
-    spinning = [subprocess.Popen([sys.executable, "-c", "while 1: 0"]) for _ in range(processes)]
-    try:
+def busy(processes, folder):
+    """Each spins in a session of its own, like the servers: Linux may share the CPU by session."""
+    spin = [sys.executable, "-c", "while 1: 0"]
+    with contextlib.ExitStack() as stack:
+        for _ in range(processes):
+            stack.enter_context(Server("busy", spin, folder / "busy.log"))
         yield
-    finally:
-        for each in spinning:
-            each.kill()
-            each.wait()
 
 
 def accepted(writer):
@@ -209,7 +208,7 @@ def main():
                 ThreadPoolExecutor() as pool,
             ):
                 list(pool.map(partial(restore, cluster, path), cluster.members))
-                with arms[name](cluster.start(PATIENCE)) as heal, busy(given.busy):
+                with arms[name](cluster.start(PATIENCE)) as heal, busy(given.busy, cluster.folder):
                     rows.append([name, *measure(cluster, heal)])
             print(rows[-1], flush=True)
     print(table(HEAD, rows))
