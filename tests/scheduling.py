@@ -12,6 +12,7 @@ _APART = "tests/cluster/test_compression_migration.py"
 # begins. Tests that only compute come last, where they delay no server.
 _ORDER = (
     _NODE,
+    "tests/life/test_random_faults.py",
     _APART,
     *(f"tests/cluster/test_{name}" for name in ("storage_purge", "flood", "demo", "gateway")),
     *(f"tests/cluster/test_{name}" for name in ("policy", "operator_lifecycle", "operator_crowd")),

@@ -39,7 +39,7 @@ from tests.nameless import NAMELESS
 QUOTA, FASTER = 32 * MIB, 6
 _TROUBLE = (*UNANSWERED, ApiError, LookupError)
 _CHORE_OBJECTS, _CHORE_VALUE = 60, 60_000
-_CONNECTION = objects.path_of("etcdconnections", NAMESPACE, NAME)
+CONNECTION = objects.path_of("etcdconnections", NAMESPACE, NAME)
 _RULE = POLICY["rule"] | {"freeSpaceAbove": "3200Ki", "minReclaim": "512Ki"}
 _COMPRESSION = {
     "clusterRef": {"kind": "EtcdConnection", "name": NAME},
@@ -70,14 +70,14 @@ def play(scene, folder, protected=None):
             raise
 
 
-def _answer(question):
+def answer_to(question):
     """What the question returns, or None if a server does not answer."""
     with contextlib.suppress(*_TROUBLE):
         return question()
 
 
-def _insist(request, what):
-    return wait_until(lambda: _answer(request), what, 180, pause=0.3)
+def insist(request, what):
+    return wait_until(lambda: answer_to(request), what, 180, pause=0.3)
 
 
 class Replica:
@@ -98,7 +98,7 @@ class Replica:
     @property
     def leads(self):
         return (
-            self._server.running and not self._server.paused and bool(_answer(self.process.leads))
+            self._server.running and not self._server.paused and bool(answer_to(self.process.leads))
         )
 
     def kill(self):
@@ -121,6 +121,7 @@ class Replica:
 
 class RealStage:
     quota = QUOTA
+    advertise = None
 
     def __init__(self, scene, folder, stack, *, with_product):
         self.scene, self.folder, self._stack, self._with_product = (
@@ -162,7 +163,7 @@ class RealStage:
     async def until(self, condition, seconds):
         """What should happen is given more time: the machine may be busy, and not every wait shrinks."""
         end = time.monotonic() + min(240, max(120, seconds / 2))
-        while not await asyncio.to_thread(_answer, condition):
+        while not await asyncio.to_thread(answer_to, condition):
             if time.monotonic() >= end:
                 return False
             await asyncio.sleep(0.5)
@@ -179,6 +180,7 @@ class RealStage:
             "quota_backend_bytes": QUOTA,
             "election_ms": 2000,
             "heartbeat_ms": 200,
+            "advertise": self.advertise,
         }
         if seconds := scene.compaction_seconds / FASTER:
             keys = scene.live * QUOTA / file_bytes(scene.value_size)
@@ -237,12 +239,12 @@ class RealStage:
         """As the kubelets do, unless the Pod is there or etcd is full."""
         for member in self._at_host:
             with contextlib.suppress(*_TROUBLE):
-                pod = story.etcd_pod(member.name, member.client_url)
+                pod = story.etcd_pod(member.name, member.advertised[0])
                 self.plane.api.request("POST", f"/api/v1/namespaces/{NAMESPACE}/pods", pod)
 
     def _connect(self):
         self._mirror_pods()
-        urls = list(self.etcd.client_urls)
+        urls = [each.advertised[0] for each in self.etcd.members]
         for _ in range(self.scene.silent):
             mute = self._stack.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0))
             urls.append(f"http://127.0.0.1:{mute.getsockname()[1]}")
@@ -278,22 +280,24 @@ class RealStage:
                 door.delete(b"/app/commit")
             return door.status().db_size_in_use
 
-        return _insist(compact, "a compaction")
+        return insist(compact, "a compaction")
 
     def _leave_free_pages(self, size):
         """As a burst and its compaction do. The file shows its growth late, so the writes are counted too."""
         value, door = b"\xff" * 100_000, self._door().gateway
-        enough = _insist(door.status, "a status").db_size_in_use + size - MIB // 2
+        enough = insist(door.status, "a status").db_size_in_use + size - MIB // 2
         for _ in range(int(size / file_bytes(len(value)))):
-            _answer(lambda: door.put(b"/app/commit", value))
-            if _insist(door.status, "a status").db_size_in_use >= enough:
+            answer_to(lambda: door.put(b"/app/commit", value))
+            if insist(door.status, "a status").db_size_in_use >= enough:
                 break
         self._compact_all()
 
+    def create_policy(self):
+        objects.create(self.plane, NAMESPACE, "EtcdDefragPolicy", NAME, POLICY | {"rule": _RULE})
+
     async def begin(self):
         if self._with_product:
-            policy = POLICY | {"rule": _RULE}
-            objects.create(self.plane, NAMESPACE, "EtcdDefragPolicy", NAME, policy)
+            self.create_policy()
         loop = asyncio.get_running_loop()
 
         def tell(*action):
@@ -313,7 +317,7 @@ class RealStage:
         ):
             for host, member in enumerate(list(self._at_host)):
                 for copy in (
-                    set(_answer(lambda m=member: list(m.db_file.parent.glob("db.tmp.*"))) or ())
+                    set(answer_to(lambda m=member: list(m.db_file.parent.glob("db.tmp.*"))) or ())
                     - known
                 ):
                     known.add(copy)
@@ -321,7 +325,7 @@ class RealStage:
 
     def _watch_history(self, tell):
         """Tell of compactions and outages, and read at the oldest revision that must still be there."""
-        key, full = _answer(lambda: self._door().gateway.get_value(b"compact_rev_key")), False
+        key, full = answer_to(lambda: self._door().gateway.get_value(b"compact_rev_key")), False
         while not self._over.wait(0.3):
             with contextlib.suppress(*_TROUBLE):
                 door, was_full = self._door().gateway, full
@@ -377,7 +381,7 @@ class RealStage:
         if kind == "migration":
             words = ["compression", "migrate"]
             made = "StorageCompressionConfiguration", NAME, _COMPRESSION
-            await asyncio.to_thread(_answer, lambda: objects.create(self.plane, NAMESPACE, *made))
+            await asyncio.to_thread(answer_to, lambda: objects.create(self.plane, NAMESPACE, *made))
         words += [
             "--yes",
             "--history=5s",
@@ -422,7 +426,7 @@ class RealStage:
             door.post(f"/v3/cluster/member/{verb}", body)
 
         self._off.add(old.name)
-        _insist(
+        insist(
             lambda: not (row := listed(old)) or change("remove", {"ID": row["ID"]}),
             "a member is removed",
         )
@@ -430,7 +434,7 @@ class RealStage:
         shutil.rmtree(old.data_dir)
         new = etcd._plan_member()
         self._off.add(new.name)
-        _insist(
+        insist(
             lambda: listed(new) or change("add", {"peerURLs": [new.peer_url], "isLearner": True}),
             "a learner is added",
         )
@@ -443,7 +447,7 @@ class RealStage:
             old.start(120)
             self._strangers.append(old)
         new.start(120)
-        _insist(
+        insist(
             lambda: (
                 not (row := listed(new)).get("isLearner") or change("promote", {"ID": row["ID"]})
             ),
@@ -493,7 +497,7 @@ class RealStage:
         self.plane.server.start()
         # It is not ready while it cannot write, and the load may have filled etcd again.
         wait_until(
-            lambda: _answer(self.conditions) is not None if self.replicas else True,
+            lambda: answer_to(self.conditions) is not None if self.replicas else True,
             "the API is back",
             180,
             pause=0.5,
@@ -501,16 +505,16 @@ class RealStage:
 
     async def correct_endpoints(self):
         change = {"spec": {"endpoints": sorted(each.client_url for each in self._at_host)}}
-        await self.until(lambda: self.plane.api.request("PATCH", _CONNECTION, change), 300)
+        await self.until(lambda: self.plane.api.request("PATCH", CONNECTION, change), 300)
 
     # What is asked afterwards
 
     def conditions(self):
-        status = self.plane.api.request("GET", _CONNECTION).get("status", {})
+        status = self.plane.api.request("GET", CONNECTION).get("status", {})
         return {each["type"]: each["status"] for each in status.get("conditions", ())}
 
     def _statuses(self):
-        return {m.name: _insist(m.status, "a status") for m in self._at_host if m.answers}
+        return {m.name: insist(m.status, "a status") for m in self._at_host if m.answers}
 
     def is_full(self):
         return any(
@@ -536,7 +540,7 @@ class RealStage:
         self._runs += 1
         options = {"name": f"asked-{self._runs}", "cluster": NAME, "rule": _RULE}
         await asyncio.to_thread(
-            _insist, lambda: objects.ask(self.plane, NAMESPACE, **options), "a run"
+            insist, lambda: objects.ask(self.plane, NAMESPACE, **options), "a run"
         )
 
     async def ask_no_more(self):

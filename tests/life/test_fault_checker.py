@@ -1,0 +1,57 @@
+"""Each rule of the checker fails on evidence that breaks only that rule."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.life.faults.checker import Ban, Evidence, Turn, violations
+
+A, B = Turn("a", 20, 20, 24, size=1), Turn("b", 26, 26, 30, size=1)
+
+
+def run(outcome="Defragmented", **status):
+    times = {"startedAt": "1970-01-01T00:00:20Z", "finishedAt": "1970-01-01T00:00:40Z"}
+    rows = [{"name": name, "outcome": outcome, **times} for name in "ab"]
+    return {"run": {"phase": "Complete", "defragmented": 2, "members": rows, **status}}
+
+
+def broken(change):
+    sound = Evidence([A, B], statuses=run(), acknowledged={"k"}, stored={"a": {"k"}}, hashes={1})
+    return {rule for rule, _ in violations(replace(sound, **change))}
+
+
+@pytest.mark.parametrize(
+    ("rule", "change"),
+    [
+        ("overlap", {"turns": [A, replace(B, start=23)]}),
+        ("leader blocked", {"turns": [A, replace(B, leader_since=23)]}),
+        ("voter down", {"bans": [Ban("voter down", 23, 27)]}),
+        ("voter down", {"bans": [Ban("voter down", 5, 21)]}),
+        ("not stopped", {"bans": [Ban("not stopped", 23, 27, "run")]}),
+        ("unrecorded", {"statuses": {}}),
+        ("twice", {"turns": [A, B, Turn("a", 32, 32, 36, size=1)]}),
+        ("false status", {"turns": [A, replace(B, size=None)]}),
+        ("false status", {"statuses": run("Skipped", defragmented=0)}),
+        ("false count", {"statuses": run(defragmented=3)}),
+        ("needless failure", {"statuses": run(phase="Failed")}),
+        ("write lost", {"stored": {"a": {"k"}, "b": set()}}),
+        ("members differ", {"hashes": {1, 2}}),
+    ],
+)
+def test_a_broken_rule_is_found(rule, change):
+    assert broken(change) == {rule}
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {},
+        {"bans": [Ban("voter down", 24.5, 40)]},
+        {"bans": [Ban("voter down", 21, 25)]},
+        {"bans": [Ban("not stopped", 0, 40, "another")]},
+        {"statuses": {}, "full": (10, 40)},
+        {"turns": [A, replace(B, leader_since=0)], "transfers": 3},
+    ],
+)
+def test_what_is_allowed_passes(change):
+    assert broken(change) == set()
