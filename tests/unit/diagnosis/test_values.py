@@ -2,6 +2,7 @@
 
 import base64
 import json
+import random
 
 import pytest
 
@@ -84,7 +85,11 @@ def test_what_is_in_order_gets_no_finding(values, beside):
 
 
 @pytest.mark.parametrize("provider", ["aescbc", "aesgcm", "secretbox"])
-def test_a_dropped_key_is_told_from_a_replaced_secret_and_nothing_is_to_be_deleted(keys, provider):
+def test_a_dropped_key_is_told_from_a_replaced_secret_and_nothing_is_to_be_deleted(
+    keys, provider, monkeypatch
+):
+    # By chance, what a wrong secret makes of a random IV can begin like an object.
+    monkeypatch.setattr("os.urandom", random.Random(1).randbytes)
     chain, same = keys("spring", b"1", provider)
     # Enough for aescbc to find a right padding with the wrong secret.
     values = {
