@@ -26,7 +26,7 @@ def test_another_version_among_the_given_assets_is_refused(
     monkeypatch.setenv("ETCDMAINT_TEST_ASSETS", str(tmp_path))
 
     with pytest.raises(
-        build.ProgramUnavailable, match=r"is not etcdctl 3\.7\.3 but says.*3\.7\.31"
+        build.ProgramUnavailable, match=r"is not etcdctl 3\.7\.5 but says.*3\.7\.51"
     ):
         build.program("etcdctl")
 
