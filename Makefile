@@ -90,7 +90,7 @@ test-kind: ## Follow docs/getting-started.md on a new kind cluster; it needs Doc
 
 soak: programs $(WITH_NODE) ## Run the long sweeps over faults, seeds and releases that `make test-all` takes samples of
 	@$(PYTEST) $(IN_PARALLEL) -m "soak $(LEFT_OUT)" tests; sweeps=$$?; \
-	ETCDMAINT_EXAMPLES=$${ETCDMAINT_EXAMPLES:-2000} $(PYTEST) -n auto --timeout=3600 $(MODELS) && exit $$sweeps
+	ETCDMAINT_EXAMPLES=$${ETCDMAINT_EXAMPLES:-2000} $(PYTEST) -n auto -m "" --timeout=3600 $(MODELS) && exit $$sweeps
 
 # What pytest makes of the assertions is kept: making it anew takes an eighth of a run.
 unit: install ## Run only the quick tests that need no server
