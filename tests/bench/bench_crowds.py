@@ -7,4 +7,4 @@ import pytest
 if __name__ == "__main__":
     os.environ.setdefault("ETCDMAINT_CROWD", "100")
     files = [f"tests/cluster/test_{name}_crowd.py" for name in ("operator", "policy")]
-    raise SystemExit(pytest.main(["-qs", "--durations=2", "-k", "test_many", *files]))
+    raise SystemExit(pytest.main(["-qs", "--durations=2", "-m", "", "-k", "test_many", *files]))
