@@ -14,14 +14,14 @@ from functools import partial
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection
-from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL, parse_compaction_interval
-from etcdmaint.api.names import COMPACTION_INTERVAL_ANNOTATION
+from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL
 from etcdmaint.api.objects import ClusterKey, part_of
 from etcdmaint.api.protection import QuotaProtectionSpec, annotated_protection
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.latest_writer import latest_writer
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.handlers.clusters._compaction_interval import interval_of
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.clusters.incidents import IncidentWriter
 from etcdmaint.handlers.clusters.late_braking import LateBraking
@@ -253,9 +253,7 @@ class ClusterProtection(ProtectionController):
         annotations = part_of(obj, "metadata", "annotations")
         spec = annotated_protection(annotations)
         try:
-            return spec, parse_compaction_interval(
-                annotations.get(COMPACTION_INTERVAL_ANNOTATION, 0)
-            )
+            return spec, interval_of(self.resource, obj)
         except InvalidInput:
             return spec, 0.0
 
