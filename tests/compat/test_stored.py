@@ -14,7 +14,7 @@ from etcdmaint.cli.connect._values.model import RECORD, AppliedValues
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
 from etcdmaint.defrag import lock, tickets, turns
-from etcdmaint.defrag._restarts import holds_back
+from etcdmaint.defrag._duration.turn_limit import holds_back
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import LockHeld
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint

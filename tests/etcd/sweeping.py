@@ -11,13 +11,14 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from etcdmaint.defrag.turn_limit import Probes
+
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.record import MemberRow, RunResult, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer, MemberTurn, RunDependencies, RunRequest, Timing
 from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.errors import LeadershipLost
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient

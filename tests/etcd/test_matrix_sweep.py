@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-
 from etcdmaint.defrag.lock import LOCK_KEY
+from etcdmaint.defrag.turn_limit import Probe, Probes
+
 from etcdmaint.defrag.record import Ending, Outcome, Phase
 from etcdmaint.defrag.run import LeaderTransfer, MemberTurn
-from etcdmaint.defrag.turn_limit import Probe, Probes
 from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.client import MemberClient
 from tests.controlplane.etcd import EtcdCluster

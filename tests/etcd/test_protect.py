@@ -7,10 +7,10 @@ from functools import partial
 from types import SimpleNamespace
 
 import pytest
+from etcdmaint.defrag.tickets import TICKETS_KEY
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.run import Timing
-from etcdmaint.defrag.tickets import TICKETS_KEY
 from etcdmaint.health import versions
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._rescue.progress import LoggedProgress

@@ -6,8 +6,8 @@ import time
 from dataclasses import replace
 
 import pytest
-
 from etcdmaint.defrag.lock import LOCK_KEY
+
 from etcdmaint.defrag.record import Ending, Outcome, Phase, Role
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer

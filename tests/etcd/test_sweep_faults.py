@@ -9,8 +9,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
-
 from etcdmaint.defrag.lock import LOCK_KEY
+
 from etcdmaint.defrag.record import Ending, Outcome, Phase
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer, MemberTurn

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.defrag import _write_load
+from etcdmaint.defrag._cluster import write_load
 from etcdmaint.handlers.clusters import protection
 from etcdmaint.protection import growth, sampler
 from tests.cluster.operator_entry import main
@@ -23,7 +23,7 @@ if __name__ == "__main__":
     SystemClock.now = _stepped
     faster = float(os.environ["FASTER"])
     protection._PAUSE_OF_BURST /= faster
-    _write_load._LONGEST_SPAN /= faster
+    write_load._LONGEST_SPAN /= faster
     sampler._DOWN_AFTER /= faster
     growth._WINDOW /= 3  # it must span several samples, which are not more frequent
     sys.exit(main())

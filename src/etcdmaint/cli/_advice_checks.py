@@ -21,12 +21,12 @@ from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.compaction.manual import ManualCompaction
-from etcdmaint.defrag.lock import ClusterLockObserver
+from etcdmaint.defrag._locking.lock import ClusterLockObserver
+from etcdmaint.defrag._locking.tickets import TicketLock
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer, RunRequest
 from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.defrag.tickets import TicketLock
 from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.findings import Facts

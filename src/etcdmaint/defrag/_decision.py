@@ -11,8 +11,8 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import Final
 
+from etcdmaint.defrag._duration.turn_limit import RESERVE
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.defrag.turn_limit import RESERVE
 from etcdmaint.health._filling import seconds_until_full
 from etcdmaint.health._leases import Leases
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from etcdmaint.clock import Clock
-from etcdmaint.defrag.turn_limit import Turn
+from etcdmaint.defrag._duration.turn_limit import Turn
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import MemberStatus, format_id

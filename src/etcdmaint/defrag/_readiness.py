@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdmaint.clock import wait_for_event
-from etcdmaint.defrag._compactions import Compactions
 from etcdmaint.defrag._decision import EXPIRING_KEYS, Action, Decision, Moment, decide
-from etcdmaint.defrag._leadership import Leadership
+from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._member.compactions import Compactions
+from etcdmaint.defrag._member.leadership import Leadership
 from etcdmaint.defrag.members import why_leadership_stays
 from etcdmaint.defrag.record import MemberRow, Outcome, Role
-from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.health.observation import Observation
 
 # No compaction makes a member due that is skipped for one of these.

@@ -12,11 +12,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 
-from etcdmaint.defrag._write_load import NoRoom
-from etcdmaint.defrag.cluster_view import PAUSED
+from etcdmaint.defrag._cluster.view import PAUSED
+from etcdmaint.defrag._cluster.write_load import NoRoom
+from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag.members import judge_member, member_sizes
 from etcdmaint.defrag.record import MemberRow, Outcome, Phase
-from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.errors import EtcdmaintError, LockHeld, LockLost, StopRequested
 from etcdmaint.etcd.types import AlarmKind, Member
 from etcdmaint.health.observation import Observation

@@ -12,10 +12,10 @@ from dataclasses import replace
 from fractions import Fraction
 
 from etcdmaint.api.vocabulary import LOCK_KEY, Outcome, Severity
+from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._presence import CUT_OFF, is_running
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
-from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, LockLost, SpaceExceeded
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Alarm, AlarmKind, Compare, PutOp

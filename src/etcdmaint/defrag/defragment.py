@@ -11,15 +11,15 @@ import random
 import re
 from dataclasses import dataclass, replace
 
+from etcdmaint.defrag._duration.stopwatch import Stopwatch
+from etcdmaint.defrag._duration.turn_limit import restarted_message
+from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._member.evidence import Conclusion, Resolution, weigh
+from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag._presence import is_running
-from etcdmaint.defrag._stopwatch import Stopwatch
-from etcdmaint.defrag.evidence import Conclusion, Resolution, weigh
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.record import IN_FLIGHT, OUTCOME_UNKNOWN, MemberRow, Outcome
 from etcdmaint.defrag.run import MemberTurn
-from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.defrag.turn_limit import restarted_message
-from etcdmaint.defrag.turns import Turns
 from etcdmaint.errors import (
     ClusterNotHealthy,
     ConnectionLost,

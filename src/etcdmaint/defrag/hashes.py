@@ -10,12 +10,12 @@ import asyncio
 from dataclasses import replace
 
 from etcdmaint.api.vocabulary import LOCK_KEY
-from etcdmaint.defrag.cluster_view import ClusterView, Connect
+from etcdmaint.defrag._cluster.view import ClusterView, Connect
+from etcdmaint.defrag._duration.turn_limit import RESERVE
+from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.defrag.turn_limit import RESERVE
-from etcdmaint.defrag.turns import Turns
 from etcdmaint.errors import (
     ClusterNotHealthy,
     ConnectionLost,

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Protocol
 from etcdmaint.api.vocabulary import LeaderTransfer as LeaderTransfer
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import Clock
+from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag._presence import Presence
 from etcdmaint.defrag.record import MemberRow, RunState
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.etcd.types import DesiredMember as DesiredMember
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.quota import HEADROOM_LIMIT

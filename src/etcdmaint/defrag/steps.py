@@ -13,16 +13,16 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any
 
+from etcdmaint.defrag._cluster.write_load import BoundedWait, NoRoom
 from etcdmaint.defrag._decision import Action, Decision
+from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag._readiness import Readiness
-from etcdmaint.defrag._write_load import BoundedWait, NoRoom
 from etcdmaint.defrag.admission import Admission
 from etcdmaint.defrag.alarms import settle_alarms
 from etcdmaint.defrag.defragment import Defragmenter
 from etcdmaint.defrag.members import gone, judge_member, next_member
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Phase, Role, RunOver, RunState
-from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.defrag.turns import Turns
 from etcdmaint.errors import (
     ClusterNotHealthy,
     EtcdError,

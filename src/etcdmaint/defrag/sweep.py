@@ -10,15 +10,15 @@ import contextlib
 import math
 
 from etcdmaint.clock import _accompanied, wait_for_event
-from etcdmaint.defrag._write_load import BoundedWait
+from etcdmaint.defrag._cluster.view import PAUSED, ClusterView, Connect
+from etcdmaint.defrag._cluster.write_load import BoundedWait
+from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._locking.tickets import TicketLock
 from etcdmaint.defrag.admission import Admission, Queued, RunQueue
-from etcdmaint.defrag.cluster_view import PAUSED, ClusterView, Connect
 from etcdmaint.defrag.record import Ending, RunGone, RunOver, RunResult, RunState
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.defrag.run_lock import RunLock
 from etcdmaint.defrag.steps import Steps, ending_of
-from etcdmaint.defrag.tickets import TicketLock
 from etcdmaint.errors import (
     AuthenticationFailed,
     AuthenticationRequired,

@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from etcdmaint.defrag._decision import Action, Decision, Moment, Transfer, decide
+from etcdmaint.defrag._duration.turn_limit import predict
 from etcdmaint.defrag.rule import DEFAULT_FREE_SPACE_ABOVE, MemberSizes, Rule, effective_quota
-from etcdmaint.defrag.turn_limit import predict
 from etcdmaint.diagnosis._calls import SPARSE, Call, Verb
 from etcdmaint.diagnosis.findings import Facts, Step
 from etcdmaint.diagnosis.summary import MemberReport

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
-from etcdmaint.defrag.tickets import TICKETS_KEY
+from etcdmaint.defrag._locking.tickets import TICKETS_KEY
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis._growth import NOISE_BYTES, growth_since
 from etcdmaint.diagnosis._pace import HOUR, Signs, Watch, pace_of

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from fractions import Fraction
 
+from etcdmaint.defrag._duration.turn_limit import predict
 from etcdmaint.defrag.rule import (
     MemberSizes,
     effective_quota,
     evaluate,
     is_fragmented,
 )
-from etcdmaint.defrag.turn_limit import predict
 from etcdmaint.diagnosis import _cures
 from etcdmaint.diagnosis._calls import SPARSE, Verb
 from etcdmaint.diagnosis._defrag_steps import (

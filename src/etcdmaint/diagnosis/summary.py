@@ -15,7 +15,7 @@ from fractions import Fraction
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from etcdmaint.compaction.manual import History, read_history
-from etcdmaint.defrag.lock import HeldLock, read_lock
+from etcdmaint.defrag._locking.lock import HeldLock, read_lock
 from etcdmaint.errors import AuthenticationRequired, EtcdError, PermissionDenied
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable

@@ -17,7 +17,7 @@ from etcdmaint.api.containers import (
     words_of,
 )
 from etcdmaint.api.objects import part_of
-from etcdmaint.defrag.controllers import renew_deadline_of
+from etcdmaint.defrag._duration.controllers import renew_deadline_of
 from etcdmaint.host.profiles import Profile
 from etcdmaint.host.root import HostRoot
 from etcdmaint.host.settings import Settings

@@ -18,12 +18,12 @@ from etcdmaint.api.protection import Incident, IncidentCause, IncidentType
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.defrag.cluster_view import Connect
-from etcdmaint.defrag.lock import process_holder
+from etcdmaint.defrag._cluster.view import Connect
+from etcdmaint.defrag._duration.turn_limit import Probes
+from etcdmaint.defrag._locking.lock import process_holder
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule
 from etcdmaint.defrag.run import Environment, EventRecorder, RunDependencies, RunRequest, Timing
-from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.errors import (
     AuthenticationRequired,
     EtcdmaintError,

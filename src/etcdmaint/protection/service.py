@@ -12,7 +12,7 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
 from etcdmaint.compaction.compactor import Compactors, Participant
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.defrag.cluster_view import ClusterConnection, Connect
+from etcdmaint.defrag._cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient

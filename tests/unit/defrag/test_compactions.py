@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.defrag._compactions import Compactions
+from etcdmaint.defrag._member.compactions import Compactions
 from etcdmaint.defrag.run import Timing
 from etcdmaint.etcd.metrics import MemberMetrics
 from tests.unit.clock import FakeClock

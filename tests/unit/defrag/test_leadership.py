@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdmaint.defrag._write_load import WriteLoad
+from etcdmaint.defrag._cluster.write_load import WriteLoad
 from etcdmaint.defrag.record import Ending
 from etcdmaint.errors import ConnectionLost, RPCTimeout
 from etcdmaint.health._lease_sample import LeaseSampler

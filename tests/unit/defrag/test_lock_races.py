@@ -5,14 +5,14 @@ from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
+from etcdmaint.defrag.lock import LOCK_KEY, LockValue, delete_if
+from etcdmaint.defrag.tickets import TicketLock, refill
+from etcdmaint.defrag.turns import TURNS_KEY
 
 from etcdmaint.defrag.admission import RunQueue
-from etcdmaint.defrag.lock import LOCK_KEY, LockValue, delete_if
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.defrag.tickets import TicketLock, refill
-from etcdmaint.defrag.turns import TURNS_KEY
 from etcdmaint.errors import LeadershipLost, LockHeld, LockLost, SpaceExceeded
 from etcdmaint.etcd.types import Compare, DeleteOp, KeyValue
 

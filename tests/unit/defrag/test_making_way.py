@@ -4,12 +4,12 @@ import asyncio
 from dataclasses import replace
 
 import pytest
+from etcdmaint.defrag.tickets import refill
+from etcdmaint.defrag.turn_limit import Probes
 
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.defrag.tickets import refill
-from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.errors import CredentialsUnavailable, KubeError, MemberUnreachable
 
 from .pretended import LEASE_FREE_AFTER, Fault, PretendedClient, Process, Rival, World, timeless

@@ -5,13 +5,13 @@ import json
 from dataclasses import replace
 
 import pytest
+from etcdmaint.defrag.tickets import refill
+from etcdmaint.defrag.turn_limit import Probe, Probes
+from etcdmaint.defrag.turns import TURNS_KEY, decode
 
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer
-from etcdmaint.defrag.tickets import refill
-from etcdmaint.defrag.turn_limit import Probe, Probes
-from etcdmaint.defrag.turns import TURNS_KEY, decode
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import KeyValue
 

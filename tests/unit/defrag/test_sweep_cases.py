@@ -9,9 +9,11 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from etcdmaint.defrag.lock import LOCK_KEY, LockValue
+from etcdmaint.defrag.turn_limit import Probe, Probes, Turn, restart_of
+from etcdmaint.defrag.turns import TURNS_KEY, decode, encode
 
 from etcdmaint.defrag.admission import RunQueue
-from etcdmaint.defrag.lock import LOCK_KEY, LockValue
 from etcdmaint.defrag.record import (
     IN_FLIGHT,
     Ending,
@@ -24,8 +26,6 @@ from etcdmaint.defrag.record import (
     RunState,
 )
 from etcdmaint.defrag.run import LeaderTransfer, MemberTurn, Timing
-from etcdmaint.defrag.turn_limit import Probe, Probes, Turn, restart_of
-from etcdmaint.defrag.turns import TURNS_KEY, decode, encode
 from etcdmaint.errors import (
     AuthenticationFailed,
     AuthenticationRequired,

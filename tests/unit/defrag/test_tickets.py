@@ -11,11 +11,11 @@ from functools import cache
 from typing import NamedTuple
 
 import pytest
-
-from etcdmaint.defrag._retry import Retry
 from etcdmaint.defrag.lock import LOCK_KEY
-from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY, TicketLock, Tickets
+
+from etcdmaint.defrag._locking.retry import Retry
+from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import ConnectionLost, LockHeld, LockLost, SpaceExceeded
 from etcdmaint.etcd.types import Header, KeyValue, RangeResult, TxnResult
 from tests.unit.clock import FakeClock

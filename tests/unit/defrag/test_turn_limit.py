@@ -8,9 +8,6 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
-
 from etcdmaint.defrag.turn_limit import (
     Budget,
     Prediction,
@@ -25,6 +22,9 @@ from etcdmaint.defrag.turn_limit import (
     still_valid,
 )
 from etcdmaint.defrag.turns import decode, encode, with_turn
+from hypothesis import given
+from hypothesis import strategies as st
+
 from etcdmaint.target import Controllers
 
 MB = 10**6

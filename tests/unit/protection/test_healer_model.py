@@ -12,11 +12,11 @@ import os
 from dataclasses import replace
 
 import pytest
+from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY, TicketLock, refill
 
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
-from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY, TicketLock, refill
 from etcdmaint.errors import EtcdmaintError, KubeError, RPCTimeout
 from etcdmaint.protection._rescue import healer
 from tests.unit.defrag.pretended import (

@@ -4,10 +4,10 @@ import asyncio
 from dataclasses import replace
 
 import pytest
+from etcdmaint.defrag.tickets import TicketLock
 
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
-from etcdmaint.defrag.tickets import TicketLock
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.protection._rescue.healer import Healer
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Rival, now, timeless

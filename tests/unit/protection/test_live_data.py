@@ -5,13 +5,13 @@ from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
+from etcdmaint.defrag.tickets import Tickets
+from etcdmaint.defrag.turn_limit import Probes
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
-from etcdmaint.defrag.tickets import Tickets
-from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.protection import protector

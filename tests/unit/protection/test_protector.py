@@ -6,10 +6,10 @@ from datetime import timedelta
 from unittest.mock import AsyncMock, Mock
 
 import pytest
+from etcdmaint.defrag.turn_limit import Probe, Probes
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag.run import Timing
-from etcdmaint.defrag.turn_limit import Probe, Probes
 from etcdmaint.errors import FutureRevision, NotEtcd, PermissionDenied, RPCTimeout, WrongMember
 from etcdmaint.etcd._last_seen import LastSeen
 from etcdmaint.etcd.access import Access

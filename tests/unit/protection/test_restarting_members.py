@@ -7,11 +7,11 @@ import random
 from dataclasses import replace
 
 import pytest
+from etcdmaint.defrag.turn_limit import Probe, Probes
 
 from etcdmaint.cli.reports.rescue_report import result_of
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes, Rule
-from etcdmaint.defrag.turn_limit import Probe, Probes
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import Alarm, AlarmKind, PutOp
 from etcdmaint.protection._rescue.healer import Healer

@@ -11,8 +11,8 @@ from typing import Any
 import click
 
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.defrag.controllers import other_defragmenters
-from etcdmaint.defrag.turn_limit import Probes
+from etcdmaint.defrag._duration.controllers import other_defragmenters
+from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.discovery import advertised

@@ -13,7 +13,7 @@ from etcdmaint.cli.console import CommandResult, print_headline, print_line, pri
 from etcdmaint.cli.reports.refusals import FULL, STILL_ARMED
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.manual import History
-from etcdmaint.defrag.lock import HeldLock
+from etcdmaint.defrag._locking.lock import HeldLock
 from etcdmaint.diagnosis.summary import ClusterSummary, read_error_of, read_summary, summarize
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.types import AlarmKind
@@ -84,7 +84,7 @@ class ClusterReport(ClusterSummary, CommandResult):
             print_rows(self.checks, "name", "result", "message")
 
     def _lock_line(self) -> str:
-        from etcdmaint.defrag.lock import age, shown
+        from etcdmaint.defrag._locking.lock import age, shown
 
         if self.lock_error:
             return f"Whether a run holds the lock of this cluster is not known: {self.lock_error}"

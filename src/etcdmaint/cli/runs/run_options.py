@@ -46,7 +46,7 @@ class RunOptions:
 
     def request(self, command: str, **more: Any) -> RunRequest:
         """Build the request for a run by this command."""
-        from etcdmaint.defrag.lock import process_holder, shown
+        from etcdmaint.defrag._locking.lock import process_holder, shown
         from etcdmaint.defrag.run import RunRequest
 
         name = f"etcdmaint {command} by {shown(process_holder())}"
@@ -58,8 +58,8 @@ class RunOptions:
 
         Raises InvalidInput for a name that no member has, and EtcdError.
         """
-        from etcdmaint.defrag.turn_limit import predict, still_valid
-        from etcdmaint.defrag.turns import read_turns
+        from etcdmaint.defrag._duration.turn_limit import predict, still_valid
+        from etcdmaint.defrag._member.turns import read_turns
         from etcdmaint.etcd.cluster import ask_any
         from etcdmaint.etcd.types import MemberStatus
 

@@ -16,13 +16,13 @@ from etcdmaint.cli import signals
 from etcdmaint.cli.console import ProgressLine
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock, wait_for_event
+from etcdmaint.defrag._duration.turn_limit import Probes
+from etcdmaint.defrag._locking.lock import process_holder
 from etcdmaint.defrag.defragment import STILL_AT_WORK
 from etcdmaint.defrag.hashes import compare_hashes
-from etcdmaint.defrag.lock import process_holder
 from etcdmaint.defrag.record import MemberRow, Outcome, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import MemberTurn, RunDependencies, RunRequest, Timing
-from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.consistency import Comparison

@@ -37,7 +37,7 @@ from etcdmaint.host.known_places import DEFAULT_ENDPOINT as DEFAULT_ENDPOINT
 from etcdmaint.host.known_places import PROFILES, KnownPlace, known_place, only_place
 
 if TYPE_CHECKING:
-    from etcdmaint.defrag.turn_limit import Probes
+    from etcdmaint.defrag._duration.turn_limit import Probes
     from etcdmaint.etcd.access import Access
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.endpoint import Endpoint
@@ -175,7 +175,7 @@ class ConnectionOptions:
     @property
     def host_probes(self) -> Probes:
         """The liveness probes of this host's member, with a profile; else unknown ones."""
-        from etcdmaint.defrag.turn_limit import Probes
+        from etcdmaint.defrag._duration.turn_limit import Probes
 
         cluster = self.place.cluster_at(self.target.seeds) if self.place else None
         return cluster.probes if cluster else Probes()

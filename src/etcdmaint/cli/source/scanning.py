@@ -294,7 +294,7 @@ async def reading_cluster(
     keys_only: bool = False,
 ) -> AsyncIterator[ClusterReading]:
     """Open the cluster and the KMS plugins for a scan, and close the cluster at the end."""
-    from etcdmaint.defrag.lock import ClusterLockObserver
+    from etcdmaint.defrag._locking.lock import ClusterLockObserver
     from etcdmaint.storage.scan import Scanner
     from etcdmaint.storage.source import ClusterSource
 

@@ -10,8 +10,8 @@ from dataclasses import replace
 
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.vocabulary import ClusterKind
+from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag.record import RunState
-from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Member
 from etcdmaint.handlers.runtime.dependencies import Dependencies

@@ -23,7 +23,7 @@ from etcdmaint.compression.gateway_policy import GatewayPolicy, transformers
 from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC, FRAMED, Content
-from etcdmaint.defrag.lock import ClusterLockObserver
+from etcdmaint.defrag._locking.lock import ClusterLockObserver
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue, prefix_end

@@ -14,9 +14,9 @@ from etcdmaint.api.metadata import asks_for_dry_run, is_paused
 from etcdmaint.api.objects import cluster_of, part_of
 from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.api.vocabulary import ClusterKind, Severity
+from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag.record import Phase, RunGone, RunState
 from etcdmaint.defrag.run import MemberTurn
-from etcdmaint.defrag.turn_limit import Probes
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, InvalidInput, StopRequested
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Member

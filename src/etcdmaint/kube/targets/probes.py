@@ -14,11 +14,11 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING
 
 from etcdmaint.api.objects import part_of
-from etcdmaint.defrag.probes import Json as Json
-from etcdmaint.defrag.probes import control_plane_probes as control_plane_probes
-from etcdmaint.defrag.probes import member_pod
-from etcdmaint.defrag.probes import pod_probes as pod_probes
-from etcdmaint.defrag.turn_limit import Probes
+from etcdmaint.defrag._duration.probes import Json as Json
+from etcdmaint.defrag._duration.probes import control_plane_probes as control_plane_probes
+from etcdmaint.defrag._duration.probes import member_pod
+from etcdmaint.defrag._duration.probes import pod_probes as pod_probes
+from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.etcd.endpoint import hosts_of
 from etcdmaint.kube.resources import PODS
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from etcdmaint.defrag.cluster_view import Connect
+from etcdmaint.defrag._cluster.view import Connect
 from etcdmaint.errors import RPCTimeout, WrongMember
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient

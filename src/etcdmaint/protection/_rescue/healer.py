@@ -17,15 +17,15 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.compaction.manual import ManualCompaction
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.defrag._cluster.view import ClusterConnection, Connect
+from etcdmaint.defrag._duration.turn_limit import predict, still_valid
+from etcdmaint.defrag._locking.lock import blocked_by, read_lock, shown
+from etcdmaint.defrag._locking.tickets import TicketLock, read_tickets, refill
+from etcdmaint.defrag._member.turns import read_turns
 from etcdmaint.defrag._presence import CUT_OFF, CUT_OFF_CURE, Presence, is_running
-from etcdmaint.defrag.cluster_view import ClusterConnection, Connect
-from etcdmaint.defrag.lock import blocked_by, read_lock, shown
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.defrag.tickets import TicketLock, read_tickets, refill
-from etcdmaint.defrag.turn_limit import predict, still_valid
-from etcdmaint.defrag.turns import read_turns
 from etcdmaint.errors import (
     EtcdError,
     ForeignDefragmentation,

@@ -8,11 +8,11 @@ from contextlib import suppress
 from typing import Protocol
 
 from etcdmaint.clock import _accompanied, wait_for_event
-from etcdmaint.defrag._retry import Retry
-from etcdmaint.defrag.cluster_view import ClusterConnection
+from etcdmaint.defrag._cluster.view import ClusterConnection
+from etcdmaint.defrag._locking.retry import Retry
+from etcdmaint.defrag._locking.tickets import TicketLock
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.defrag.tickets import TicketLock
 from etcdmaint.errors import EtcdError, StopRequested
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health.consistency import require_same_data

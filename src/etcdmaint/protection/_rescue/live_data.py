@@ -15,8 +15,8 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.clock import Clock
 from etcdmaint.compaction.manual import read_compacted
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.defrag._locking.tickets import Tickets, read_tickets
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.defrag.tickets import Tickets, read_tickets
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.health.quota import HEADROOM_LIMIT

@@ -14,10 +14,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.defrag.members import RESTARTS_LIMIT, desired_member
-from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, lacking_room
-from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.defrag.turn_limit import (
+from etcdmaint.defrag._duration.turn_limit import (
     RESERVE,
     Probes,
     Turn,
@@ -28,7 +25,10 @@ from etcdmaint.defrag.turn_limit import (
     restart_of,
     still_valid,
 )
-from etcdmaint.defrag.turns import read_turns
+from etcdmaint.defrag._member.turns import read_turns
+from etcdmaint.defrag.members import RESTARTS_LIMIT, desired_member
+from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, lacking_room
+from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, NoDiskSpace, UnsafeEtcdVersion
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient

@@ -16,17 +16,17 @@ from functools import partial
 from typing import Any, TypeVar
 
 from etcdmaint.clock import wait_for_event
+from etcdmaint.defrag._cluster.view import PAUSED, ClusterConnection, Connect
+from etcdmaint.defrag._locking.lock import age, blocked_by, read_lock, shown
+from etcdmaint.defrag._locking.retry import Retry
+from etcdmaint.defrag._locking.tickets import TicketLock
 from etcdmaint.defrag._presence import CUT_OFF, Presence
-from etcdmaint.defrag._retry import Retry
 from etcdmaint.defrag.alarms import _LEFT_OUT, DISARMED
-from etcdmaint.defrag.cluster_view import PAUSED, ClusterConnection, Connect
-from etcdmaint.defrag.lock import age, blocked_by, read_lock, shown
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Role, RunOver, RunResult
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.defrag.steps import only_skipped
 from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.defrag.tickets import TicketLock
 from etcdmaint.errors import (
     EtcdError,
     EtcdmaintError,

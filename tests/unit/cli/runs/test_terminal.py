@@ -12,12 +12,12 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from etcdmaint.defrag.lock import is_dead
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import wait_for_event
-from etcdmaint.defrag.lock import is_dead
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, Outcome, Role, RunState
 from etcdmaint.defrag.run import MemberTurn
 from etcdmaint.errors import LockHeld

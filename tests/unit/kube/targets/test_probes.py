@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-
 from etcdmaint.defrag.turn_limit import Probe, Probes
+
 from etcdmaint.host.static_pods import read_probes
 from etcdmaint.kube.targets.probes import control_plane_probes, pod_probes
 

@@ -7,9 +7,9 @@ from dataclasses import replace
 from itertools import pairwise
 
 from etcdmaint.defrag._decision import Action, FileGrowth, Moment, decide
+from etcdmaint.defrag._duration.turn_limit import RESERVE
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.defrag.turn_limit import RESERVE
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import Observation

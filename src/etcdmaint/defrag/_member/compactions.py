@@ -7,7 +7,7 @@ behind any long read, so it is asked only until it has once been found idle.
 
 from __future__ import annotations
 
-from etcdmaint.defrag.run_lock import RunLock
+from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.errors import PermissionDenied, RevisionCompacted, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.observation import Observation

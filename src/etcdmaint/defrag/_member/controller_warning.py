@@ -12,10 +12,10 @@ from contextlib import suppress
 
 from etcdmaint._prefixes import has_control_plane
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.defrag.controllers import is_stacked
+from etcdmaint.defrag._duration.controllers import is_stacked
+from etcdmaint.defrag._duration.turn_limit import TELLING_SIZE, Prediction, Probes, deadline_of
+from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag.record import MemberRow
-from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.defrag.turn_limit import TELLING_SIZE, Prediction, Probes, deadline_of
 from etcdmaint.errors import EtcdError, PermissionDenied
 from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import rough_duration

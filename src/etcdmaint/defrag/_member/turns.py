@@ -14,12 +14,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
-from etcdmaint.defrag._controller_warning import ControllerWarning
-from etcdmaint.defrag._restarts import holds_back, is_explained, restart_limit
-from etcdmaint.defrag.members import judge_member
-from etcdmaint.defrag.record import MemberRow, Outcome
-from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.defrag.turn_limit import (
+from etcdmaint.defrag._duration.turn_limit import (
     LONG_FOR_API_SERVER,
     TELLING_SIZE,
     TELLING_TURNS,
@@ -28,12 +23,19 @@ from etcdmaint.defrag.turn_limit import (
     Turn,
     budget_of,
     counts_when_full,
+    holds_back,
+    is_explained,
     predict,
     refusal,
+    restart_limit,
     restart_of,
     still_valid,
     within,
 )
+from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._member.controller_warning import ControllerWarning
+from etcdmaint.defrag.members import judge_member
+from etcdmaint.defrag.record import MemberRow, Outcome
 from etcdmaint.errors import EtcdError, LockLost, SpaceExceeded
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import AlarmKind

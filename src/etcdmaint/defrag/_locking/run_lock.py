@@ -11,10 +11,9 @@ import math
 from collections.abc import Callable
 from dataclasses import replace
 
-from etcdmaint.defrag._foreign import DefragCounts
-from etcdmaint.defrag._retry import Retry
-from etcdmaint.defrag.cluster_view import ClusterView
-from etcdmaint.defrag.lock import (
+from etcdmaint.defrag._cluster.view import ClusterView
+from etcdmaint.defrag._locking.foreign import DefragCounts
+from etcdmaint.defrag._locking.lock import (
     LOCK_KEY,
     HeldLock,
     LockValue,
@@ -24,10 +23,11 @@ from etcdmaint.defrag.lock import (
     read_lock,
     shown,
 )
+from etcdmaint.defrag._locking.retry import Retry
+from etcdmaint.defrag._locking.tickets import TicketLock, Tickets
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.defrag.tickets import TicketLock, Tickets
 from etcdmaint.errors import (
     EtcdError,
     ForeignDefragmentation,

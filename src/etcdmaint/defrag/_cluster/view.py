@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Collection
 from typing import Any, Self
 
 from etcdmaint.api.vocabulary import Severity
-from etcdmaint.defrag._write_load import WriteLoad
+from etcdmaint.defrag._cluster.write_load import WriteLoad
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies

@@ -29,6 +29,8 @@ LONG_FOR_API_SERVER = 40.0
 """Seconds without their API server after which nodes are about to be NotReady."""
 CONTROLLERS = "spec.controlPlane.renewDeadline"
 """The source of a budget that the controllers set."""
+_RESTART = 60.0
+"""Seconds in which a kubelet stops a container and starts it again."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -246,3 +248,30 @@ def restarted_message(seconds: float, size: int, *, presumed: bool = False) -> s
             "and its /metrics cannot be read"
         )
     return f"{what}. A file db.tmp.* of up to {format_size(size)} may be left beside its database: delete it"
+
+
+def restart_limit(
+    probes: Probes, controllers: Controllers | None, max_turn: float | None
+) -> float | None:
+    """Return the seconds of silence after which a member is restarted, or None if nothing tells."""
+    if _exits_with_controllers(probes, controllers):
+        return deadline_of(probes, controllers)
+    return budget_of(probes, max_turn if probes.found is None else None, "").seconds
+
+
+def is_explained(seconds: float, limit: float | None) -> bool:
+    """Whether a turn that was seen to last so long was too long for the limit, whatever ended it."""
+    return limit is not None and RESERVE * seconds > limit
+
+
+def holds_back(turn: Turn, limit: float | None) -> bool:
+    """Whether a record counts while etcd accepts writes.
+
+    A doubtful one holds back its own member, unless the limit rules it out. Its `seconds` may run up to the
+    member's next start, and a probe that times out takes about twice the limit to fail.
+    """
+    if not turn.doubtful or turn.repeated:
+        return True
+    if limit is None:
+        return turn.presumed or is_explained(turn.seconds, Probe(owner="").budget)
+    return limit <= turn.seconds <= 2 * limit + _RESTART

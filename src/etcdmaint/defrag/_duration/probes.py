@@ -7,8 +7,8 @@ from typing import Any
 
 from etcdmaint.api.containers import containers_of, program_flags
 from etcdmaint.api.objects import part_of
-from etcdmaint.defrag.controllers import renew_deadline_of
-from etcdmaint.defrag.turn_limit import Probe, Probes
+from etcdmaint.defrag._duration.controllers import renew_deadline_of
+from etcdmaint.defrag._duration.turn_limit import Probe, Probes
 from etcdmaint.etcd.endpoint import hosts_of
 
 _ADVERTISED = "kubeadm.kubernetes.io/etcd.advertise-client-urls"

@@ -19,8 +19,8 @@ from typing import Final
 
 from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.clock import Clock
-from etcdmaint.defrag._retry import Retry
-from etcdmaint.defrag.lock import delete_if
+from etcdmaint.defrag._locking.lock import delete_if
+from etcdmaint.defrag._locking.retry import Retry
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import EtcdError, LockHeld, LockLost
 from etcdmaint.etcd.client import MemberClient

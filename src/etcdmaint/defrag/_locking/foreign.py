@@ -2,9 +2,18 @@
 
 from __future__ import annotations
 
-from etcdmaint.defrag.evidence import shrank_unasked
 from etcdmaint.defrag.record import RunState
+from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.observation import Observation
+
+
+def shrank_unasked(state: RunState, status: MemberStatus | None) -> bool:
+    """Whether the file of a member that this run has not asked yet is smaller than it was (D64)."""
+    return status is not None and any(
+        status.db_size < (row.db_size_before or 0)
+        for row in state.waiting_members
+        if row.member_id == status.header.member_id and not row.in_flight
+    )
 
 
 class DefragCounts:

@@ -9,12 +9,12 @@ import math
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from etcdmaint.defrag.lock import LockValue
-from etcdmaint.defrag.record import MemberRow, RunState
+from etcdmaint.defrag._locking.foreign import shrank_unasked as shrank_unasked
+from etcdmaint.defrag._locking.lock import LockValue
+from etcdmaint.defrag.record import MemberRow
 from etcdmaint.defrag.rule import MemberSizes, Rule, still_due
 from etcdmaint.errors import ConnectionLost, EtcdError, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.types import MemberStatus
 
 
 class Resolution(Enum):
@@ -80,15 +80,6 @@ def weigh(
     if started is None:
         return Conclusion(Resolution.NOT_DONE, "it is still due by the rule")
     return Conclusion(Resolution.RESTARTED, restarted_at=started)
-
-
-def shrank_unasked(state: RunState, status: MemberStatus | None) -> bool:
-    """Whether the file of a member that this run has not asked yet is smaller than it was (D64)."""
-    return status is not None and any(
-        status.db_size < (row.db_size_before or 0)
-        for row in state.waiting_members
-        if row.member_id == status.header.member_id and not row.in_flight
-    )
 
 
 def _counted(mark: LockValue | None, metrics: MemberMetrics | None) -> bool | None:

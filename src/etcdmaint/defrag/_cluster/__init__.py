@@ -1,0 +1,1 @@
+"""How a run reaches its cluster, and what it has seen there."""

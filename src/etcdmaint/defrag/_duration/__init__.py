@@ -1,0 +1,1 @@
+"""How long a defragmentation takes, and how long it may take."""
