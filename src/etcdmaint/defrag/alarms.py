@@ -25,7 +25,6 @@ from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size
 
 DISARMED = "NOSPACE was disarmed"
-_LEFT_OUT = "and was left out"
 _POLLS = 20
 """How often the alarms are read, a quick interval apart, while a member that was left out applies a write."""
 
@@ -70,7 +69,7 @@ async def settle_alarms(lock: RunLock) -> bool:
     try:
         return await _settle(lock)
     except (LockLost, MembersDiffer) as error:
-        lock.record.note(f"NOSPACE stays armed: {error}".rstrip("."))
+        lock.record.note(f"NOSPACE stays armed: {error}".rstrip("."), "AlarmKept")
         return True
     except (EtcdError, ClusterNotHealthy) as error:
         lock.record.note(f"whether an alarm is armed could not be read at the end: {error}")
@@ -125,10 +124,12 @@ async def _settle(lock: RunLock) -> bool:
     runs = {m.id: is_running(seen, m.id) for m in seen.down if m.started and m.id not in done}
     for member in (each for each in seen.down if each.id in runs):
         record.note(
-            f"Member {member} cannot be reached {_LEFT_OUT}: it may still run. Defragment it when it answers"
+            f"Member {member} cannot be reached and was left out: it may still run. "
+            "Defragment it when it answers"
             if runs[member.id]
-            else f"Member {member} is down {_LEFT_OUT}: its file was not defragmented, and may raise "
-            "NOSPACE again when it is back. Defragment it then"
+            else f"Member {member} is down and was left out: its file was not defragmented, and may raise "
+            "NOSPACE again when it is back. Defragment it then",
+            "MemberUnreachable" if runs[member.id] else "MemberDown",
         )
     client = view.client(prefer=seen.leader)
     alarms: Collection[Alarm]
@@ -149,7 +150,9 @@ async def _settle(lock: RunLock) -> bool:
     field = view.target.fields.quota
     share = lock.deps.request.disarm_below
     if kept := why_kept(alarms, seen, quotas, quota_field=field, full_size=full_size, share=share):
-        record.note(f"NOSPACE stays armed: {kept}")
+        of_voters = {m.id: quotas.get(m.id) for m in seen.voters}
+        by_voter = why_kept(alarms, seen, of_voters, full_size=full_size, share=share)
+        record.note(f"NOSPACE stays armed: {kept}", "AlarmKept" if by_voter else "LearnerFull")
         return True
     await view.compare(present)
     disarmed: list[str] = []
@@ -162,11 +165,11 @@ async def _settle(lock: RunLock) -> bool:
         except EtcdError as error:
             # One that fails does not stop the others.
             record.event(Severity.WARNING, "AlarmDisarmFailed", f"member {name}: {error}")
-            record.note(f"NOSPACE could not be disarmed: member {name}: {error}")
+            record.note(f"NOSPACE could not be disarmed: member {name}: {error}", "AlarmArmed")
     if disarmed:
         names = ", ".join(disarmed)
         record.event(Severity.NORMAL, "AlarmDisarmed", f"NOSPACE disarmed for {names}")
-        record.note(f"{DISARMED} for {names}")
+        record.note(f"{DISARMED} for {names}", "AlarmDisarmed")
     unknown = [m.id for m in present.voters if quotas.get(m.id) == UNKNOWN_QUOTA]
     if unknown:
         record.note(
@@ -177,12 +180,12 @@ async def _settle(lock: RunLock) -> bool:
             await _check_quota(view.cluster.client(member_id), timeout)
         may_run = {i for i in runs if runs[i] is not False and len(disarmed) == len(armed)}
         for member_id in sorted(await _find_cut_off(lock, client, may_run, armed)):
-            record.note(f"Member {seen.name(member_id)} {CUT_OFF}")
+            record.note(f"Member {seen.name(member_id)} {CUT_OFF}", "MemberCutOff")
         again = await client.alarms(timeout=timeout)
     except EtcdError as error:
-        record.note(f"whether NOSPACE is gone is not known: {error}")
+        record.note(f"whether NOSPACE is gone is not known: {error}", "AlarmArmed")
         return True
     left = [seen.name(alarm.member_id) for alarm in again if alarm.kind is AlarmKind.NOSPACE]
     if left:
-        record.note(f"NOSPACE is still armed for {', '.join(left)}")
+        record.note(f"NOSPACE is still armed for {', '.join(left)}", "AlarmArmed")
     return bool(left)

@@ -6,10 +6,11 @@ makes it durable.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from enum import StrEnum
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.vocabulary import Outcome as Outcome
 from etcdmaint.api.vocabulary import Phase as Phase
 from etcdmaint.api.vocabulary import Role as Role
@@ -28,6 +29,9 @@ OUTCOME_UNKNOWN = frozenset(
 
 AT_WORK = frozenset({"", "Accepted", "Running"})
 """Reasons of a run that waits for nothing."""
+ALARM_KEPT = ("AlarmKept", "LearnerFull")
+ABOUT_ALARM = (*ALARM_KEPT, "AlarmDisarmed", "AlarmArmed", "MemberDown", "MemberCutOff")
+_IN_MEMORY = {"shown": False}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,7 +69,8 @@ class RunState:
 
     `reason` and `message` say why the run stands where it stands: what it waits for while it is Pending
     or Running, how it ended when it is over. `notes` are sentences worth keeping with the result: an
-    alarm that stays armed and why (D41), a release to be wary of (D17).
+    alarm that stays armed and why (D41), a release to be wary of (D17). The last three fields are not stored.
+    `failure` is the message of a failed run for a caller that may have touched the cluster itself.
     """
 
     phase: Phase = Phase.NEW
@@ -75,6 +80,9 @@ class RunState:
     notes: tuple[str, ...] = ()
     started_at: datetime | None = None
     completed_at: datetime | None = None
+    note_reasons: dict[str, str] = field(default_factory=dict, compare=False, metadata=_IN_MEMORY)
+    failure: str = field(default="", compare=False, metadata=_IN_MEMORY)
+    dry_run: bool = field(default=False, compare=False, metadata=_IN_MEMORY)
 
     @property
     def begun(self) -> bool:
@@ -99,7 +107,12 @@ class RunState:
     @property
     def alarm_notes(self) -> str:
         """What the notes say of NOSPACE, the latest first; "" for nothing."""
-        return "; ".join(note for note in reversed(self.notes) if "NOSPACE" in note)
+        return "; ".join(reversed(self.noted(*ABOUT_ALARM)))
+
+    def noted(self, *reasons: str) -> list[str]:
+        """The notes that have one of these reasons."""
+        known = self.note_reasons
+        return [n for n in self.notes if known.get(n, stored_text.note_reason(n)) in reasons]
 
     def row(self, member_id: int) -> MemberRow:
         """The member's row."""

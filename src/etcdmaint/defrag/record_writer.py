@@ -52,21 +52,22 @@ class RecordWriter:
         """Tell at once what is not in the record."""
         self._deps.recorder.event(severity, reason, message)
 
-    def note(self, sentence: str) -> None:
-        """Keep a sentence with the result."""
+    def note(self, sentence: str, reason: str = "") -> None:
+        """Keep a sentence with the result. Code finds it by its reason."""
         if sentence and sentence not in self.state.notes:
             self.amend(notes=(*self.state.notes, sentence))
+            self.amend(note_reasons={**self.state.note_reasons, sentence: reason})
 
-    def note_once(self, what: str, why: str) -> bool:
-        """Keep a sentence with the result, with the first reason only; whether it is new."""
+    def note_once(self, what: str, why: str, reason: str = "") -> bool:
+        """Keep a sentence with the result, with the first `why` only; whether it is new."""
         if any(note.startswith(what) for note in self.state.notes):
             return False
-        self.note(f"{what}: {why}")
+        self.note(f"{what}: {why}", reason)
         return True
 
     def warn(self, reason: str, what: str, why: str) -> None:
         """Keep a warning with the result, and tell it once if the run has begun."""
-        if self.note_once(what, why) and self.state.begun:
+        if self.note_once(what, why, reason) and self.state.begun:
             self.event(Severity.WARNING, reason, f"{what}: {why}")
 
     async def save(self, **changes: Any) -> None:

@@ -268,7 +268,8 @@ def concluded(state: RunState, over: RunOver | None, *, defragment: bool = True)
         return {"phase": Phase.COMPLETE, "reason": "Complete", "message": message}
     reason, why = failure
     message = ". ".join((f"{why.rstrip('.')}; {summary}", *state.notes))
-    return {"phase": Phase.FAILED, "reason": reason, "message": message}
+    told = message if total else ". ".join((why.rstrip("."), *state.notes))
+    return {"phase": Phase.FAILED, "reason": reason, "message": message, "failure": told}
 
 
 def ending_of(state: RunState) -> Ending:

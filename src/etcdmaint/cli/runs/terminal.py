@@ -54,7 +54,7 @@ class TerminalRun:
         self._turn: MemberTurn | None = None
         self._began = 0.0
         self._left = False
-        self._is_silent = False
+        self._is_silent = self._is_compacting = False
         self.asked_to_stop = asyncio.Event()
         self.holder = process_holder()
         self.epoch = uuid.uuid4().hex
@@ -135,6 +135,7 @@ class TerminalRun:
         """Show what the run waits for. The record is gone with the process, and so is the run."""
         if state.in_flight is None:
             self._turn = None
+        self._is_compacting = state.reason == "Compacting"
         was_silent = self._is_silent
         self._is_silent = bool(
             self._turn and state.waiting and not state.message.endswith(STILL_AT_WORK)
@@ -148,7 +149,7 @@ class TerminalRun:
 
     def event(self, severity: Severity, reason: str, message: str) -> None:
         """Show an event, unless the progress or the result shows the same."""
-        if reason == "DefragDeferred" and message.startswith("Compacting:"):
+        if reason == "DefragDeferred" and self._is_compacting:
             self._progress.tick()  # This wait is no fault, and the progress line names it.
         elif reason not in TOLD_OTHERWISE:
             self.say(f"warning: {message}" if severity is Severity.WARNING else message)

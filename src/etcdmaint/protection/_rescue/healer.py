@@ -22,7 +22,7 @@ from etcdmaint.defrag._duration.turn_limit import predict, still_valid
 from etcdmaint.defrag._locking.lock import blocked_by, read_lock, shown
 from etcdmaint.defrag._locking.tickets import TicketLock, read_tickets, refill
 from etcdmaint.defrag._member.turns import read_turns
-from etcdmaint.defrag._presence import CUT_OFF, CUT_OFF_CURE, Presence, is_running
+from etcdmaint.defrag._presence import CUT_OFF_CURE, Presence, is_running
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import RunDependencies
@@ -40,7 +40,7 @@ from etcdmaint.protection._floods.late_brake import LateBrake
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.live_data import LiveData, too_large
 from etcdmaint.protection._rescue.obstacles import LiveSize
-from etcdmaint.protection._rescue.rescue import Rescue, Rescued, _left_out
+from etcdmaint.protection._rescue.rescue import Rescue, Rescued
 from etcdmaint.protection._root import require_root
 from etcdmaint.protection.incidents import RESCUED
 from etcdmaint.quantities import format_size
@@ -279,7 +279,7 @@ class Healer:
             self._retry_at = math.inf
         elif rescued.reason == ForeignDefragmentation.reason:
             self._retry_at += deps.timing.lock_margin
-        elif CUT_OFF in rescued.message:
+        elif rescued.cut_off:
             why = f"Not rescued: {rescued.message}. {CUT_OFF_CURE}."
             return Condition(False, MemberUnreachable.reason, why)
         elif rescued.disarmed:
@@ -288,10 +288,9 @@ class Healer:
             return Condition(True, RESCUED, _done(rescued))
         if rescued.ending in (Ending.DONE, Ending.HELD, Ending.STOPPED):
             return None
-        why = rescued.message.removesuffix("; nothing was touched")
         if rescued.ending is Ending.UNSAFE and rescued.compacted:
             self._in_vain = f" History was dropped up to revision {rescued.compacted}."
-        return Condition(False, rescued.reason, f"Not rescued: {why}.{self._in_vain}")
+        return Condition(False, rescued.reason, f"Not rescued: {rescued.message}.{self._in_vain}")
 
     def say(self, text: str) -> None:
         """Report a step of the rescue."""
@@ -307,6 +306,6 @@ def _done(rescued: Rescued) -> str:
     if members := sum(run.state.defragmented for run in rescued.sweeps):
         reclaimed = format_size(sum(run.state.reclaimed_bytes for run in rescued.sweeps))
         steps.append(f"defragmented {members} member{'s' * (members > 1)} ({reclaimed} reclaimed)")
-    left_out = (f"{note}." for note in _left_out(rescued.sweeps))
+    left_out = (f"{note}." for note in rescued.left_out)
     done = f"{RESCUED}: {', '.join([*steps, 'disarmed NOSPACE'])}."
     return " ".join(filter(None, (done, *left_out, rescued.braked)))

@@ -20,9 +20,16 @@ from etcdmaint.defrag._cluster.view import PAUSED, ClusterConnection, Connect
 from etcdmaint.defrag._locking.lock import age, blocked_by, read_lock, shown
 from etcdmaint.defrag._locking.retry import Retry
 from etcdmaint.defrag._locking.tickets import TicketLock
-from etcdmaint.defrag._presence import CUT_OFF, Presence
-from etcdmaint.defrag.alarms import _LEFT_OUT, DISARMED
-from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Role, RunOver, RunResult
+from etcdmaint.defrag._presence import Presence
+from etcdmaint.defrag.record import (
+    ABOUT_ALARM,
+    Ending,
+    MemberRow,
+    Outcome,
+    Role,
+    RunOver,
+    RunResult,
+)
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.defrag.steps import only_skipped
@@ -103,6 +110,16 @@ class Rescued:
         """Whether this rescue disarmed the alarm. A fast writer may have raised it again since."""
         return _disarmed(self.sweeps)
 
+    @property
+    def left_out(self) -> list[str]:
+        """The notes of the last sweep on members that were down."""
+        return _left_out(self.sweeps)
+
+    @property
+    def cut_off(self) -> bool:
+        """Whether the last sweep found a member that cannot be reached, and arms NOSPACE again."""
+        return bool(_last_notes(self.sweeps, "MemberCutOff"))
+
 
 @dataclass(slots=True)
 class Rescue:
@@ -182,7 +199,8 @@ class Rescue:
 
     async def _warnings(self) -> tuple[str, ...]:
         trial = await self._run(dry_run=True, patience=0.0, defragment=True, rule=Rule(all=True))
-        return tuple(note for note in trial.state.notes if "NOSPACE" not in note)
+        about_alarm = trial.state.noted(*ABOUT_ALARM)
+        return tuple(note for note in trial.state.notes if note not in about_alarm)
 
     async def carry_out(self, keep: float) -> Rescued:
         """Do it. `keep` is how many seconds to wait before history is dropped.
@@ -253,8 +271,7 @@ class Rescue:
                     raise
                 if failure.reason != told:
                     told = failure.reason
-                    why = str(failure).removesuffix("; nothing was touched")
-                    self.reporter.say(f"waiting, since a member may be restarting: {why}")
+                    self.reporter.say(f"waiting, since a member may be restarting: {failure}")
             if await wait_for_event(clock, 2 * timing.queue_interval, self.deps.stop):
                 raise RunOver(
                     Ending.STOPPED, StopRequested.reason, "stopped while a member is away"
@@ -291,7 +308,7 @@ class Rescue:
                 told = f"history is compacted, but no member is defragmented: {defects}"
                 raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, told)
             await self._defragment(connection)
-        if cut_off := [n for run in self._sweeps[-1:] for n in run.state.notes if CUT_OFF in n]:
+        if cut_off := _last_notes(self._sweeps, "MemberCutOff"):
             return self._ended(Ending.ALARM_LEFT, "AlarmArmed", ". ".join(cut_off))
         if still := await self._armed(connection):
             if self._sweeps and only_skipped(last := self._sweeps[-1].state):
@@ -397,7 +414,8 @@ class Rescue:
     async def _dry_run(self, *, defragment: bool) -> tuple[MemberRow, ...]:
         result = await self._run(dry_run=True, patience=0.0, defragment=defragment)
         if result.ending is not Ending.DONE:
-            raise RunOver(result.ending, result.state.reason, result.state.message)
+            state = result.state
+            raise RunOver(result.ending, state.reason, state.failure or state.message)
         return result.state.rows
 
     async def _sweep(self, what: str, **changes: Any) -> None:
@@ -415,7 +433,8 @@ class Rescue:
             self.reporter.say(self._braked)
         if result.ending not in (Ending.DONE, Ending.ALARM_LEFT) and not only_skipped(result.state):
             state = result.state
-            raise RunOver(result.ending, state.reason, state.message or result.ending.value)
+            why = state.failure or state.message or result.ending.value
+            raise RunOver(result.ending, state.reason, why)
 
     async def _run(self, *, break_lock: bool = False, **changes: Any) -> RunResult:
         """Run a sweep, with these changes to the request."""
@@ -463,12 +482,15 @@ class Rescue:
 
 
 def _disarmed(sweeps: Sequence[RunResult]) -> bool:
-    return any(DISARMED in run.state.alarm_notes for run in sweeps)
+    return any(run.state.noted("AlarmDisarmed") for run in sweeps)
 
 
 def _left_out(sweeps: Sequence[RunResult]) -> list[str]:
-    """Return the notes of the last sweep on members that were down."""
-    return [note for run in sweeps[-1:] for note in run.state.notes if _LEFT_OUT in note]
+    return _last_notes(sweeps, "MemberDown", "MemberUnreachable")
+
+
+def _last_notes(sweeps: Sequence[RunResult], *reasons: str) -> list[str]:
+    return sweeps[-1].state.noted(*reasons) if sweeps else []
 
 
 def _heals_without_compaction(row: MemberRow, volume: int) -> bool:
