@@ -1,4 +1,4 @@
-"""Reads the sentences of etcdmaint that come without their fields. All other code decides by fields and reasons.
+"""Reads the sentences of etcdmaint that come without their fields.
 
 They come from a stored status, or from an object that another program has built with plain text. The words
 here are those of the releases. Keep them when a message changes.
@@ -20,3 +20,29 @@ _NOTE_REASONS = {
 def note_reason(note: str) -> str:
     """Return the reason of a run's note, or ""."""
     return next((reason for words, reason in _NOTE_REASONS.items() if words in note), "")
+
+
+def is_dry_run(message: str) -> bool:
+    """Whether this is the last message of a dry run. Its annotation may have changed since."""
+    return message.startswith("dry run:")
+
+
+def cause_of_refusal(message: str) -> str:
+    """Return the message of a run that was refused, without its summary."""
+    return message.removesuffix("nothing was touched").rstrip("; ")
+
+
+def is_rescue(action: str) -> bool:
+    """Whether the action of an incident is a rescue that has succeeded."""
+    return action.startswith("Rescued")
+
+
+def is_not_braked(outcome: str) -> bool:
+    """Whether this says that the brake of a rescue is not in force."""
+    return outcome.startswith("The flood is not braked")
+
+
+def encryption_of(resource: str, message: str) -> str:
+    """Return what a condition with the reason Encrypted says of encryption, if it names the resource."""
+    first = message.partition(";")[0]
+    return first if f" {resource}," in first else ""

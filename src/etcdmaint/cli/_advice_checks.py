@@ -67,7 +67,7 @@ async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
 
 
 def _refusal(why: str, remedy: str = "") -> str:
-    why = why.replace("; nothing was touched", "").rstrip(".")
+    why = why.rstrip(".")
     remedy = f" {remedy[0].upper()}{remedy[1:]}." if remedy else ""
     return f"The next command cannot begin now: {why}.{remedy}"
 
@@ -90,7 +90,7 @@ async def _defrag(connection: ConnectionOptions, call: Call) -> str:
     deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))
     trial = await Sweep(deps, connect=connection.connect).run()
     if trial.ending is not Ending.DONE:
-        raise RunOver(trial.ending, trial.state.reason, trial.state.message)
+        raise RunOver(trial.ending, trial.state.reason, trial.state.failure or trial.state.message)
     # A dry run needs no lock, so it does not look at it.
     async with await connection.open() as cluster:
         tickets = TicketLock(deps.clock, deps.timing)

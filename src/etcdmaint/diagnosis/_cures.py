@@ -98,7 +98,8 @@ def quota(facts: Facts, condition: str, needed: float = 0.0) -> Step:
         # The file may have shrunk, so any size could be below the real quota.
         return Step(
             f"{condition}, and {format_size(_live(facts))} is over 80% of the members' quota, double their "
-            "--quota-backend-bytes (docs/how-to/raise-the-quota.md)."
+            "--quota-backend-bytes (docs/how-to/raise-the-quota.md).",
+            raises_quota=True,
         )
     least = max(max(needed, _live(facts)) / NEARLY_FULL, *quotas)
     larger = min(2 * present, _LARGEST_QUOTA) if present < _LARGEST_QUOTA else 1.5 * present
@@ -113,7 +114,7 @@ def quota(facts: Facts, condition: str, needed: float = 0.0) -> Step:
     if facts.pace and facts.pace.live_rate:
         gained = rough_duration(60 * math.ceil((size - present) / facts.pace.live_rate / 60))
         text += f" While live data grows as it does now, that gains at most {gained}."
-    return Step(text)
+    return Step(text, raises_quota=True)
 
 
 def _protection(facts: Facts) -> Step:

@@ -87,6 +87,7 @@ class Step:
     command: str = ""
     call: Call | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
     """The command as fields, if it has checks."""
+    raises_quota: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
 
 
 @dataclass(frozen=True, slots=True)

@@ -150,7 +150,7 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
     if was_history or much_history or _history_fills(facts):
         pressing = was_history or (left < HISTORY_SECONDS and _history_fills(facts))
         steps += _cures.of_history(facts, pressing=pressing)
-    raised = any("--quota-backend-bytes" in each.text for each in steps)
+    raised = any(each.raises_quota for each in steps)
     if not (armed or raised) and pace and pace.full_in(0) < FAR_SECONDS:
         steps.append(_cures.quota(facts, "If the new keys are needed"))
     yield Finding(state, summary, cause, evidence, tuple(steps))
@@ -190,7 +190,7 @@ def _explain(
         cause = (
             f"{member.name} has a smaller quota than another member, which has {others} ({told})."
         )
-        return cause, (), [Step(f"Restart {member.name} with {flag}.")]
+        return cause, (), [Step(f"Restart {member.name} with {flag}.", raises_quota=True)]
     most = max(parts, key=parts.__getitem__)
     left = _earliest(facts)
     # An unknown quota is at least about as large as the file that has reached it.

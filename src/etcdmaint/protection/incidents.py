@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.protection import Incident, IncidentType
 from etcdmaint.quantities import format_duration
 
@@ -52,7 +53,7 @@ def with_incident(
         first_seen_at=first,
         last_seen_at=last,
         duration=format_duration((last - first).total_seconds()),
-        action=max(actions, key=lambda action: action.startswith(RESCUED), default=None),
+        action=max(actions, key=stored_text.is_rescue, default=None),
         history_kept_seconds=min(kept, default=None),
         cause=next((each.cause for each in same if each.cause), None),
     )

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.cli import console
 from etcdmaint.cli.compression.gateway_flags import print_flags, with_gateway_url
 from etcdmaint.cli.compression.gateway_object import (
@@ -164,11 +165,10 @@ def _is_enabled(name: str, status: StorageCompressionStatus) -> bool:
     """
     condition, known = condition_of(status), status.gateways
     reason, message = condition.get("reason"), str(condition.get("message"))
-    first = message.partition(";")[0]
     if reason == "InvalidSpec":
         raise click.ClickException(message)
-    if reason == "Encrypted" and f" {name}," in first:
-        raise click.ClickException(first)
+    if reason == "Encrypted" and (why := stored_text.encryption_of(name, message)):
+        raise click.ClickException(why)
     if known and known.gateways and reason in ("Encrypted", "NotThroughGateways"):
         applied = all(each.policy_revision == known.policy_revision for each in known.gateways)
         return applied and name in (*known.proven, *known.compressed)

@@ -182,7 +182,7 @@ def rescue(
                 largest = run(largest_resources(connection, keyspace()), runner)
                 leases = run(_many_leases(connection), runner)
     result = replace(result_of(rescued, largest, with_brake=bool(brake)), known=findings.warnings)
-    if leases and result.advice.startswith("live data fills"):
+    if leases and result.blames_live_data:
         return _finish(replace(result, advice=f"{leases} Then run this again"), style)
     code = _finish(result, style)
     if leases:

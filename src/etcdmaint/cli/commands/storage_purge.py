@@ -209,12 +209,10 @@ def purge(
                 await purging.find_dependents(served, namespace or "")
                 if not (yes or _agreed(result, rate)):
                     return ExitCode.FAILED
-                await purging.delete(selection, revision, tombstone_bytes)
                 if blocked and style not in (console.JSON, console.YAML):
                     # The advice was printed above.
-                    for reason in [each for each in result.failed if UNDER_NOSPACE in each]:
-                        short = reason.replace(UNDER_NOSPACE, "NOSPACE is armed.")
-                        result.failed[short] = result.failed.pop(reason)
+                    purging.under_nospace = "NOSPACE is armed."
+                await purging.delete(selection, revision, tombstone_bytes)
         console.show(result, style)
         return result.exit_code
 

@@ -159,7 +159,7 @@ def _not_due(result: RunResult, rule: Rule) -> str:
     rows = result.state.rows
     if not rows or any(row.reason != "BelowThreshold" for row in rows if row.role != Role.LEARNER):
         return ""
-    if any("has not finished a compaction" in note for note in result.state.notes):
+    if result.state.noted("Compacting"):
         return (
             "how much there is to give back is known only after the compaction; a run without --dry-run "
             "waits for it, for a limited time"

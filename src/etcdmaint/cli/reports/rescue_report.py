@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import shlex
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import TYPE_CHECKING, Any
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.cli.console import (
     CommandResult,
     print_line,
@@ -46,6 +47,7 @@ class RescueResult(CommandResult):
     largest_resources: tuple[ScannedResource, ...] = ()
     known: tuple[str, ...] = ()
     brake: str = ""
+    blames_live_data: bool = field(default=False, compare=False, metadata={"shown": False})
 
     def document(self) -> dict[str, Any]:
         """Programs get no plan, and find the warnings in the notes of each run."""
@@ -58,6 +60,7 @@ class RescueResult(CommandResult):
     def tell(self, *, wide: bool) -> None:
         """The result, each run, what fills the database, and what to do next."""
         from etcdmaint.cli.reports.scan_report import told_apart
+        from etcdmaint.defrag.record import ALARM_KEPT
 
         if self.runs and sys.stdout.isatty():
             print_line()
@@ -73,9 +76,7 @@ class RescueResult(CommandResult):
             if state.defragmented or (number == len(self.runs) and not skipped):
                 print_line()
                 # A later run has the last word on the alarm.
-                outdated = [
-                    n for n in state.notes if number < len(self.runs) and "stays armed" in n
-                ]
+                outdated = state.noted(*ALARM_KEPT) if number < len(self.runs) else []
                 each.tell_except((*self.known, *outdated), wide=wide)
         if self.largest_resources:
             print_line()
@@ -102,8 +103,8 @@ def refused(refusal: RunOver) -> RescueResult:
 
     why, step = for_wrong_name(str(refusal), _next_step(refusal.ending, refusal.reason))
     advice = f"nothing was touched; {step}" if step else "nothing was touched"
-    # A sweep that was refused says so itself.
-    why = why.removesuffix("nothing was touched").rstrip("; ")
+    # Another program may pass on the whole message of a run.
+    why = stored_text.cause_of_refusal(why)
     return RescueResult(CODES[refusal.ending], refusal.reason, f"not now: {why}", advice)
 
 
@@ -113,18 +114,20 @@ def result_of(
     """Say how the rescue ended, and what to do next."""
     from etcdmaint.cli.reports.outcome import CODES, REASONS, DefragResult
     from etcdmaint.defrag.record import Ending
-    from etcdmaint.protection._floods.late_brake import NOT_BRAKED
 
     step = _next_step(rescued.ending, rescued.reason) or "run this again to go on"
     advice = f"what was done stands; {step}"
+    blames_live_data = False
     if rescued.ending is Ending.DONE:
         advice = ""
     elif rescued.ending is Ending.ALARM_LEFT:
-        advice = _alarm_advice(rescued, with_brake=with_brake)
+        other = _other_cause_advice(rescued)
+        advice = other or _live_data_advice(rescued, with_brake=with_brake)
+        blames_live_data = not other
     elif rescued.ending is Ending.UNSAFE:
         advice = _unsafe_advice(rescued.unsafe_versions)
     code, reason = CODES[rescued.ending], REASONS.get(rescued.ending, rescued.reason)
-    if rescued.ending is Ending.DONE and rescued.braked.startswith(NOT_BRAKED):
+    if rescued.ending is Ending.DONE and rescued.brake_failed:
         code, reason, advice = (
             ExitCode.FAILED,
             "NotBraked",
@@ -133,12 +136,13 @@ def result_of(
     return RescueResult(
         code,
         reason,
-        rescued.message.replace("; nothing was touched", ""),
+        rescued.message,
         advice,
         rescued.compacted,
         tuple(map(DefragResult, rescued.sweeps)),
         largest,
-        brake=rescued.braked,
+        brake=str(rescued.braked),
+        blames_live_data=blames_live_data,
     )
 
 
@@ -157,17 +161,22 @@ def _unsafe_advice(versions: tuple[str, ...]) -> str:
     return f"upgrade etcd, or save a snapshot and run this again with {flags}"
 
 
-def _alarm_advice(rescued: Rescued, *, with_brake: bool) -> str:
-    """Blame live data only if the members' sizes do not point to something else."""
-    from etcdmaint.defrag._presence import CUT_OFF, CUT_OFF_CURE
-
-    if CUT_OFF in rescued.message:
-        return f"{CUT_OFF_CURE.lower()}, then run this again"
+def _sizes(rescued: Rescued, above: Fraction = Fraction(0)) -> list[tuple[int, int]]:
+    """Return size and quota of the files that the last sweep has left above this share of their quota."""
     rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
-    sizes = [(r.db_size_after, r.quota_bytes) for r in rows if r.db_size_after and r.quota_bytes]
-    full = [(size, quota) for size, quota in sizes if size > HEADROOM_LIMIT * quota]
-    if rows and not full:
-        if any(row.reason == "Learner" and row.name in rescued.message for row in rows):
+    known = [(r.db_size_after, r.quota_bytes) for r in rows if r.db_size_after and r.quota_bytes]
+    return [(size, quota) for size, quota in known if size > above * quota]
+
+
+def _other_cause_advice(rescued: Rescued) -> str:
+    """Say what to do if something other than live data keeps NOSPACE armed; else ""."""
+    from etcdmaint.defrag._presence import CUT_OFF_CURE
+
+    if rescued.cut_off:
+        return f"{CUT_OFF_CURE.lower()}, then run this again"
+    sizes, full = _sizes(rescued), _sizes(rescued, HEADROOM_LIMIT)
+    if rescued.sweeps and (last := rescued.sweeps[-1].state).rows and not full:
+        if last.noted("LearnerFull"):
             return (
                 "etcd does not defragment a learner: stop it, run `etcdutl defrag --data-dir DIR` on its host "
                 "and start it, then run this again"
@@ -176,6 +185,11 @@ def _alarm_advice(rescued: Rescued, *, with_brake: bool) -> str:
     if len(full) < len(sizes) and len({quota for _, quota in sizes}) > 1:
         largest = max(quota for _, quota in sizes)
         return f"the quotas differ: give every member --quota-backend-bytes={largest}, then run this again"
+    return ""
+
+
+def _live_data_advice(rescued: Rescued, *, with_brake: bool) -> str:
+    full = _sizes(rescued, HEADROOM_LIMIT)
     larger = f" to {2 * max(quota for _, quota in full)}" if full else ""
     advice = (
         f"live data fills the quota: raise --quota-backend-bytes{larger}, or delete what is not needed "

@@ -345,7 +345,7 @@ async def build_report(
     return ScanReport(
         beside_keys=beside_keys,
         source=origin.name,
-        member=None if origin.cluster_id is None else origin.name.removeprefix("member "),
+        member=origin.member,
         kms_calls=scope.chain.kms_calls if scope.chain else None,
         cluster_id=origin.cluster_id,
         fault=origin.fault,

@@ -135,6 +135,7 @@ async def prepare_late_brake(
     from etcdmaint.protection._floods.late_brake import (
         NOT_BRAKED,
         LateBrake,
+        NotBraked,
         disarm_limit,
         read_flood_size,
     )
@@ -174,9 +175,11 @@ async def prepare_late_brake(
                 await set_after_rescue(api, brake, SystemClock())
                 confirmed = await is_in_force(api, brake, SystemClock(), CONFIRM_SECONDS)
             except KubeError as error:
-                return f"{NOT_BRAKED}: {error}. Run `{request.scope.command}` now."
+                return NotBraked(f"{NOT_BRAKED}: {error}. Run `{request.scope.command}` now.")
         if not confirmed:
-            return f"{NOT_BRAKED}: the API server does not enforce EtcdBrake {brake.name}."
+            return NotBraked(
+                f"{NOT_BRAKED}: the API server does not enforce EtcdBrake {brake.name}."
+            )
         return f"EtcdBrake {brake.name} denies new {brake.scope} until {brake.ends}."
 
     return LateBrake(limit, set_late), step

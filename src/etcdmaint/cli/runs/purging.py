@@ -115,6 +115,8 @@ class PurgeRun:
     _uncollected: deque[Dependent] = field(default_factory=deque)
     # A compaction during the purge copies the objects that stay beside deleted ones. In this order, few do.
     _oldest_first: bool = False
+    under_nospace: str = UNDER_NOSPACE
+    """What the result says of objects that NOSPACE keeps from being deleted."""
 
     async def find_dependents(self, resource: Resource, namespace: str) -> None:
         """Read the owners of all objects, unless etcd has room to write everything again.
@@ -250,7 +252,7 @@ class PurgeRun:
         await self._forget_collected()
         await asyncio.sleep(COMMIT_SECONDS)
         if await has_nospace(self.etcd.cluster, self.etcd.timeout):
-            raise ClusterNotHealthy("NoSpace", UNDER_NOSPACE)
+            raise ClusterNotHealthy("NoSpace", self.under_nospace)
         sizes = await self._measure()
         values = await self._sampler.read(self.etcd.cluster, self.scope.keyspace)
         self._usage = usage = replace(sizes, values=values)

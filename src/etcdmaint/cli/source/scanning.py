@@ -188,6 +188,7 @@ class Origin:
     db_size: int | None = None
     db_size_in_use: int | None = None
     fault: str = ""
+    member: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -221,7 +222,7 @@ class ClusterReading:
         assert member is not None
         status = (await self.cluster.statuses(self.timeout))[member.id]
         sizes = (status.db_size, status.db_size_in_use) if isinstance(status, MemberStatus) else ()
-        return Origin(f"member {member}", self.cluster.cluster_id, *sizes)
+        return Origin(f"member {member}", self.cluster.cluster_id, *sizes, member=str(member))
 
     async def beside_keys(self) -> dict[str, int]:
         """Estimate the bytes of what the member stores beside keys, by part; after `feed`."""

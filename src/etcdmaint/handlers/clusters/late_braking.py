@@ -31,6 +31,7 @@ from etcdmaint.protection._floods.flood_watch import fullest, read_changes
 from etcdmaint.protection._floods.late_brake import (
     NOT_BRAKED,
     LateBrake,
+    NotBraked,
     disarm_limit,
     latest_source,
     read_flood_size,
@@ -157,4 +158,4 @@ async def _set_brake(brakes: AutomaticBrakes, scope: BrakeScope) -> str:
     try:
         return await brakes.set(scope, after_rescue=True)
     except KubeError as error:
-        return f"{NOT_BRAKED}: {error}."
+        return NotBraked(f"{NOT_BRAKED}: {error}.")

@@ -6,16 +6,13 @@ An earlier release may have ended the run, or another client. The record of the 
 from __future__ import annotations
 
 from datetime import datetime
-from typing import Final
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.vocabulary import Phase
 from etcdmaint.kube.client import Json
-
-DRY_RUN: Final = "dry run:"
-"""How the last message of a dry run begins, in every release. Its annotation may have changed since."""
 
 
 def corrected_status(obj: Json, now: datetime) -> Json | None:
@@ -32,7 +29,7 @@ def corrected_status(obj: Json, now: datetime) -> Json | None:
     end = find_condition(status.conditions, status.phase) or {}
     reason = str(end.get("reason") or status.phase)
     message = str(end.get("message") or f"The run is {status.phase}.")
-    if message.startswith(DRY_RUN) and not status.dry_run:
+    if stored_text.is_dry_run(message) and not status.dry_run:
         changes["dryRun"] = True
     result = DefragCondition.STALLED if status.phase is Phase.FAILED else DefragCondition.READY
     if (find_condition(status.conditions, result) or {}).get("status") != "True":

@@ -11,12 +11,12 @@ from dataclasses import asdict
 from datetime import datetime
 from typing import Any
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus, StatusRow
 from etcdmaint.api.metadata import asks_for_dry_run, generation_of
 from etcdmaint.api.vocabulary import Phase
 from etcdmaint.defrag.record import MemberRow, RunState
-from etcdmaint.handlers.runtime._finished_run import DRY_RUN
 from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_bytes
 
@@ -84,7 +84,7 @@ def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
 def _is_dry(obj: Mapping[str, Any], state: RunState) -> bool:
     """An annotation that is added after a run has begun does not make it a dry run."""
     if state.phase is Phase.COMPLETE:
-        return state.message.startswith(DRY_RUN)
+        return state.dry_run or stored_text.is_dry_run(state.message)
     return asks_for_dry_run(obj) and state.started_at is None
 
 

@@ -35,6 +35,12 @@ _SMALLEST_WRITE, _LARGEST_WRITE = 300, 10_000
 _TIMEOUT_SECONDS: Final = 30.0
 
 
+class NotBraked(str):
+    """The answer of `LateBrake.set` if the brake is not in force."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True)
 class LateBrake:
     """NOSPACE may be disarmed with files of up to `limit` of the quota. `set` is awaited right after that.

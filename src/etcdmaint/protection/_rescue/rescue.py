@@ -15,6 +15,7 @@ from fractions import Fraction
 from functools import partial
 from typing import Any, TypeVar
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag._cluster.view import PAUSED, ClusterConnection, Connect
 from etcdmaint.defrag._locking.lock import age, blocked_by, read_lock, shown
@@ -54,7 +55,7 @@ from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.health.room import disk_need, wal_of_history
 from etcdmaint.health.versions import refused_releases
-from etcdmaint.protection._floods.late_brake import LateBrake
+from etcdmaint.protection._floods.late_brake import LateBrake, NotBraked
 from etcdmaint.protection._rescue.history_cut import HistoryCompactor as HistoryCompactor
 from etcdmaint.protection._rescue.history_cut import HistoryCut
 from etcdmaint.protection._rescue.history_cut import ProgressReporter as ProgressReporter
@@ -109,6 +110,11 @@ class Rescued:
     def disarmed(self) -> bool:
         """Whether this rescue disarmed the alarm. A fast writer may have raised it again since."""
         return _disarmed(self.sweeps)
+
+    @property
+    def brake_failed(self) -> bool:
+        """Whether a brake was to be set, and is not in force."""
+        return isinstance(self.braked, NotBraked) or stored_text.is_not_braked(self.braked)
 
     @property
     def left_out(self) -> list[str]:
