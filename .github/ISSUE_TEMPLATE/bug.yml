@@ -27,7 +27,7 @@ body:
     attributes:
       label: Diagnosis
       description: |
-        Run `etcdmaint diagnose -o json` on a control-plane host. It changes no data, and works while etcd is full. With the chart, run
+        Run `etcdmaint diagnose -o json` as root on a control-plane host. It changes no data, and works while etcd is full. With the chart, run
         `kubectl exec -n etcdmaint deploy/etcdmaint -- etcdmaint diagnose --connection=kube-system/kube-etcd -o json`.
 
         **Read the output before you paste it.** It has no stored values. It does have addresses, file paths, and the names of

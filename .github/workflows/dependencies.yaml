@@ -5,7 +5,8 @@ on:
     - cron: "43 4 * * 1"
   workflow_dispatch:
 
-# This job executes releases that nobody has reviewed, so it writes neither the repository nor a cache.
+# This job executes releases that nobody has reviewed, so it may not write the repository.
+# `permissions` does not cover the caches of main, so release.yaml must restore none.
 permissions:
   contents: read
 
