@@ -1,0 +1,77 @@
+"""Decisions survive a message that is reworded, and a name that reads like one of our sentences."""
+
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from etcdmaint.cli import console
+from etcdmaint.cli.reports.outcome import DefragResult
+from etcdmaint.cli.reports.rescue_report import result_of
+from etcdmaint.defrag import alarms
+from etcdmaint.defrag._presence import CUT_OFF
+from etcdmaint.defrag.record import Ending, RunOver, RunState
+from etcdmaint.defrag.steps import concluded
+from etcdmaint.protection._floods import late_brake
+from etcdmaint.protection._rescue.rescue import Rescued
+from tests.unit.defrag.pretended import QUOTA, PretendedCluster, Process, World, timeless
+
+
+@pytest.fixture
+def swept(monkeypatch):
+    """Sweep an etcd under NOSPACE. Member number `full` cannot shrink, and the last one is changed."""
+
+    def sweep(full=None, **changes):
+        world = World([0.1] * 4, nospace=True)
+        process = Process(world, "one")
+        *others, last = PretendedCluster(process).members
+        monkeypatch.setattr(PretendedCluster, "members", (*others, replace(last, **changes)))
+        if full:
+            world.members[full].db_size = world.members[full].in_use = QUOTA
+        run = timeless(process.sweep(patience=0.0).run())
+        assert run.ending is (Ending.ALARM_LEFT if full else Ending.DONE)
+        return Rescued(run.ending, run.state.reason, run.state.alarm_notes, (run,))
+
+    return sweep
+
+
+def test_an_alarm_counts_as_disarmed_in_any_words(swept, monkeypatch):
+    monkeypatch.setattr(alarms, "DISARMED", "The alarm is gone")
+    rescued = swept()
+    assert rescued.disarmed
+    assert rescued.message.startswith("The alarm is gone")
+
+
+@pytest.mark.parametrize("name", [alarms.DISARMED, CUT_OFF, "a; nothing was touched"])
+def test_the_name_of_a_full_member_decides_nothing(swept, name):
+    rescued = swept(full=4, name=name)
+    assert not rescued.disarmed
+    assert "reachable" not in result_of(rescued).advice
+    assert name in result_of(rescued).message
+
+
+@pytest.mark.parametrize(("full", "blamed"), [(2, False), (4, True)])
+def test_a_learner_is_blamed_by_its_size_and_not_by_its_name(swept, full, blamed):
+    rescued = swept(full=full, name="m", is_learner=True)
+    assert ("learner" in result_of(rescued).advice) is blamed
+
+
+def test_a_brake_that_is_not_set_fails_the_command_in_any_words(capsys):
+    rescued = Rescued(Ending.DONE, "Complete", "", braked=late_brake.NotBraked("No brake."))
+    console.show(result_of(rescued), "yaml")
+    shown = yaml.safe_load(capsys.readouterr().out)
+    assert (shown["exitCode"], shown["reason"], shown["brake"]) == (1, "NotBraked", "No brake.")
+
+
+def test_a_refused_run_has_its_failure_apart_from_its_summary():
+    end = concluded(RunState(notes=("A note",)), RunOver(Ending.HELD, "LockHeld", "held by a"))
+    assert end["message"] == "held by a; nothing was touched. A note"
+    assert end["failure"] == "held by a. A note"
+
+
+def test_notes_without_reasons_are_still_read_and_printed_alike(swept):
+    rescued = swept()
+    (run,) = rescued.sweeps
+    stored = replace(run, state=replace(run.state, note_reasons={}))
+    assert replace(rescued, sweeps=(stored,)).disarmed
+    assert DefragResult(stored).document() == DefragResult(run).document()
