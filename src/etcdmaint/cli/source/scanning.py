@@ -9,7 +9,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -188,7 +188,7 @@ class Origin:
     db_size: int | None = None
     db_size_in_use: int | None = None
     fault: str = ""
-    member: str | None = None
+    member: str | None = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)
