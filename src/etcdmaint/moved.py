@@ -196,6 +196,9 @@ NAMES = {
 """For a module that remains: the names that have left it, by their present module."""
 
 _METHODS = {
+    "ClusterView": ("etcdmaint.defrag._released", "gate"),
+    "RunLock": ("etcdmaint.defrag._released", "gate"),
+    "Turns": ("etcdmaint.defrag._released", "decide"),
     "EarlyCompactor": ("etcdmaint.protection._released.election", "compact"),
     "Growth": (
         "etcdmaint.protection._released.growth",

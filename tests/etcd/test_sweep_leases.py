@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.cli.commands import diagnose
 from etcdmaint.clock import SystemClock
-from etcdmaint.defrag import _decision
+from etcdmaint.defrag._checks import quota as quota_rules
 from etcdmaint.defrag.record import Phase
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.etcd.access import Access
@@ -32,7 +32,7 @@ EVENTS = "/registry/events/shop"
 
 @pytest.fixture(autouse=True)
 def short_watches(monkeypatch):
-    monkeypatch.setattr(_decision, "_WATCH_FILE", 0.5)
+    monkeypatch.setattr(quota_rules, "_WATCH_FILE", 0.5)
     monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.5)
 
 

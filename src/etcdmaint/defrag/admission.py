@@ -12,11 +12,15 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 
+from etcdmaint.defrag._checks import quota
+from etcdmaint.defrag._checks.checklist import BEFORE_RUN, GATE, HEALTH
+from etcdmaint.defrag._checks.cluster import caught_up
+from etcdmaint.defrag._checks.context import Context
+from etcdmaint.defrag._checks.result import NoRoom
 from etcdmaint.defrag._cluster.view import PAUSED
-from etcdmaint.defrag._cluster.write_load import NoRoom
 from etcdmaint.defrag._locking.run_lock import RunLock
-from etcdmaint.defrag.members import judge_member, member_sizes
-from etcdmaint.defrag.record import MemberRow, Outcome, Phase
+from etcdmaint.defrag.members import member_sizes
+from etcdmaint.defrag.record import MemberRow, Phase
 from etcdmaint.errors import EtcdmaintError, LockHeld, LockLost, StopRequested
 from etcdmaint.etcd.types import AlarmKind, Member
 from etcdmaint.health.observation import Observation
@@ -167,7 +171,7 @@ class Admission:
 
     async def before_wait(self, error: EtcdmaintError, waited: float) -> None:
         """Between two members: make way for anyone if the run is paused, and else only for a rescue."""
-        if not self._record.state.begun or self._record.at_stake or self._deps.presence:
+        if not self._record.state.begun or self._record.at_stake or self._deps.is_rescue:
             return
         if error.reason == PAUSED:
             await self._give_lock_back(keep_place=False)
@@ -238,15 +242,14 @@ class Admission:
         turn = self._lacking
         if turn is None:
             self._queue.check(self._ticket)
-            if self._record.state.defragmented:
-                await self._view.settled()
-        observation = await self._view.gate()
+        observation = await Context(self._lock).require(HEALTH if turn else (caught_up, *HEALTH))
         if turn and observation.status(turn.member_id):
-            self._view.load.check(self._view.target, turn.member_id, turn.expected)
+            inputs = self._view.load.inputs(self._view.target, turn.member_id, turn.expected)
+            quota.writes(inputs).enforce()
 
     async def _resume(self) -> None:
         """Judge the cluster again under the lock. Another client may have made its files smaller."""
-        observation = await self._view.gate()
+        observation = await Context(self._lock).require(HEALTH)
         waiting = {row.member_id for row in self._record.state.waiting_members}
         for member in observation.members:
             if member.id in waiting:
@@ -254,16 +257,7 @@ class Admission:
 
     async def check(self) -> Observation:
         """The gate, and whether there is time enough for the whole sweep."""
-        observation = await self._lock.gate()
-        request, target, now = self._deps.request, self._view.target, self._deps.clock.now()
-        # A run that would only wait for room does so without the lock.
-        for member in observation.voters if request.waits_for_room else ():
-            row = self._new_row(observation, member)
-            if judge_member(request.rule, target, observation, row, now).outcome is Outcome.PENDING:
-                self._view.load.check(target, member.id, 0.0)
-        needed = self._deps.timing.sweep_seconds(self._view.timeouts.values())
-        self._view.check_time(needed, "the run")
-        return observation
+        return await Context(self._lock).require(BEFORE_RUN)
 
     async def _refresh_sizes(self, took: float) -> None:
         try:
@@ -274,7 +268,7 @@ class Admission:
 
     async def _begin(self) -> None:
         """Judge the cluster again under the lock, and record that the run has begun (D1)."""
-        observation = await self._lock.gate()
+        observation = await Context(self._lock).require(GATE)
         if self._deps.stop.is_set():
             # What is begun now would be left behind at once, Running beside another run (D3).
             raise StopRequested("asked to stop")

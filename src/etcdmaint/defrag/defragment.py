@@ -7,10 +7,11 @@ process or another, waits until it is idle and judges by evidence (D33, D36).
 
 from __future__ import annotations
 
-import random
 import re
 from dataclasses import dataclass, replace
 
+from etcdmaint.defrag._checks.checklist import BEFORE_DEFRAGMENT
+from etcdmaint.defrag._checks.context import Intent, run_checks
 from etcdmaint.defrag._duration.stopwatch import Stopwatch
 from etcdmaint.defrag._duration.turn_limit import restarted_message
 from etcdmaint.defrag._locking.run_lock import RunLock
@@ -27,7 +28,6 @@ from etcdmaint.errors import (
     LockLost,
     MemberUnreachable,
     NoDiskSpace,
-    StopRequested,
     WrongMember,
 )
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -89,12 +89,11 @@ class Defragmenter:
             await self._record.save(
                 reason="Running", message=f"member {row.name} is being defragmented"
             )
-            if self._deps.stop.is_set():
-                raise StopRequested("asked to stop")
-            if await self._still_true(observation, turn):
+            it = Intent(self._lock, observation, row, turn.timeout_seconds)
+            if (await run_checks(BEFORE_DEFRAGMENT, it)).enforce():
                 self._deps.recorder.turn(turn)
-                # Looked at again after a terminal that stood still, or a process that was stopped.
-                if not self._view.outdated or await self._still_true(observation, turn):
+                # Checked again after a terminal that stood still, or a process that was stopped.
+                if not self._view.outdated or (await run_checks(BEFORE_DEFRAGMENT, it)).enforce():
                     self._deps.leadership.assert_held()
                     sent = True
                     done = await self._send(turn)
@@ -133,38 +132,6 @@ class Defragmenter:
         self._asked, self._worked = asked, stopwatch.seconds
         self._deps.instrumentation.defragment_seconds(seconds)
         return await self._measure(row, f"in {seconds:.1f} s")
-
-    async def _still_true(self, observation: Observation, turn: MemberTurn) -> bool:
-        """The last checks, after which the lock names the member.
-
-        False when the member is not any more what it was when its turn was decided on (D30, D39).
-        """
-        row = turn.row
-        led = observation.leader == row.member_id
-        if self._lock.tickets.held:
-            # Earlier releases do not see tickets.
-            observation = await self._lock.gate()
-        elif not self._lock.locked:
-            # Nobody can see us: two who start at the same moment part ways by chance (D64).
-            pause = random.uniform(0, self._deps.timing.lockless_pause)  # noqa: S311 - no secret
-            await self._deps.clock.sleep(pause)
-            # Should etcd take writes again, others may be about to take the lock.
-            await self._lock.take()
-            observation = await self._lock.gate()
-        elif self._view.outdated:
-            observation = await self._lock.gate()
-        leads = observation.leader == row.member_id
-        present = any(member.id == row.member_id for member in observation.members)
-        if not present or (leads and not led):
-            return False
-        self._view.check_time(turn.timeout_seconds, f"member {row.name}")
-        await self._lock.mark(
-            row.member_id,
-            observation.metrics.get(row.member_id),
-            self._lock.client(prefer=observation.leader),
-            turn.timeout_seconds,
-        )
-        return True
 
     async def resolve(self, row: MemberRow) -> None:
         """Find out what became of a member that may have been asked, and record it (D33, D36)."""

@@ -66,6 +66,11 @@ class RunRequest:
     waits_for_room: bool = False
     leader_may_stay: bool = False
 
+    @property
+    def of_policy(self) -> bool:
+        """Whether an EtcdDefragPolicy made this run. No other `waits_for_room`."""
+        return self.waits_for_room
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberTurn:
@@ -206,7 +211,7 @@ class RunDependencies:
 
     `stop` is set to have the run end after the member in flight: its object is deleted, or the process ends.
     `is_wanted` is asked right before an early compaction: whether the object still asks for it.
-    `holds_burst` says whether early compaction is holding a burst of writes. Only a rescue has a `presence`.
+    `holds_burst` says whether early compaction is holding a burst of writes.
     """
 
     request: RunRequest
@@ -220,3 +225,8 @@ class RunDependencies:
     is_wanted: Callable[[], Awaitable[bool]] | None = None
     holds_burst: Callable[[], bool] = bool
     presence: Presence | None = None
+
+    @property
+    def is_rescue(self) -> bool:
+        """Whether the run is part of a rescue. No other follows the `presence` of members."""
+        return self.presence is not None

@@ -10,18 +10,19 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection
 from dataclasses import replace
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import Any
 
-from etcdmaint.defrag._cluster.write_load import BoundedWait, NoRoom
-from etcdmaint.defrag._decision import Action, Decision
+from etcdmaint.defrag._checks import checklist
+from etcdmaint.defrag._checks.context import Candidate, Intent, run_checks
+from etcdmaint.defrag._checks.member import warn_of_transfer
+from etcdmaint.defrag._checks.result import NoRoom, Result, Verdict
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._member.turns import Turns
-from etcdmaint.defrag._readiness import Readiness
 from etcdmaint.defrag.admission import Admission
 from etcdmaint.defrag.alarms import settle_alarms
 from etcdmaint.defrag.defragment import Defragmenter
-from etcdmaint.defrag.members import gone, judge_member, next_member
+from etcdmaint.defrag.members import gone, next_member
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Phase, Role, RunOver, RunState
 from etcdmaint.errors import (
     ClusterNotHealthy,
@@ -30,7 +31,6 @@ from etcdmaint.errors import (
     PermissionDenied,
     StopRequested,
 )
-from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import format_part, format_size
 
 
@@ -43,18 +43,14 @@ class Steps:
         self._record = lock.record
         self._view = lock.view
         self._admission = admission
-        self._turns = Turns(lock)
-        self._members = Defragmenter(lock, self._turns)
+        self._candidate = Candidate(lock, Turns(lock))
+        self._members = Defragmenter(lock, self._candidate.turns)
         self.over: RunOver | None = None
         """Why the run is cut short."""
         self._ending = Ending.FAILED
         """How it ended, once its phase is terminal."""
         self._began = 0.0
-        self._readiness = Readiness(lock)
-        self._leadership = self._readiness.leadership
-        self._warns_ahead = not (self._deps.request.waits_for_room or self._deps.presence)
-        self._settled = 0
-        """After how many members the cluster was seen to have settled."""
+        self._warns_ahead = not (self._deps.request.of_policy or self._deps.is_rescue)
 
     async def step(self) -> Ending | None:
         """Do the next thing for the run; how it ended, once it has.
@@ -80,8 +76,7 @@ class Steps:
                 await self._dry_run()
             else:
                 await self._admission.ask()
-                self._readiness.compactions.stop_waiting()
-                self._readiness.compactions.forget()
+                self._candidate.compactions.forget()
                 self._began = self._deps.clock.monotonic()
         elif state.in_flight is not None and self.over is None:
             await self._members.resolve(state.in_flight)
@@ -93,17 +88,15 @@ class Steps:
 
     async def _next_member(self) -> None:
         """Decide about the members in their order, up to the first that has its turn (D30)."""
-        if self._settled < self._record.state.defragmented:
-            await self._view.settled()
-            self._settled = self._record.state.defragmented
-        observation = await self._lock.gate()
-        self._view.check_time(0, "the rest of the members")
-        self._leadership.confirm(observation)
+        it = self._candidate
+        observation = await it.require(checklist.BEFORE_MEMBER)
+        it.leadership.confirm(observation)
         waiting = {row.member_id for row in self._record.state.waiting_members}
         for missing in gone(waiting, observation):
             return await self._members.record_gone(self._record.state.row(missing))
         if self._warns_ahead and observation.leader in waiting:
-            await self._warn_ahead(observation)
+            await warn_of_transfer(it)
+            self._warns_ahead = False
         # A member that has just restarted has the most time until it is restarted again.
         restarted = set(self._deps.presence.restarts if self._deps.presence else ())
         restarted -= {member.id for member in observation.down}
@@ -112,75 +105,37 @@ class Steps:
             row = self._record.state.row(member_id)
             if any(member.id == member_id for member in observation.down):
                 return await self._members.record_down(row)
-            row, expected = await self._turns.decide(observation, row)
-            decision = await self._readiness.of(observation, row, expected)
-            if await self._readiness.compactions.refresh_sizes():
-                return None
-            await self._defer(decision, row, expected)
-            if (row := self._decided(row, decision)).outcome is Outcome.PENDING:
-                return await self._begin(observation, row, expected, decision)
-            self._record.amend_row(row)
+            result = await checklist.check_member(it, row)
+            if result.verdict is not Verdict.SKIP:
+                return await self._follow(result)
+            self._record.amend_row(it.row)
         return None
 
-    async def _warn_ahead(self, observation: Observation) -> None:
-        """Warn a person of the leader's transfer before the first member begins."""
-        request, now = self._deps.request, self._deps.clock.now()
-        row = self._record.state.row(observation.leader)
-        row = judge_member(request.rule, self._view.target, observation, row, now)
-        if row.outcome is Outcome.PENDING and request.defragment:
-            expected, _ = await self._turns.estimate(row.member_id, row.db_size_in_use_before or 0)
-            await self._readiness.warn_of_transfer(observation, expected)
-        self._warns_ahead = False
-
-    async def _defer(self, decision: Decision, row: MemberRow, expected: float) -> None:
-        """Raise what the decision waits for, if anything."""
-        if decision.action is Action.WAIT:
-            raise BoundedWait(decision.reason, decision.message)
-        if decision.action is Action.MAKE_WAY:
-            lacking = NoRoom(decision.reason, decision.message, row.member_id, expected)
-            await self._admission.make_way(lacking)
-            raise lacking
-
-    def _decided(self, row: MemberRow, decision: Decision) -> MemberRow:
-        """Tell the warnings of a decision, and return the row with its outcome if it is skipped."""
-        for warning in decision.warnings:
-            self._record.warn(*warning)
-        if decision.action is not Action.SKIP:
-            return row
-        self._record.warn(decision.reason, f"The leader {row.name} is skipped", decision.message)
-        now = self._deps.clock.now()
-        row = replace(row, keys_expire_at=now + timedelta(seconds=decision.keys_expire_in))
-        return row.ended(Outcome.SKIPPED, decision.reason, decision.message, now)
-
-    async def _begin(
-        self, observation: Observation, row: MemberRow, expected: float, decision: Decision
-    ) -> None:
-        """Move leadership off the member, or defragment it."""
-        if decision.action is Action.MOVE_LEADER:
-            if self._deps.stop.is_set():
-                raise StopRequested("asked to stop")
-            if self._view.outdated:
-                # Reading the leases took long, and the next leader must be known to be healthy.
-                observation = await self._lock.gate()
-            if observation.leader == row.member_id and len(observation.voters) > 1:
-                await self._leadership.move(observation, row)
+    async def _follow(self, result: Result) -> None:
+        """Wait, move leadership off the member, or defragment it."""
+        it, row = self._candidate, self._candidate.row
+        if isinstance(result.error, NoRoom):
+            await self._admission.make_way(result.error)
+        if not result.enforce():
             return
-        if sentence := self._leadership.outcomes.get(row.member_id, decision.message):
+        if result.move_leader:
+            intent = Intent(self._lock, it.seen, row, self._deps.timing.transfer_timeout)
+            if (await run_checks(checklist.BEFORE_MOVE_LEADER, intent)).enforce():
+                await it.leadership.move(intent.seen, row)
+            return
+        if sentence := it.leadership.outcomes.get(row.member_id, result.message):
             # The role that it had when its turn came, though it may have moved on since.
             row = replace(row, role=Role.LEADER, message=f"{row.message}; {sentence}")
-        await self._members.defragment(observation, row, expected)
+        await self._members.defragment(it.seen, row, it.expected)
 
     async def _dry_run(self) -> None:
         """A dry run: every member's decision, and nothing else (D8)."""
-        observation = await self._admission.check()
-        rows = []
-        for member in observation.members:
-            row = MemberRow(name=observation.name(member.id), member_id=member.id)
-            row, expected = await self._turns.decide(observation, row)
-            row = self._decided(row, await self._readiness.of(observation, row, expected))
-            if row.outcome is Outcome.PENDING:
-                row = replace(row, outcome=Outcome.SKIPPED, reason="WouldDefragment")
-            rows.append(row)
+        it, rows = self._candidate, []
+        for member in (await it.require(checklist.BEFORE_RUN)).members:
+            row = MemberRow(name=it.seen.name(member.id), member_id=member.id)
+            if (await checklist.check_member(it, row)).verdict is not Verdict.SKIP:
+                it.row = replace(it.row, outcome=Outcome.SKIPPED, reason="WouldDefragment")
+            rows.append(it.row)
         due = sum(row.reason == "WouldDefragment" for row in rows)
         summary = f"dry run: {format_part(due, len(rows), 'member')} would be defragmented"
         self._ending, now = Ending.DONE, self._deps.clock.now()

@@ -10,8 +10,8 @@ import contextlib
 import math
 
 from etcdmaint.clock import _accompanied, wait_for_event
+from etcdmaint.defrag._checks.result import BoundedWait
 from etcdmaint.defrag._cluster.view import PAUSED, ClusterView, Connect
-from etcdmaint.defrag._cluster.write_load import BoundedWait
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._locking.tickets import TicketLock
 from etcdmaint.defrag.admission import Admission, Queued, RunQueue
@@ -141,7 +141,7 @@ class Sweep:
             return RunOver(Ending.FAILED, reason, told)
         if request.patience is None or state.in_flight or isinstance(error, BoundedWait):
             return None
-        if error.reason == PAUSED and self._deps.presence and self._lock.held:
+        if error.reason == PAUSED and self._deps.is_rescue and self._lock.held:
             # A rescue has its ticket until it ends, and can be run again.
             return RunOver(Ending.DEFERRED, error.reason, str(error))
         grace = 0.0

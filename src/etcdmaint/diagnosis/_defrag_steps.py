@@ -6,7 +6,9 @@ import math
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
-from etcdmaint.defrag._decision import Action, Decision, Moment, Transfer, decide
+from etcdmaint.defrag._checks import quota
+from etcdmaint.defrag._checks.result import Result, Verdict
+from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
 from etcdmaint.defrag._duration.turn_limit import predict
 from etcdmaint.defrag.rule import DEFAULT_FREE_SPACE_ABOVE, MemberSizes, Rule, effective_quota
 from etcdmaint.diagnosis._calls import SPARSE, Call, Verb
@@ -66,9 +68,9 @@ def sparing_leases(
     decision = _decision(facts, leader, freed)
     if not decision.reason:
         return [step]
-    if decision.action is Action.MOVE_LEADER:
+    if decision.move_leader:
         return [Step(f"The file of {leader.name} cannot wait, but {decision.message}."), step]
-    if decision.action is Action.BEGIN:
+    if decision.verdict is Verdict.GO:
         why = Step(f"With the next command, {decision.message}.")
         return [why, facts.step(step.text, replace(step.call, leader_may_stay=True))]
     why = Step(
@@ -80,7 +82,7 @@ def sparing_leases(
     return [why, facts.step(step.text, call)] if followers else [why]
 
 
-def _decision(facts: Facts, leader: MemberReport, freed: int) -> Decision:
+def _decision(facts: Facts, leader: MemberReport, freed: int) -> Result:
     file, in_use = leader.db_size or 0, max(0, (leader.db_size_in_use or 0) - freed)
     sizes = MemberSizes(file, in_use, effective_quota(leader.quota or 0))
     # The room of a pace leaves out free pages that the writes cannot use.
@@ -96,12 +98,6 @@ def _decision(facts: Facts, leader: MemberReport, freed: int) -> Decision:
         history=history,
         blocked=predict(0, in_use, (), ()).seconds,
     )
-    return decide(
-        Moment(
-            name=leader.name,
-            sizes=sizes,
-            of_policy=True,
-            write_rate=facts.bytes_per_second,
-            transfer=transfer,
-        )
-    )
+    rate = facts.bytes_per_second
+    inputs = Inputs(name=leader.name, sizes=sizes, of_policy=True, write_rate=rate)
+    return quota.leader(inputs, transfer)

@@ -16,7 +16,7 @@ async def left_after(looks):
     """Look at a member every ten seconds, and return how much longer the last may be waited for."""
     clock = FakeClock(stepped=True)
     timing = Timing(settle_limit=300.0)
-    compactions = Compactions(Mock(deps=Mock(clock=clock, timing=timing, presence=None)))
+    compactions = Compactions(Mock(clock=clock, timing=timing, is_rescue=False), view=None)
     for member_id, busy in looks:
         if (member_id, busy) == BEGINS:
             compactions.stop_waiting()

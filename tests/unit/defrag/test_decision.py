@@ -5,7 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag._decision import FileGrowth, Moment, Transfer, decide
+from etcdmaint.defrag._checks import quota as rules
+from etcdmaint.defrag._checks.result import NoRoom, Verdict
+from etcdmaint.defrag._cluster.inputs import FileGrowth, Inputs, Transfer
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.health._leases import Lease, Leases
 
@@ -32,6 +34,20 @@ def events(points, *others, **changes):
 
 def leader(leases, **more):
     return {"transfer": Transfer(leases=leases, blocked=20, **more)}
+
+
+def decide(transfer=None, **observed):
+    """Ask the rule that the scene is about."""
+    inputs = Inputs(name="m1", **observed)
+    if transfer:
+        return rules.leader(inputs, transfer)
+    return rules.writes(inputs) if inputs.compaction_wait is None else rules.compaction(inputs)
+
+
+def action_of(result):
+    if result.verdict is Verdict.GO:
+        return "MOVE_LEADER" if result.move_leader else "BEGIN"
+    return "MAKE_WAY" if isinstance(result.error, NoRoom) else result.verdict.name
 
 
 PERSON, BURST, COMPACTS = {"of_policy": False}, {"burst": True}, {"compaction_wait": 200}
@@ -149,9 +165,9 @@ TABLE = {
 
 @pytest.mark.parametrize(("changes", "expected"), TABLE.values(), ids=TABLE)
 def test_what_a_run_does_about_a_member(changes, expected):
-    usual = Moment(name="m1", expected=20, uncompacted=65, of_policy=True, **sizes(83, 55))
-    decision = decide(replace(usual, **changes))
-    words = (decision.action.name, decision.reason, *(f"!{each[0]}" for each in decision.warnings))
+    usual = {"expected": 20, "uncompacted": 65, "of_policy": True, **sizes(83, 55)}
+    decision = decide(**usual | changes)
+    words = (action_of(decision), decision.reason, *(f"!{each[0]}" for each in decision.warnings))
     assert " ".join(filter(None, words)) == expected
 
 
@@ -159,5 +175,5 @@ def test_what_a_run_does_about_a_member(changes, expected):
     ("leases", "seconds"), [(events(55), 3600), (events(5, moved_ago=600), 3000)]
 )
 def test_a_skip_says_when_its_keys_have_expired(leases, seconds):
-    moment = Moment(name="m1", of_policy=True, **sizes(83, 55), **leader(leases))
-    assert decide(moment).keys_expire_in == pytest.approx(seconds, abs=5)
+    result = decide(of_policy=True, **sizes(83, 55), **leader(leases))
+    assert result.keys_expire_in == pytest.approx(seconds, abs=5)

@@ -6,15 +6,16 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.defrag._decision import Moment, Transfer
-from etcdmaint.defrag._readiness import Readiness
+from etcdmaint.defrag._checks.checklist import READY
+from etcdmaint.defrag._checks.context import Candidate, run_checks
+from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
 from etcdmaint.defrag.record import Outcome, Role
 from etcdmaint.health._leases import Leases
 from tests.unit.health.observations import with_status
 
 from .interference import Scene
 from .pretended import now, timeless
-from .test_decision import POINT, YOUNG, sizes
+from .test_decision import POINT, YOUNG, action_of, sizes
 
 
 async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
@@ -27,13 +28,13 @@ async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
     scene = Scene()
     scene.world.stopping = stopped
     lock = Mock(deps=scene.dependencies())
-    lock.view.load.moment.return_value = Moment(name="m1", expected=20, **sizes(83, 55), **moment)
-    readiness = Readiness(lock)
-    readiness.leadership.observe = observe
-    readiness.compactions.wait_left = AsyncMock(return_value=None)
-    row = Mock(outcome=Outcome.PENDING, role=Role.LEADER)
-    decision = await readiness.of(with_status(1), row, 20)
-    return decision.action.name, decision.reason, round(now())
+    lock.view.load.inputs.return_value = Inputs(name="m1", expected=20, **sizes(83, 55), **moment)
+    it = Candidate(lock, turns=None)
+    it.leadership.observe = observe
+    it.compactions.wait_left = AsyncMock(return_value=None)
+    it.seen, it.row = with_status(1), Mock(outcome=Outcome.PENDING, role=Role.LEADER)
+    result = await run_checks(READY, it)
+    return action_of(result), result.reason, round(now())
 
 
 # The action, its reason, and the seconds on the virtual clock.

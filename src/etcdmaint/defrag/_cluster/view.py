@@ -10,24 +10,17 @@ import math
 from collections.abc import Awaitable, Callable, Collection
 from typing import Any, Self
 
-from etcdmaint.api.vocabulary import Severity
 from etcdmaint.defrag._cluster.write_load import WriteLoad
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.errors import (
-    ClusterNotReady,
-    EtcdmaintError,
-    MemberUnreachable,
-    UnsafeEtcdVersion,
-    WrongMember,
-)
+from etcdmaint.errors import ClusterNotReady, EtcdmaintError, MemberUnreachable, WrongMember
 from etcdmaint.etcd.client import MemberClient, RpcObserver
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import format_id
-from etcdmaint.health.consistency import RECOUNT_AFTER, require_same_data
+from etcdmaint.health.consistency import require_same_data
 from etcdmaint.health.observation import SETTLED_LAG, Observation, judge, observe
-from etcdmaint.health.versions import find_hazards, refused_releases
+from etcdmaint.moved import with_moved_methods
 from etcdmaint.target import Target
 
 PAUSED = "Paused"
@@ -118,6 +111,7 @@ class ClusterConnection:
             await cluster.close()
 
 
+@with_moved_methods
 class ClusterView(ClusterConnection):
     """The connection of a run, and what the run knows of its cluster."""
 
@@ -140,7 +134,7 @@ class ClusterView(ClusterConnection):
         """Whether the latest check of the cluster has not passed the gate."""
         self.observed: Observation | None = None
         """What the members said in that check, if it came so far."""
-        self._looked = self._gated = self._counted = -math.inf
+        self._looked = self._gated = self.counted_at = -math.inf
         self._waiting = 0
         """How many members had no outcome at the last look."""
 
@@ -188,7 +182,8 @@ class ClusterView(ClusterConnection):
 
         Looked up anew after each member, and else each second at most: it costs several requests.
         """
-        self.refused, self.observed = True, None
+        # What the last check saw does not count any more, also if this one refuses.
+        self.refused, self.observed, self._gated = True, None, -math.inf
         waiting, now = len(self._record.state.waiting_members), self._deps.clock.monotonic()
         keeps = self._deps.timing.queue_interval
         if waiting != self._waiting or now - self._looked >= keeps or not self.connected:
@@ -223,28 +218,13 @@ class ClusterView(ClusterConnection):
         self.observed = observation
         return observation
 
-    async def gate(self) -> Observation:
-        """Look at everything and raise unless the cluster may be touched now (D10 to D17)."""
-        # Should it refuse, what it saw before does not count any more.
-        self._gated = -math.inf
-        await self.reach()
-        observation = await self.observe()
-        judge(observation, desired=self.target.desired)
-        clock, timing = self._deps.clock, self._deps.timing
-        judged = clock.monotonic()
-        await self.compare(observation, thorough=judged - self._counted > RECOUNT_AFTER)
-        if clock.monotonic() - judged > timing.queue_interval:
-            # The comparison waited for a member, which may have failed since it was observed.
-            observation = await self.observe()
-            judge(observation, desired=self.target.desired)
+    def note_passed(self, observation: Observation) -> None:
+        """Take in what the members said in a health check that has passed."""
         for member in observation.voters:
             if (status := observation.status(member.id)) is not None:
                 self.allow(member.id, status.db_size_in_use)
-        if self._deps.request.defragment:
-            self._check_releases(observation)
         self._gated, self.refused = self._deps.clock.monotonic(), False
         self.load.note(observation)
-        return observation
 
     async def compare(self, observation: Observation, *, thorough: bool = True) -> None:
         """Raise MembersDiffer if the members that answer are shown to differ."""
@@ -257,7 +237,7 @@ class ClusterView(ClusterConnection):
             thorough=thorough,
         )
         if thorough:
-            self._counted = self._deps.clock.monotonic()
+            self.counted_at = self._deps.clock.monotonic()
 
     async def settled(self) -> None:
         """Raise unless every voter has caught up in several samples in a row (D14)."""
@@ -269,14 +249,3 @@ class ClusterView(ClusterConnection):
                 await clock.sleep(max(0.0, due - clock.monotonic()))
             due = clock.monotonic() + timing.quick_interval
             judge(await self.observe(activity=False), lag=SETTLED_LAG)
-
-    def _check_releases(self, observation: Observation) -> None:
-        """Refuse etcd releases whose defragmentation loses data, warn of others (D17)."""
-        versions = [s.version for m in observation.members if (s := observation.status(m.id))]
-        if refused := refused_releases(versions, self._deps.request.allow_unsafe_version):
-            raise RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, "; ".join(refused.values()))
-        for version in versions:
-            for _, sentence in find_hazards(version):
-                if sentence not in self._record.state.notes:
-                    self._record.note(sentence)
-                    self._record.event(Severity.WARNING, UnsafeEtcdVersion.reason, sentence)

@@ -6,29 +6,16 @@ from collections import deque
 from dataclasses import replace
 from itertools import pairwise
 
-from etcdmaint.defrag._decision import Action, FileGrowth, Moment, decide
+from etcdmaint.defrag._cluster.inputs import FileGrowth, Inputs
 from etcdmaint.defrag._duration.turn_limit import RESERVE
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.errors import ClusterNotReady
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import Observation
 from etcdmaint.target import Target
 
 # Seconds over which the rate of writes is taken: at least, and at most.
 _SHORTEST_SPAN, _LONGEST_SPAN = 0.25, 60.0
-
-
-class NoRoom(ClusterNotReady):
-    """A turn of this member, of `expected` seconds, has to wait."""
-
-    def __init__(self, reason: str, message: str, member_id: int, expected: float) -> None:
-        super().__init__(reason, message)
-        self.member_id, self.expected = member_id, expected
-
-
-class BoundedWait(ClusterNotReady):
-    """A wait that ends by itself. It does not count against a command's `--wait`."""
 
 
 class WriteLoad:
@@ -45,24 +32,19 @@ class WriteLoad:
         while len(self._seen) > 2 and now - self._seen[1][0] > _LONGEST_SPAN:
             self._seen.popleft()
 
-    def check(self, target: Target, member_id: int, expected: float) -> None:
-        """Raise NoRoom if the run is to wait without the lock, before a turn of `expected` seconds."""
-        decision = decide(self.moment(target, member_id, expected))
-        if decision.action is Action.MAKE_WAY:
-            raise NoRoom(decision.reason, decision.message, member_id, expected)
-
-    def moment(self, target: Target, member_id: int, expected: float) -> Moment:
+    def inputs(self, target: Target, member_id: int, expected: float) -> Inputs:
         """Describe a member by the latest observation, without its compaction and its leases."""
         observation, request = self._seen[-1][1], self._deps.request
         # The expected time can be far off, so it counts as no less than the shortest timeout.
         seconds = max(self._deps.timing.timeout_floor, RESERVE * expected)
         if (metrics := observation.metrics.get(member_id)) and metrics.compactions:
             seconds += (metrics.compaction_seconds or 0.0) / metrics.compactions
-        return Moment(
+        return Inputs(
             name=observation.name(member_id),
             sizes=member_sizes(target, observation, member_id),
+            member_id=member_id,
             expected=expected,
-            of_policy=request.waits_for_room,
+            of_policy=request.of_policy,
             dry_run=request.dry_run,
             full=any(alarm.kind is AlarmKind.NOSPACE for alarm in observation.alarms),
             burst=self._deps.holds_burst(),
@@ -74,24 +56,24 @@ class WriteLoad:
     def file(self, target: Target, member_id: int) -> FileGrowth:
         """Return how a member's file grows beside free pages that are too scattered for the writes."""
         sizes = member_sizes(target, self._seen[-1][1], member_id)
-        stranded, steps = sizes.reclaimable, list[int]()
+        fragmented, steps = sizes.reclaimable, list[int]()
         for before, after in self._pairs():
             if (old := before.status(member_id)) and (new := after.status(member_id)):
                 free = old.db_size - old.db_size_in_use
                 if new.db_size > old.db_size and _written(before, after) < free:
                     steps.append(new.db_size - old.db_size)
                 if steps:
-                    stranded = min(stranded, free)
+                    fragmented = min(fragmented, free)
         if not sizes.quota or len(steps) < 2 or not (write_rate := self._rate()):
             return FileGrowth()
         # A value takes at most twice its size in pages. More than that is what a compaction has copied.
         rate = min(sum(steps) / self._span, 2 * write_rate)
-        return FileGrowth(sizes.quota - sizes.db_size, stranded, rate)
+        return FileGrowth(sizes.quota - sizes.db_size, fragmented, rate)
 
     def file_full_in(self, target: Target, member_id: int) -> float:
         """Return the seconds until a member's file is full. Pages that were freed since it grew come first."""
         file = self.file(target, member_id)
-        freed = member_sizes(target, self._seen[-1][1], member_id).reclaimable - file.stranded
+        freed = member_sizes(target, self._seen[-1][1], member_id).reclaimable - file.fragmented
         return replace(file, spare=file.spare + freed).full_in
 
     def until_compacted(self, member_id: int) -> float:

@@ -41,8 +41,10 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, Compare, DeleteOp, PutOp
 from etcdmaint.health.observation import Observation
+from etcdmaint.moved import with_moved_methods
 
 
+@with_moved_methods
 class RunLock:
     """What keeps others off the cluster, for one run. A caller that gives its `tickets` releases them."""
 
@@ -88,12 +90,6 @@ class RunLock:
     def held(self) -> bool:
         """Whether the run has the lock or a ticket."""
         return self.locked or self.tickets.held
-
-    async def gate(self) -> Observation:
-        """What the members say; raises unless the cluster may be touched now, and by us."""
-        observation = await self.view.gate()
-        self.check_foreign(observation)
-        return observation
 
     def check_foreign(self, observation: Observation) -> None:
         """Without a lock: end the run when another client has defragmented a member (D64)."""

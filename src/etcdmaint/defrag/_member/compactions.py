@@ -7,7 +7,8 @@ behind any long read, so it is asked only until it has once been found idle.
 
 from __future__ import annotations
 
-from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._cluster.view import ClusterView
+from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import PermissionDenied, RevisionCompacted, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.observation import Observation
@@ -16,20 +17,21 @@ from etcdmaint.health.observation import Observation
 class Compactions:
     """The compactions that one run waits for. All its waits together last at most `Timing.settle_limit`."""
 
-    def __init__(self, lock: RunLock) -> None:
-        self._lock = lock
-        self._deps = lock.deps
+    def __init__(self, deps: RunDependencies, view: ClusterView) -> None:
+        self._deps, self._view = deps, view
         self._found: dict[int, MemberMetrics | None] = {}
         """The members that compact, with their metrics when that was first seen."""
         self._passed: set[int] = set()
         """The members whose further compactions are not waited for."""
         self._waited = 0.0
         self._waiting_since: float | None = None
-        self._stale = False
+        self.just_ended = False
+        """Whether `wait_left` has just seen the end of a compaction that was waited for."""
 
     async def wait_left(self, observation: Observation, member_id: int) -> float | None:
         """Return how much longer the member's compaction may be waited for; None if there is none."""
-        if self._deps.presence:
+        self.just_ended = False
+        if self._deps.is_rescue:
             return None  # A rescue waits for its own compaction.
         now, metrics = self._deps.clock.monotonic(), observation.metrics.get(member_id)
         if metrics is None or metrics.compactions_begun is None:
@@ -44,22 +46,16 @@ class Compactions:
             return self._deps.timing.settle_limit - self._waited
         if member_id in self._found:
             del self._found[member_id]
-            self._stale = True
+            self.just_ended = True
         return None
 
     def stop_waiting(self) -> None:
         """Count no more time, because the run does something else although a member may still compact."""
         self._waiting_since = None
 
-    async def refresh_sizes(self) -> bool:
-        """Have the members count the pages that an awaited compaction has freed; whether there was one."""
-        stale, self._stale = self._stale, False
-        if stale:
-            await self._lock.refresh_sizes(0.0)
-        return stale
-
     def forget(self) -> None:
         """Begin anew after a wait for something else."""
+        self.stop_waiting()
         self._found.clear()
         self._passed.clear()
 
@@ -81,11 +77,11 @@ class Compactions:
         clock, timing = self._deps.clock, self._deps.timing
         began = clock.monotonic()
         try:
-            member = self._lock.view.cluster.client(member_id)
+            member = self._view.cluster.client(member_id)
             await member.compact(-1, physical=True, timeout=timing.rpc_timeout)
         except RPCTimeout:
             return True
         except (RevisionCompacted, PermissionDenied):
-            self._stale |= clock.monotonic() - began > timing.commit_interval
+            self.just_ended = clock.monotonic() - began > timing.commit_interval
         self._passed.add(member_id)
         return False

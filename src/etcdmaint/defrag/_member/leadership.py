@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from etcdmaint.api.vocabulary import LeaderTransfer, Severity
 from etcdmaint.clock import wait_for_event
-from etcdmaint.defrag._decision import Transfer
+from etcdmaint.defrag._cluster.inputs import Transfer
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag.members import transferee
 from etcdmaint.defrag.record import MemberRow, Outcome

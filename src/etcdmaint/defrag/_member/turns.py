@@ -1,8 +1,7 @@
-"""Whether a member's turn may begin, as far as time goes, and what is learned from each (D25 to D27, D34).
+"""What is learned from each turn, and which time limit it has (D26, D34).
 
 Turns are kept in the etcd itself, since it is the one place that the operator and a person at a terminal both
-reach. The value is a protocol between versions of this program: docs/decisions/0102 has it. What nobody can
-tell stops nothing, but it is said, with the field that would tell.
+reach. The value is a protocol between versions of this program: docs/decisions/0102 has it.
 """
 
 from __future__ import annotations
@@ -15,7 +14,6 @@ from datetime import datetime
 from typing import Any
 
 from etcdmaint.defrag._duration.turn_limit import (
-    LONG_FOR_API_SERVER,
     TELLING_SIZE,
     TELLING_TURNS,
     Budget,
@@ -26,22 +24,16 @@ from etcdmaint.defrag._duration.turn_limit import (
     holds_back,
     is_explained,
     predict,
-    refusal,
     restart_limit,
     restart_of,
     still_valid,
     within,
 )
 from etcdmaint.defrag._locking.run_lock import RunLock
-from etcdmaint.defrag._member.controller_warning import ControllerWarning
-from etcdmaint.defrag.members import judge_member
-from etcdmaint.defrag.record import MemberRow, Outcome
+from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import EtcdError, LockLost, SpaceExceeded
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.types import AlarmKind
-from etcdmaint.health.observation import Observation
-from etcdmaint.health.versions import parse_version
-from etcdmaint.quantities import format_size, rough_duration
+from etcdmaint.moved import with_moved_methods
 
 TURNS_KEY = b"etcdmaint.io/turns"
 VERSION = 1
@@ -114,6 +106,7 @@ async def read_turns(client: MemberClient, *, timeout: float) -> tuple[Turn, ...
     return decode(found.kvs[0].value) if found.kvs else ()
 
 
+@with_moved_methods
 class Turns:
     """The turns of one run, and those of earlier ones on the same etcd."""
 
@@ -122,83 +115,15 @@ class Turns:
         self._deps = lock.deps
         self._record = lock.record
         self._view = lock.view
-        self._controllers = ControllerWarning(lock)
-        self._own: list[Turn] = []
-        self._full = False
+        self.own: list[Turn] = []
+        self.full = False
         """Whether NOSPACE was armed at the last decision: no controller can renew a Lease then."""
 
-    async def decide(self, observation: Observation, row: MemberRow) -> tuple[MemberRow, float]:
-        """The member's row, Skipped where it is not to be touched, and its turn's expected seconds."""
-        rule, now = self._deps.request.rule, self._deps.clock.now()
-        row = judge_member(
-            rule, self._view.target, observation, row, now, urgent=self._deps.request.urgent
-        )
-        if row.outcome is not Outcome.PENDING:
-            return row, 0.0
-        if not self._deps.request.defragment:
-            return row.ended(Outcome.SKIPPED, "NotSelected", "only alarms are checked", now), 0.0
-        self._full = any(alarm.kind is AlarmKind.NOSPACE for alarm in observation.alarms)
-        kept, probes = await self._read_kept(), await self._probes(row.member_id)
-        if (row := self._beside_leftover(observation, row, kept)).outcome is not Outcome.PENDING:
-            return row, 0.0
-        fields, budget = self._view.target.fields, self._budget(probes)
-        if self._full:
-            controllers = self._view.target.controllers
-            kept = tuple(turn for turn in kept if counts_when_full(turn, probes, controllers))
-        else:
-            kept = tuple(turn for turn in kept if holds_back(turn, self._restart_limit(probes)))
-        size = row.db_size_in_use_before or 0
-        prediction = predict(row.member_id, size, self._own, kept)
-        expected = prediction.seconds
-        self._note_unchecked(observation, budget)
-        restart, presence = restart_of(row.member_id, kept), self._deps.presence
-        if presence and presence.is_harmed(row.member_id):
-            restart = replace(presence.restarts[row.member_id], doubtful=True)
-        refused = refusal(prediction, budget, restart, fields.max_turn, size)
-        if refused is not None:
-            return row.ended(Outcome.SKIPPED, *refused, now), 0.0
-        shortest = probes.shortest
-        if budget.seconds is not None and shortest is not None and budget.seconds > shortest.budget:
-            self._record.note_once(
-                f"{fields.max_turn} is longer than a liveness probe allows",
-                f"the kubelet may restart {row.name} after {rough_duration(shortest.budget)}",
-            )
-        if probes.api_server and expected > LONG_FOR_API_SERVER:
-            what = "Nodes that use one API server alone may become NotReady"
-            # The plan of a rescue is made before history is dropped, which shortens the turn.
-            about = "up to" if self._full and self._deps.request.dry_run else "about"
-            silent = f"does not answer for {about} {rough_duration(expected)}"
-            self._record.warn("LongTurn", what, f"the one beside {row.name} {silent}")
-        if sum(not member.is_learner for member in observation.members) == 1:
-            self._record.note_once(
-                "Every client stops during the defragmentation",
-                f"{row.name} is the only member, and does not answer for about "
-                f"{rough_duration(max(expected, 1))}",
-            )
-        if not self._full:
-            await self._controllers.warn(observation, row, probes, prediction)
-        return replace(row, message=f"{row.message}; {prediction}"), expected
-
-    def _beside_leftover(
-        self, observation: Observation, row: MemberRow, kept: Sequence[Turn]
-    ) -> MemberRow:
-        """Skip a member whose disk has no room beside the copy that a restart leaves, from etcd 3.7 on."""
-        deps, target, status = self._deps, self._view.target, observation.status(row.member_id)
-        unstored = deps.presence.restarts.values() if deps.presence else ()
-        restart = restart_of(row.member_id, (*kept, *unstored))
-        version = status and parse_version(status.version)
-        if not (restart and target.volume_size) or (version and version < (3, 7)):
-            return row
-        rest = replace(target, volume_size=max(1, target.volume_size - restart.size))
-        request, now = deps.request, deps.clock.now()
-        row = judge_member(request.rule, rest, observation, row, now, urgent=request.urgent)
-        if row.outcome is Outcome.PENDING:
-            return row
-        left = (
-            f"its last restart may have left a file db.tmp.* of {format_size(restart.size)}. Delete that and "
-            f"the key {TURNS_KEY.decode()}. Beside it"
-        )
-        return replace(row, message=f"{left}, {row.message}")
+    def relevant(self, kept: Sequence[Turn], probes: Probes) -> list[Turn]:
+        """Return the earlier turns that count for a member with these probes."""
+        if self.full:
+            return [t for t in kept if counts_when_full(t, probes, self._view.target.controllers)]
+        return [turn for turn in kept if holds_back(turn, self._restart_limit(probes))]
 
     async def estimate(
         self, member_id: int, size: int, *, full: bool = False
@@ -207,9 +132,9 @@ class Turns:
 
         `full`: NOSPACE is armed.
         """
-        self._full = full
-        prediction = predict(member_id, size, self._own, await self._read_kept())
-        return prediction.seconds, self._budget(await self._probes(member_id))
+        self.full = full
+        prediction = predict(member_id, size, self.own, await self.read_kept())
+        return prediction.seconds, self.budget(await self.probes(member_id))
 
     async def learn(
         self,
@@ -233,17 +158,17 @@ class Turns:
             finished_at=self._deps.clock.now(),
         )
         if restarted:
-            probes = await self._probes(row.member_id)
+            probes = await self.probes(row.member_id)
             limit = self._restart_limit(probes)
             doubtful = not is_explained(seconds, limit)
             if doubtful and limit is not None:
                 turn = replace(turn, seconds=max(seconds, at_most))
-            budget = self._budget(probes).seconds
+            budget = self.budget(probes).seconds
             turn = replace(
                 turn, restarted=True, presumed=presumed, doubtful=doubtful, budget=budget
             )
         try:
-            kept = await self._read_kept()
+            kept = await self.read_kept()
             earlier = restart_of(turn.member_id, kept)
             turn = replace(turn, repeated=restarted and earlier is not None)
             if restarted or earlier or turn.size >= TELLING_SIZE:
@@ -257,15 +182,17 @@ class Turns:
             elif restarted:
                 raise
         if not restarted:
-            self._own.append(turn)
+            self.own.append(turn)
         if presence := self._deps.presence:
             presence.note_turn(turn)
 
-    async def _read_kept(self) -> tuple[Turn, ...]:
+    async def read_kept(self) -> tuple[Turn, ...]:
+        """Read the recent turns on this etcd."""
         turns = await read_turns(self._lock.client(), timeout=self._deps.timing.rpc_timeout)
         return still_valid(turns, self._deps.clock.now())
 
-    async def _probes(self, member_id: int) -> Probes:
+    async def probes(self, member_id: int) -> Probes:
+        """Find the liveness probes that fail while the member is blocked."""
         cluster = self._view.cluster
         member = next((m for m in cluster.members if m.id == member_id), None)
         if member is None:
@@ -280,22 +207,8 @@ class Turns:
     def _restart_limit(self, probes: Probes) -> float | None:
         return restart_limit(probes, self._view.target.controllers, self._max_turn)
 
-    def _budget(self, probes: Probes) -> Budget:
+    def budget(self, probes: Probes) -> Budget:
+        """Return how long a turn may take."""
         target, wanted = self._view.target, self._max_turn
         budget = budget_of(probes, wanted, target.fields.max_turn)
-        return budget if self._full or wanted is not None else within(budget, target.controllers)
-
-    def _note_unchecked(self, observation: Observation, budget: Budget) -> None:
-        """Say once what could not be checked before this turn (D27)."""
-        fields = self._view.target.fields
-        silent = [m.id for m in observation.members if observation.metrics.get(m.id) is None]
-        if silent:
-            names = ", ".join(map(observation.name, silent))
-            why = f"/metrics of {names} cannot be read, see {fields.metrics}"
-            self._record.note_once("Clients that read a snapshot are not noticed", why)
-        if self._view.target.volume_size is None:
-            self._record.note_once("Room on the disk is not checked", f"set {fields.volume_size}")
-        if budget.seconds is None:
-            self._record.note_once(
-                "The time that liveness probes allow is not known", f"set {fields.max_turn}"
-            )
+        return budget if self.full or wanted is not None else within(budget, target.controllers)

@@ -14,7 +14,7 @@ from etcdmaint.api.connection import ConnectionMember
 from etcdmaint.api.defrag import EtcdDefragStatus
 from etcdmaint.api.policy import EtcdDefragPolicyStatus, SkippedLeader
 from etcdmaint.api.vocabulary import Role
-from etcdmaint.defrag._decision import EXPIRING_KEYS
+from etcdmaint.defrag._checks.quota import EXPIRING_KEYS
 
 _SHORTEST: Final = timedelta(minutes=5)
 _LONGEST: Final = timedelta(hours=6)

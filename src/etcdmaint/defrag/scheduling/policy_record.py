@@ -24,7 +24,7 @@ from etcdmaint.api.policy import (
     WhenSpec,
 )
 from etcdmaint.api.vocabulary import Cause, Outcome, Phase, PolicyCondition, PolicyResult, Role
-from etcdmaint.defrag._decision import EXPIRING_KEYS
+from etcdmaint.defrag._checks.quota import EXPIRING_KEYS
 from etcdmaint.defrag.rule import MemberSizes, is_fragmented, is_over_quota_share
 from etcdmaint.defrag.scheduling._skipped_leader import skipped_leader, with_low
 from etcdmaint.errors import SpaceExceeded

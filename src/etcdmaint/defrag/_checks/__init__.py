@@ -1,0 +1,1 @@
+"""May this member begin? `checklist` has every check, in its order."""

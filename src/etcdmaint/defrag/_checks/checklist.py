@@ -1,0 +1,67 @@
+"""Every check of a run, in its order. The first that does not say GO decides.
+
+A dry run takes BEFORE_RUN and `check_member`. The rescue's plan and the advice of `diagnose` make a dry run.
+"""
+
+from etcdmaint.defrag._checks import cluster, duration, last_moment, member
+from etcdmaint.defrag._checks.context import Candidate, Checks, Context, Intent, only_if, run_checks
+from etcdmaint.defrag._checks.result import Result, Verdict
+from etcdmaint.defrag.record import MemberRow
+
+HEALTH: Checks[Context] = (
+    cluster.not_paused,  # or wait
+    cluster.healthy,  # or wait: all answer, one leads, and none is corrupt, busy or behind
+    cluster.same_data,  # or wait
+    cluster.safe_release,  # or fail
+    cluster.note_passed,
+)
+GATE = (*HEALTH, cluster.no_other_defragmenter)  # or fail
+
+# A run then takes the lock, and passes GATE again.
+BEFORE_RUN = (*GATE, cluster.room_for_run, cluster.time_for_run)  # or wait; or fail
+# A run then chooses a member. It skips one that is accepted as down, and fails if one was removed.
+BEFORE_MEMBER = (cluster.caught_up, *GATE, cluster.before_deadline)  # or wait; or fail
+
+DUE: Checks[Candidate] = (
+    member.selected_by_rule,  # or skip; also a learner, and a Pod that has restarted often
+    member.room_on_disk,  # or skip
+    member.defragmentation_wanted,  # or skip
+    member.room_beside_leftover,  # or skip
+    duration.within_time_limit,  # or skip
+)
+# These serve the quota, so each wait ends when waiting is worse than going on.
+READY: Checks[Candidate] = (
+    member.sizes_are_current,  # or wait
+    member.room_for_writes,  # or wait without the lock; a person's run warns
+    member.not_compacting,  # or wait
+    member.leadership_may_move,  # or wait or skip; a person's run warns
+)
+
+# Checked again at the last moment. Each call also checks the operator's Lease as it is sent.
+BEFORE_MOVE_LEADER: Checks[Intent] = (
+    last_moment.not_stopped,  # or wait
+    only_if(last_moment.is_outdated, *GATE),
+    last_moment.still_leads,  # or wait; `Leadership.move` then checks the lock
+)
+BEFORE_DEFRAGMENT: Checks[Intent] = (
+    last_moment.not_stopped,  # or wait
+    only_if(last_moment.is_outdated_or_unlocked, last_moment.try_lock, *GATE),
+    last_moment.same_role,  # or wait: it has not been elected, and has not gone
+    last_moment.time_for_member,  # or fail
+    last_moment.lock_names_member,  # or fail: the lock is still ours
+)
+
+
+async def check_member(it: Candidate, row: MemberRow) -> Result:
+    """Decide about one member, and report the warnings. `it.row` then has its sizes, and a skip."""
+    it.row, it.expected = row, 0.0
+    due = await run_checks(DUE, it)
+    if not member.may_become_due(it):
+        return due
+    # A member that its sizes rule out also waits for its compaction, which changes them.
+    ready = await run_checks(READY, it)
+    if ready.verdict is Verdict.WAIT:
+        return ready
+    for warning in ready.warnings:
+        it.record.warn(*warning)
+    return ready if due.verdict is Verdict.GO else due

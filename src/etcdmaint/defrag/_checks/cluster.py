@@ -1,0 +1,115 @@
+"""The checks of the whole cluster."""
+
+from __future__ import annotations
+
+from etcdmaint.defrag._checks import quota
+from etcdmaint.defrag._checks.context import Context
+from etcdmaint.defrag._checks.result import GO, Result, Verdict, fail, wait
+from etcdmaint.defrag.members import judge_member
+from etcdmaint.defrag.record import Ending, MemberRow, Outcome, RunOver, Severity
+from etcdmaint.errors import ClusterNotHealthy, ClusterNotReady, UnsafeEtcdVersion
+from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer
+from etcdmaint.health.observation import judge
+from etcdmaint.health.versions import find_hazards, refused_releases
+
+
+async def not_paused(it: Context) -> Result:
+    """The cluster can be dialled, and no annotation holds runs back (D9)."""
+    try:
+        await it.view.reach()
+    except ClusterNotReady as error:
+        return wait(error)
+    return GO
+
+
+async def healthy(it: Context) -> Result:
+    """Ask every member. The later checks go by these answers (D10 to D16)."""
+    try:
+        it.seen = await it.view.observe()
+        judge(it.seen, desired=it.view.target.desired)
+    except ClusterNotHealthy as error:
+        return wait(error)
+    return GO
+
+
+async def same_data(it: Context) -> Result:
+    """No member is shown to differ from the others."""
+    began = it.deps.clock.monotonic()
+    try:
+        await it.view.compare(it.seen, thorough=began - it.view.counted_at > RECOUNT_AFTER)
+    except MembersDiffer as error:
+        return wait(error)
+    # A member that the comparison waited for may have failed since it was observed.
+    waited = it.deps.clock.monotonic() - began > it.deps.timing.queue_interval
+    return await healthy(it) if waited else GO
+
+
+def safe_release(it: Context) -> Result:
+    """Refuse etcd releases whose defragmentation loses data, and warn of others (D17)."""
+    members = it.seen.members if it.deps.request.defragment else ()
+    versions = [status.version for each in members if (status := it.seen.status(each.id))]
+    if refused := refused_releases(versions, it.deps.request.allow_unsafe_version):
+        return fail(RunOver(Ending.UNSAFE, UnsafeEtcdVersion.reason, "; ".join(refused.values())))
+    for version in versions:
+        for _, sentence in find_hazards(version):
+            if sentence not in it.record.state.notes:
+                it.record.note(sentence)
+                it.record.event(Severity.WARNING, UnsafeEtcdVersion.reason, sentence)
+    return GO
+
+
+def note_passed(it: Context) -> Result:
+    """Let the run act on what was seen, for `Timing.gate_keeps` seconds."""
+    it.view.note_passed(it.seen)
+    return GO
+
+
+def no_other_defragmenter(it: Context) -> Result:
+    """A run without the lock has seen no defragmentation by another client (D64)."""
+    try:
+        it.lock.check_foreign(it.seen)
+    except RunOver as error:
+        return fail(error)
+    return GO
+
+
+async def caught_up(it: Context) -> Result:
+    """Every voter has kept up for a while since the last defragmentation (D14)."""
+    if it.settled < it.record.state.defragmented:
+        try:
+            await it.view.settled()
+        except (ClusterNotHealthy, ClusterNotReady) as error:
+            return wait(error)
+        it.settled = it.record.state.defragmented
+    return GO
+
+
+def room_for_run(it: Context) -> Result:
+    """A policy's run that would only wait for room does not take the lock."""
+    request, target, now = it.deps.request, it.view.target, it.deps.clock.now()
+    for voter in it.seen.voters if request.of_policy else ():
+        row = MemberRow(name=it.seen.name(voter.id), member_id=voter.id)
+        if judge_member(request.rule, target, it.seen, row, now).outcome is Outcome.PENDING:
+            result = quota.writes(it.view.load.inputs(target, voter.id, 0.0))
+            if result.verdict is Verdict.WAIT:
+                return result
+    return GO
+
+
+def time_for_run(it: Context) -> Result:
+    """All members can be done before the deadline (D4)."""
+    return time_for(it, it.deps.timing.sweep_seconds(it.view.timeouts.values()), "the run")
+
+
+def before_deadline(it: Context) -> Result:
+    """The deadline has not passed (D4)."""
+    return time_for(it, 0, "the rest of the members")
+
+
+def time_for(it: Context, seconds: float, what: str) -> Result:
+    """So many seconds are left until the deadline."""
+    try:
+        it.view.check_time(seconds, what)
+    except RunOver as error:
+        return fail(error)
+    return GO

@@ -1,0 +1,127 @@
+"""The check of a turn's duration, and the warnings that follow from it (D25 to D27).
+
+A limit that is not known stops nothing. The result names it, with the field that sets it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from contextlib import suppress
+from dataclasses import replace
+
+from etcdmaint._prefixes import has_control_plane
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.defrag._checks.context import Candidate
+from etcdmaint.defrag._checks.result import GO, Result
+from etcdmaint.defrag._duration import turn_limit
+from etcdmaint.defrag._duration.controllers import is_stacked
+from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes
+from etcdmaint.errors import EtcdError, PermissionDenied
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.quantities import rough_duration
+
+
+async def within_time_limit(it: Candidate) -> Result:
+    """The turn is expected to end before anything restarts the member."""
+    turns, member_id, size = it.turns, it.row.member_id, it.row.db_size_in_use_before or 0
+    turns.full = any(alarm.kind is AlarmKind.NOSPACE for alarm in it.seen.alarms)
+    probes = await turns.probes(member_id)
+    budget, kept = turns.budget(probes), turns.relevant(it.earlier_turns, probes)
+    prediction = turn_limit.predict(member_id, size, turns.own, kept)
+    _note_unchecked(it, budget)
+    restart, presence = turn_limit.restart_of(member_id, kept), it.deps.presence
+    if presence and presence.is_harmed(member_id):
+        restart = replace(presence.restarts[member_id], doubtful=True)
+    field = it.view.target.fields.max_turn
+    if refused := turn_limit.refusal(prediction, budget, restart, field, size):
+        return it.skip(*refused)
+    it.expected = prediction.seconds
+    _warn_of_silence(it, probes, budget)
+    if not turns.full:
+        await _warn_of_controllers(it, probes, prediction)
+    it.row = replace(it.row, message=f"{it.row.message}; {prediction}")
+    return GO
+
+
+def _note_unchecked(it: Candidate, budget: Budget) -> None:
+    fields, note = it.view.target.fields, it.record.note_once
+    if silent := [it.seen.name(m.id) for m in it.seen.members if it.seen.metrics.get(m.id) is None]:
+        why = f"/metrics of {', '.join(silent)} cannot be read, see {fields.metrics}"
+        note("Clients that read a snapshot are not noticed", why)
+    if it.view.target.volume_size is None:
+        note("Room on the disk is not checked", f"set {fields.volume_size}")
+    if budget.seconds is None:
+        note("The time that liveness probes allow is not known", f"set {fields.max_turn}")
+
+
+def _warn_of_silence(it: Candidate, probes: Probes, budget: Budget) -> None:
+    name, expected, shortest = it.row.name, it.expected, probes.shortest
+    if budget.seconds is not None and shortest is not None and budget.seconds > shortest.budget:
+        it.record.note_once(
+            f"{it.view.target.fields.max_turn} is longer than a liveness probe allows",
+            f"the kubelet may restart {name} after {rough_duration(shortest.budget)}",
+        )
+    if probes.api_server and expected > turn_limit.LONG_FOR_API_SERVER:
+        # The plan of a rescue is made before history is dropped, which shortens the turn.
+        about = "up to" if it.turns.full and it.deps.request.dry_run else "about"
+        why = f"the one beside {name} does not answer for {about} {rough_duration(expected)}"
+        it.record.warn("LongTurn", "Nodes that use one API server alone may become NotReady", why)
+    if sum(not member.is_learner for member in it.seen.members) == 1:
+        it.record.note_once(
+            "Every client stops during the defragmentation",
+            f"{name} is the only member, and does not answer for about {rough_duration(max(expected, 1))}",
+        )
+
+
+async def _warn_of_controllers(it: Candidate, probes: Probes, prediction: Prediction) -> None:
+    """An API server does not avoid a blocked member, so controllers exit with an external etcd too."""
+    name, stated = it.row.name, it.view.target.controllers
+    if it.expected < (deadline := turn_limit.deadline_of(probes, stated)):
+        if prediction.assumed and it.deps.request.dry_run:
+            await _note_assumption(it, deadline, known=bool(stated or probes.api_server))
+        return
+    waits = f"kube-controller-manager waits {rough_duration(deadline)}"
+    times = f"for about {rough_duration(it.expected)}, and {waits}"
+    if stated or probes.api_server or await _is_stacked(it):
+        why = f"the API server beside {name} does not answer {times}. On k3s, etcd exits with it"
+    elif await _stores_kubernetes(it):
+        why = f"API servers keep sending requests to {name}. It does not answer {times} by default"
+    else:
+        return
+    what = "Controllers may lose their leader election and exit"
+    it.record.warn("ControllersMayRestart", what, why)
+
+
+async def _note_assumption(it: Candidate, deadline: float, *, known: bool) -> None:
+    """Say which rate the controllers need. It is no warning, because most disks are faster."""
+    size = it.row.db_size_in_use_before or 0
+    # The rate of a smaller member is never recorded, so the note would stay for ever.
+    if size < turn_limit.TELLING_SIZE or deadline == math.inf:
+        return
+    if known or await _stores_kubernetes(it):
+        it.record.note_once(
+            "The disk is not measured yet",
+            f"below {size / deadline / 1e6:.0f} MB/s, {it.row.name} is blocked for more than "
+            f"{rough_duration(deadline)}, and kube-controller-manager may exit",
+        )
+
+
+async def _is_stacked(it: Candidate) -> bool:
+    member = next(each for each in it.seen.members if each.id == it.row.member_id)
+    prefix, timeout = it.view.target.kubernetes_prefix, it.deps.timing.rpc_timeout
+    try:
+        return await is_stacked(it.lock.client(), member, prefix, timeout=timeout)
+    except PermissionDenied:
+        return False
+
+
+async def _stores_kubernetes(it: Candidate) -> bool:
+    if it.stores_kubernetes is None:
+        # A search that only serves a warning must not hold up the run, so it is tried once.
+        it.stores_kubernetes = False
+        keyspace = Keyspace(it.view.target.kubernetes_prefix.encode())
+        with suppress(EtcdError, TimeoutError):
+            async with asyncio.timeout(it.deps.timing.rpc_timeout):
+                it.stores_kubernetes = await has_control_plane(it.lock.client(), keyspace)
+    return it.stores_kubernetes

@@ -1,0 +1,133 @@
+"""The checks of one member: the rule, its disk, and what `quota` says of this moment."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+
+from etcdmaint.clock import wait_for_event
+from etcdmaint.defrag._checks import quota
+from etcdmaint.defrag._checks.context import Candidate
+from etcdmaint.defrag._checks.result import GO, Result, Verdict
+from etcdmaint.defrag._cluster.inputs import Inputs
+from etcdmaint.defrag._duration.turn_limit import restart_of
+from etcdmaint.defrag._member.turns import TURNS_KEY
+from etcdmaint.defrag.members import judge_member, why_leadership_stays
+from etcdmaint.defrag.record import Outcome, Role
+from etcdmaint.health.versions import parse_version
+from etcdmaint.quantities import format_size
+
+_NEVER_DUE = frozenset({"NotSelected", "Learner", "RestartCountTooHigh"})
+# Seconds for which a person waits to see whether leases are kept alive, before a warning.
+_WATCH_LEASES = 5.0
+
+
+def selected_by_rule(it: Candidate) -> Result:
+    """The member is a voter with enough to give back (D18, D20)."""
+    return _judge(it, volume_size=None)
+
+
+def room_on_disk(it: Candidate) -> Result:
+    """Its volume has room for the copy (D24)."""
+    return _judge(it, it.view.target.volume_size)
+
+
+def defragmentation_wanted(it: Candidate) -> Result:
+    """The run is not one that only disarms NOSPACE."""
+    return GO if it.deps.request.defragment else it.skip("NotSelected", "only alarms are checked")
+
+
+async def room_beside_leftover(it: Candidate) -> Result:
+    """The copy also fits beside the one that a restart leaves, from etcd 3.7 on."""
+    it.earlier_turns = await it.turns.read_kept()
+    volume_size, status = it.view.target.volume_size, it.seen.status(it.row.member_id)
+    unstored = it.deps.presence.restarts.values() if it.deps.presence else ()
+    restart = restart_of(it.row.member_id, (*it.earlier_turns, *unstored))
+    version = status and parse_version(status.version)
+    if not (restart and volume_size) or (version and version < (3, 7)):
+        return GO
+    left = (
+        f"its last restart may have left a file db.tmp.* of {format_size(restart.size)}. Delete that and "
+        f"the key {TURNS_KEY.decode()}. Beside it, "
+    )
+    return _judge(it, max(1, volume_size - restart.size), left)
+
+
+def _judge(it: Candidate, volume_size: int | None, preface: str = "") -> Result:
+    request, now = it.deps.request, it.deps.clock.now()
+    target = replace(it.view.target, volume_size=volume_size)
+    row = it.row = judge_member(request.rule, target, it.seen, it.row, now, urgent=request.urgent)
+    return GO if row.outcome is Outcome.PENDING else it.skip(row.reason, preface + row.message)
+
+
+def may_become_due(it: Candidate) -> bool:
+    """Whether the member is due, or a compaction can make it so."""
+    return it.deps.request.defragment and it.row.reason not in _NEVER_DUE
+
+
+async def sizes_are_current(it: Candidate) -> Result:
+    """Gather the inputs of the next checks. After an awaited compaction, have the freed pages counted."""
+    it.inputs = replace(
+        it.view.load.inputs(it.view.target, it.row.member_id, it.expected),
+        due=it.row.outcome is Outcome.PENDING,
+        compaction_wait=await it.compactions.wait_left(it.seen, it.row.member_id),
+    )
+    if not it.compactions.just_ended:
+        return GO
+    await it.lock.refresh_sizes(0.0)
+    return Result(Verdict.WAIT, "Compacted")
+
+
+def room_for_writes(it: Candidate) -> Result:
+    """What clients write during the turn fits in the quota."""
+    return quota.writes(it.inputs)
+
+
+def not_compacting(it: Candidate) -> Result:
+    """The member has finished its compaction, or has been waited for long enough."""
+    if (result := quota.compaction(it.inputs)).verdict is Verdict.GO:
+        it.compactions.stop_waiting()
+    return result
+
+
+async def leadership_may_move(it: Candidate) -> Result:
+    """The keys whose expiry a transfer delays fit in the quota (D31). GO says whether leadership moves."""
+    if not it.inputs.due or it.row.role is not Role.LEADER:
+        return GO
+    if (result := await _transfer(it, it.inputs)).verdict is not Verdict.SKIP:
+        return result
+    expiry = it.deps.clock.now() + timedelta(seconds=result.keys_expire_in)
+    it.row = replace(it.row, keys_expire_at=expiry)
+    warning = (result.reason, f"The leader {it.row.name} is skipped", result.message)
+    return replace(it.skip(result.reason, result.message), warnings=(warning,))
+
+
+async def warn_of_transfer(it: Candidate) -> None:
+    """Warn a person of the leader's transfer before the first member begins."""
+    request, target, row = it.deps.request, it.view.target, it.record.state.row(it.seen.leader)
+    row = judge_member(request.rule, target, it.seen, row, it.deps.clock.now())
+    if row.outcome is Outcome.PENDING and request.defragment:
+        expected, _ = await it.turns.estimate(row.member_id, row.db_size_in_use_before or 0)
+        result = await _transfer(it, it.view.load.inputs(target, row.member_id, expected))
+        for warning in result.warnings:
+            it.record.warn(*warning)
+
+
+async def _transfer(it: Candidate, inputs: Inputs) -> Result:
+    deps = it.deps
+    stays = why_leadership_stays(deps.request.leader_transfer, it.seen, inputs.expected)
+    # The plan of a rescue is made before history is dropped, so the room is not known yet.
+    if stays or it.seen.leader in it.leadership.outcomes or (inputs.full and inputs.dry_run):
+        return replace(GO, message=stays)
+    while True:
+        transfer = await it.leadership.observe(it.seen, inputs.expected)
+        result = quota.leader(inputs, transfer)
+        watch = min(_WATCH_LEASES, transfer.leases.renewal_within if transfer.leases else 0)
+        hurried = inputs.full or (inputs.of_policy and not inputs.dry_run)
+        if (
+            result.reason != quota.EXPIRING_KEYS
+            or hurried
+            or transfer.watched >= watch
+            or await wait_for_event(deps.clock, deps.timing.queue_interval, deps.stop)
+        ):
+            return result
