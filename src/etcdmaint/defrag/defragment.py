@@ -15,7 +15,7 @@ from etcdmaint.defrag._checks.context import Intent, run_checks
 from etcdmaint.defrag._duration.stopwatch import Stopwatch
 from etcdmaint.defrag._duration.turn_limit import restarted_message
 from etcdmaint.defrag._locking.run_lock import RunLock
-from etcdmaint.defrag._member.evidence import Conclusion, Resolution, weigh
+from etcdmaint.defrag._member.evidence import Conclusion, Resolution, StillAtWork, weigh
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag._presence import is_running
 from etcdmaint.defrag.members import member_sizes
@@ -141,7 +141,7 @@ class Defragmenter:
                 self._lock, row, asked=asked is not None, failure=asked.failure if asked else None
             )
         except ClusterNotHealthy as waiting:
-            if str(waiting).endswith(STILL_AT_WORK):
+            if isinstance(waiting, StillAtWork):
                 self._worked = self._age(row)
             elif await self._stays_down(row):
                 await self._turns.learn(row, self._worked, restarted=True, presumed=True)
@@ -279,10 +279,11 @@ async def investigate(
             if error is not None:
                 raise error
             if metrics is not None and metrics.defrag_inflight:
-                raise ClusterNotHealthy("", STILL_AT_WORK)
+                raise StillAtWork("", STILL_AT_WORK)
     except (EtcdError, ClusterNotHealthy) as error:
         told = f"member {row.name} may still be defragmenting: {error}"
-        raise ClusterNotHealthy("WaitingForMember", told) from error
+        kind = StillAtWork if isinstance(error, StillAtWork) else ClusterNotHealthy
+        raise kind("WaitingForMember", told) from error
     seen = Observation(
         members=cluster.members,
         statuses={

@@ -69,7 +69,7 @@ class RunState:
 
     `reason` and `message` say why the run stands where it stands: what it waits for while it is Pending
     or Running, how it ended when it is over. `notes` are sentences worth keeping with the result: an
-    alarm that stays armed and why (D41), a release to be wary of (D17). The last three fields are not stored.
+    alarm that stays armed and why (D41), a release to be wary of (D17). The last four fields are not stored.
     `failure` is the message of a failed run for a caller that may have touched the cluster itself.
     """
 
@@ -82,6 +82,7 @@ class RunState:
     completed_at: datetime | None = None
     note_reasons: dict[str, str] = field(default_factory=dict, compare=False, metadata=_IN_MEMORY)
     failure: str = field(default="", compare=False, metadata=_IN_MEMORY)
+    member_at_work: bool = field(default=False, compare=False, metadata=_IN_MEMORY)
     dry_run: bool = field(default=False, compare=False, metadata=_IN_MEMORY)
 
     @property

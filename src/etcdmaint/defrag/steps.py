@@ -144,6 +144,7 @@ class Steps:
             reason="Complete",
             message=". ".join((summary, *self._record.state.notes)),
             rows=tuple(rows),
+            dry_run=True,
             started_at=now,
             completed_at=now,
         )

@@ -14,6 +14,7 @@ from etcdmaint.defrag._checks.result import BoundedWait
 from etcdmaint.defrag._cluster.view import PAUSED, ClusterView, Connect
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._locking.tickets import TicketLock
+from etcdmaint.defrag._member.evidence import StillAtWork
 from etcdmaint.defrag.admission import Admission, Queued, RunQueue
 from etcdmaint.defrag.record import Ending, RunGone, RunOver, RunResult, RunState
 from etcdmaint.defrag.record_writer import RecordWriter
@@ -182,7 +183,8 @@ class Sweep:
         """
         record, now = self._record, self._deps.clock.monotonic()
         new = record.state.reason != error.reason
-        record.amend(reason=error.reason, message=str(error))
+        at_work = isinstance(error, StillAtWork)
+        record.amend(reason=error.reason, message=str(error), member_at_work=at_work)
         stale = record.state.in_flight is None and now - self._told >= self._deps.timing.tell_again
         if new or (stale and str(error) != record.durable.message):
             self._told = now

@@ -18,7 +18,6 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock, wait_for_event
 from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag._locking.lock import process_holder
-from etcdmaint.defrag.defragment import STILL_AT_WORK
 from etcdmaint.defrag.hashes import compare_hashes
 from etcdmaint.defrag.record import MemberRow, Outcome, RunState
 from etcdmaint.defrag.rule import Rule
@@ -137,9 +136,7 @@ class TerminalRun:
             self._turn = None
         self._is_compacting = state.reason == "Compacting"
         was_silent = self._is_silent
-        self._is_silent = bool(
-            self._turn and state.waiting and not state.message.endswith(STILL_AT_WORK)
-        )
+        self._is_silent = bool(self._turn and state.waiting and not state.member_at_work)
         if self._turn and self._is_silent and not was_silent:
             self.say(
                 f"{self._turn.row.name} stopped answering in its defragmentation. If it is down, start it "

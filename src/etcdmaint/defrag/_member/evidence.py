@@ -13,8 +13,12 @@ from etcdmaint.defrag._locking.foreign import shrank_unasked as shrank_unasked
 from etcdmaint.defrag._locking.lock import LockValue
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.defrag.rule import MemberSizes, Rule, still_due
-from etcdmaint.errors import ConnectionLost, EtcdError, RPCTimeout
+from etcdmaint.errors import ClusterNotHealthy, ConnectionLost, EtcdError, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
+
+
+class StillAtWork(ClusterNotHealthy):
+    """The member in flight answers, and says that it is defragmenting."""
 
 
 class Resolution(Enum):

@@ -138,7 +138,10 @@ async def test_the_line_tells_a_member_that_died_from_one_that_is_slow(
     monkeypatch.setattr(run.clock, "monotonic", lambda: next(seconds), raising=False)
     run.turn(TURN)
     message = f"member etcd-1 may still be defragmenting: {why}"
-    await run.record(RunState(reason="WaitingForMember", message=message, rows=(ROW,)))
+    at_work = why != "connection refused"
+    await run.record(
+        RunState(reason="WaitingForMember", message=message, rows=(ROW,), member_at_work=at_work)
+    )
     run._progress.tick()
     told = capsys.readouterr().err
     assert told.splitlines()[-1] == f"etcd-1 (2 of 3): {line}"

@@ -1,0 +1,100 @@
+"""The order of the checks, and what a run does with their results. etcd is a fake."""
+
+from dataclasses import replace
+
+import pytest
+from etcdmaint.defrag.cluster_view import ClusterView
+from etcdmaint.defrag.run_lock import RunLock
+from etcdmaint.defrag.turns import Turns
+
+from etcdmaint.defrag.record import MemberRow, RunOver
+from etcdmaint.defrag.record_writer import RecordWriter
+from etcdmaint.errors import ClusterNotHealthy
+
+from .interference import SLOW, Scene
+from .pretended import MIB, Fault, World, timeless
+
+
+def target(**changes):
+    return lambda scene: setattr(scene, "target", replace(scene.target, **changes))
+
+
+def member(**changes):
+    return lambda scene: vars(scene.world.members[2]).update(changes)
+
+
+OBSTACLES = {
+    "Paused": target(paused="by an annotation"),
+    "SnapshotInProgress": Scene.turn_unhealthy,
+    "MembersDiffer": member(lost_writes=3),
+    "UnsafeEtcdVersion": member(version="3.5.2"),
+    "BelowThreshold": member(in_use=590 * MIB),
+    "NoDiskSpace": target(volume_size=650 * MIB),
+    "TurnTooLong": target(max_turn=1.0),
+}
+
+
+@pytest.mark.parametrize("dry_run", [False, True])
+@pytest.mark.parametrize("first", OBSTACLES)
+def test_a_run_and_its_dry_run_name_the_first_obstacle(first, dry_run):
+    scene, reasons = Scene(), list(OBSTACLES)
+    for reason in reasons[reasons.index(first) :]:
+        OBSTACLES[reason](scene)
+    state = scene.run(dry_run=dry_run).state
+    assert (state.row(2).reason if state.rows else state.reason) == first
+    assert "defragment" not in scene.writes
+
+
+def test_a_member_that_its_compaction_makes_due_is_not_skipped():
+    scene = Scene(World([0.1]), shown={"compactions_begun": 1})
+    only = scene.world.members[1]
+    only.in_use = only.db_size
+    scene.before("status", scene.shown.clear, when=lambda: scene.state.reason == "Compacting")
+    # An idle etcd counts its free pages only after a write.
+    scene.before("txn", lambda: setattr(only, "in_use", 100 * MIB))
+    assert scene.run().state.defragmented == 1
+
+
+def test_a_stop_is_heard_when_the_last_checks_are_repeated():
+    scene = Scene()
+    scene.before("intent")
+    scene.before("txn", scene.ask_to_stop, takes=SLOW)
+    scene.run()
+    assert "defragment" not in scene.writes
+
+
+@pytest.mark.parametrize("answers", [False, True])
+def test_the_record_says_whether_the_awaited_member_is_at_work(answers):
+    scene, waits = Scene(World([0.1] * 3, strikes={"defragment": Fault.ANSWER_LOST})), []
+    first = scene.world.members[2]
+
+    def set_trouble(on):
+        scene.shown["defrag_inflight"], first.stopped = on, on and not answers
+
+    scene.on_record = lambda state: state.in_flight and state.waiting and waits.append(state)
+    scene.before("refresh", lambda: set_trouble(True), when=lambda: first.asked)
+    scene.before("refresh", lambda: set_trouble(False), when=lambda: waits)
+    scene.run()
+    assert [state.member_at_work for state in waits] == [answers]
+
+
+def test_the_released_methods_give_the_answers_of_the_list():
+    async def ask(scene):
+        deps = scene.dependencies()
+        record = RecordWriter(deps)
+        view = ClusterView(deps, record, None, scene.connect)
+        lock = RunLock(deps, record, view, break_lock=False)
+        row = MemberRow(name="m2", member_id=2)
+        due, seconds = await Turns(lock).decide(await lock.gate(), row)
+        assert (due.outcome, seconds) == ("Pending", pytest.approx(100 * MIB / 50e6))
+        OBSTACLES["BelowThreshold"](scene)
+        skipped, seconds = await Turns(lock).decide(await view.gate(), row)
+        assert (skipped.reason, seconds) == ("BelowThreshold", 0)
+        OBSTACLES["UnsafeEtcdVersion"](scene)
+        with pytest.raises(RunOver):
+            await lock.gate()
+        scene.turn_unhealthy()
+        with pytest.raises(ClusterNotHealthy):
+            await view.gate()
+
+    timeless(ask(Scene()))
