@@ -6,8 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 
-from etcdmaint.defrag._duration.probes import host_probes
-from etcdmaint.defrag._duration.turn_limit import Probes
+from etcdmaint._control_plane.probes import Probes, host_probes
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.host.configuration import HostConfiguration
 from etcdmaint.host.root import exists

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import Any
 
+from etcdmaint._control_plane.controllers import renew_deadline_of
 from etcdmaint.api.containers import (
     Json,
     containers_of,
@@ -17,7 +18,6 @@ from etcdmaint.api.containers import (
     words_of,
 )
 from etcdmaint.api.objects import part_of
-from etcdmaint.defrag._duration.controllers import renew_deadline_of
 from etcdmaint.host.profiles import Profile
 from etcdmaint.host.root import HostRoot
 from etcdmaint.host.settings import Settings

@@ -9,7 +9,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Any
 
-from etcdmaint.defrag._duration.turn_limit import Probes
+from etcdmaint._control_plane.probes import Probes, control_plane_probes
 from etcdmaint.host.root import HostRoot
 
 MANIFESTS = Path("/etc/kubernetes/manifests")
@@ -21,8 +21,6 @@ def read_probes(client_urls: Collection[str], folder: Path = MANIFESTS) -> Probe
     pods = read_pods(folder)
     if not pods:
         return Probes()
-    from etcdmaint.defrag._duration.probes import control_plane_probes
-
     try:
         return control_plane_probes(pods, client_urls)
     except (AttributeError, LookupError, TypeError, ValueError):

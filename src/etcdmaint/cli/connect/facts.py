@@ -10,8 +10,8 @@ from typing import Any
 
 import click
 
+from etcdmaint._control_plane.controllers import other_defragmenters
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.defrag._duration.controllers import other_defragmenters
 from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any

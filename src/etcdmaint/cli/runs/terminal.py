@@ -18,10 +18,10 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock, wait_for_event
 from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag._locking.lock import process_holder
-from etcdmaint.defrag.hashes import compare_hashes
 from etcdmaint.defrag.record import MemberRow, Outcome, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import MemberTurn, RunDependencies, RunRequest, Timing
+from etcdmaint.diagnosis._hashes import compare_hashes
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.consistency import Comparison
@@ -232,7 +232,7 @@ def _ended(row: MemberRow) -> str:
 async def compare_hashes_at(
     connection: ConnectionOptions, max_turn: float | None = None
 ) -> Comparison:
-    """Compare as `defrag.hashes` does. `max_turn` is how many seconds one member may take."""
+    """Compare as `diagnosis._hashes` does. `max_turn` is how many seconds one member may take."""
     request = RunRequest(
         name="a comparison of checksums", uid=str(uuid.uuid4()), rule=Rule(), max_turn=max_turn
     )

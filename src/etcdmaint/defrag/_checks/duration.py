@@ -10,12 +10,12 @@ import math
 from contextlib import suppress
 from dataclasses import replace
 
+from etcdmaint._control_plane.controllers import is_stacked
 from etcdmaint._prefixes import has_control_plane
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._checks.context import Candidate
 from etcdmaint.defrag._checks.result import GO, Result
 from etcdmaint.defrag._duration import turn_limit
-from etcdmaint.defrag._duration.controllers import is_stacked
 from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes
 from etcdmaint.errors import EtcdError, PermissionDenied
 from etcdmaint.etcd.types import AlarmKind

@@ -13,6 +13,8 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from statistics import median
 
+from etcdmaint._control_plane.probes import Probe as Probe
+from etcdmaint._control_plane.probes import Probes as Probes
 from etcdmaint.quantities import format_size, rough_duration
 from etcdmaint.target import RENEW_DEADLINE as RENEW_DEADLINE
 from etcdmaint.target import Controllers as Controllers
@@ -31,43 +33,6 @@ CONTROLLERS = "spec.controlPlane.renewDeadline"
 """The source of a budget that the controllers set."""
 _RESTART = 60.0
 """Seconds in which a kubelet stops a container and starts it again."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Probe:
-    """A container's liveness probe; `owner` names the container's Pod, `period` is in seconds."""
-
-    owner: str
-    period: int = 10
-    failures: int = 3
-    connects_only: bool = False
-    """A tcpSocket probe: the kernel accepts the connection, whatever the process does."""
-
-    @property
-    def budget(self) -> float:
-        """Seconds for which the process may give no answer, `inf` for ever.
-
-        The first failure may come at once, and the last one a second after its probe began.
-        """
-        return math.inf if self.connects_only else (self.failures - 1) * self.period + 1.0
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Probes:
-    """The liveness probes that fail while one member defragments; `found` None where nobody can tell.
-
-    `api_server`: an API server runs beside the member, and stands still together with it.
-    """
-
-    found: tuple[Probe, ...] | None = None
-    api_server: bool = False
-    renew_deadline: float | None = None
-    """Seconds after which the controller manager there exits, `inf` for never; None if it was not seen."""
-
-    @property
-    def shortest(self) -> Probe | None:
-        """The one that fails first, None where none is known to."""
-        return min(self.found or (), key=lambda probe: probe.budget, default=None)
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,12 +13,11 @@ from dataclasses import replace
 from http import HTTPStatus
 from typing import TYPE_CHECKING
 
+from etcdmaint._control_plane.probes import Json as Json
+from etcdmaint._control_plane.probes import Probes, member_pod
+from etcdmaint._control_plane.probes import control_plane_probes as control_plane_probes
+from etcdmaint._control_plane.probes import pod_probes as pod_probes
 from etcdmaint.api.objects import part_of
-from etcdmaint.defrag._duration.probes import Json as Json
-from etcdmaint.defrag._duration.probes import control_plane_probes as control_plane_probes
-from etcdmaint.defrag._duration.probes import member_pod
-from etcdmaint.defrag._duration.probes import pod_probes as pod_probes
-from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.etcd.endpoint import hosts_of
 from etcdmaint.kube.resources import PODS
 

@@ -2,18 +2,56 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any
 
+from etcdmaint._control_plane.controllers import renew_deadline_of
 from etcdmaint.api.containers import containers_of, program_flags
 from etcdmaint.api.objects import part_of
-from etcdmaint.defrag._duration.controllers import renew_deadline_of
-from etcdmaint.defrag._duration.turn_limit import Probe, Probes
 from etcdmaint.etcd.endpoint import hosts_of
 
 _ADVERTISED = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 
 Json = Mapping[str, Any]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Probe:
+    """A container's liveness probe; `owner` names the container's Pod, `period` is in seconds."""
+
+    owner: str
+    period: int = 10
+    failures: int = 3
+    connects_only: bool = False
+    """A tcpSocket probe: the kernel accepts the connection, whatever the process does."""
+
+    @property
+    def budget(self) -> float:
+        """Seconds for which the process may give no answer, `inf` for ever.
+
+        The first failure may come at once, and the last one a second after its probe began.
+        """
+        return math.inf if self.connects_only else (self.failures - 1) * self.period + 1.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Probes:
+    """The liveness probes that fail while one member defragments; `found` None where nobody can tell.
+
+    `api_server`: an API server runs beside the member, and stands still together with it.
+    """
+
+    found: tuple[Probe, ...] | None = None
+    api_server: bool = False
+    renew_deadline: float | None = None
+    """Seconds after which the controller manager there exits, `inf` for never; None if it was not seen."""
+
+    @property
+    def shortest(self) -> Probe | None:
+        """The one that fails first, None where none is known to."""
+        return min(self.found or (), key=lambda probe: probe.budget, default=None)
 
 
 def pod_probes(pod: Json) -> Probes:
