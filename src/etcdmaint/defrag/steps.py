@@ -131,9 +131,10 @@ class Steps:
     async def _dry_run(self) -> None:
         """A dry run: every member's decision, and nothing else (D8)."""
         it, rows = self._candidate, []
+        it.compactions.forget()  # It has not waited for those that an earlier attempt saw.
         for member in (await it.require(checklist.BEFORE_RUN)).members:
             row = MemberRow(name=it.seen.name(member.id), member_id=member.id)
-            if (await checklist.check_member(it, row)).verdict is not Verdict.SKIP:
+            if (await checklist.check_member(it, row)).verdict is Verdict.GO:
                 it.row = replace(it.row, outcome=Outcome.SKIPPED, reason="WouldDefragment")
             rows.append(it.row)
         due = sum(row.reason == "WouldDefragment" for row in rows)

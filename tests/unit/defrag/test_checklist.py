@@ -55,6 +55,19 @@ def test_a_member_that_its_compaction_makes_due_is_not_skipped():
     assert scene.run().state.defragmented == 1
 
 
+@pytest.mark.parametrize(
+    ("in_use", "reason"), [(1890, "BelowThreshold"), (900, "NoDiskSpace"), (50, "WouldDefragment")]
+)
+def test_a_repeated_dry_run_judges_a_member_whose_compaction_has_ended(in_use, reason):
+    scene = Scene(shown={"compactions_begun": 1})
+    vars(scene.world.members[1]).update(db_size=1900 * MIB, in_use=in_use * MIB)
+    scene.target = replace(scene.target, volume_size=2800 * MIB)
+    scene.before("probes", scene.shown.clear)
+    scene.before("probes", lambda: scene.world.strikes.update(probes=Fault.REQUEST_LOST))
+    assert scene.run(dry_run=True, patience=None).state.row(1).reason == reason
+    assert not scene.writes
+
+
 def test_a_stop_is_heard_when_the_last_checks_are_repeated():
     scene = Scene()
     scene.before("intent")

@@ -10,14 +10,14 @@ from etcdmaint.defrag.record import MemberRow
 
 HEALTH: Checks[Context] = (
     cluster.not_paused,  # or wait
-    cluster.healthy,  # or wait: all answer, one leads, and none is corrupt, busy or behind
+    cluster.healthy,  # or wait: no leader, or a member is silent, corrupt, busy or behind
     cluster.same_data,  # or wait
     cluster.safe_release,  # or fail
-    cluster.note_passed,
+    cluster.note_passed,  # never refuses; `is_outdated` counts from here
 )
 GATE = (*HEALTH, cluster.no_other_defragmenter)  # or fail
 
-# A run then takes the lock, and passes GATE again.
+# A run then takes the lock, and passes GATE again. One that is resumed goes on with BEFORE_MEMBER.
 BEFORE_RUN = (*GATE, cluster.room_for_run, cluster.time_for_run)  # or wait; or fail
 # A run then chooses a member. It skips one that is accepted as down, and fails if one was removed.
 BEFORE_MEMBER = (cluster.caught_up, *GATE, cluster.before_deadline)  # or wait; or fail
@@ -29,26 +29,26 @@ DUE: Checks[Candidate] = (
     member.room_beside_leftover,  # or skip
     duration.within_time_limit,  # or skip
 )
-# These serve the quota, so each wait ends when waiting is worse than going on.
+# These serve the quota, so each wait ends when waiting is worse than going on. A dry run never waits here.
 READY: Checks[Candidate] = (
-    member.sizes_are_current,  # or wait
+    member.sizes_are_current,  # or choose again: its compaction has just ended
     member.room_for_writes,  # or wait without the lock; a person's run warns
     member.not_compacting,  # or wait
     member.leadership_may_move,  # or wait or skip; a person's run warns
 )
 
-# Checked again at the last moment. Each call also checks the operator's Lease as it is sent.
+# Checked again at the last moment. Each call also checks the operator's Lease and a ticket's age as it is sent.
 BEFORE_MOVE_LEADER: Checks[Intent] = (
-    last_moment.not_stopped,  # or wait
+    last_moment.not_stopped,  # or stop
     only_if(last_moment.is_outdated, *GATE),
-    last_moment.still_leads,  # or wait; `Leadership.move` then checks the lock
+    last_moment.still_leads,  # or choose again; `Leadership.move` then checks the lock
 )
 BEFORE_DEFRAGMENT: Checks[Intent] = (
-    last_moment.not_stopped,  # or wait
+    last_moment.not_stopped,  # or stop
     only_if(last_moment.is_outdated_or_unlocked, last_moment.try_lock, *GATE),
-    last_moment.same_role,  # or wait: it has not been elected, and has not gone
+    last_moment.same_role,  # or choose again: it was elected, or removed
     last_moment.time_for_member,  # or fail
-    last_moment.lock_names_member,  # or fail: the lock is still ours
+    last_moment.lock_names_member,  # or fail: the lock is lost
 )
 
 
