@@ -217,7 +217,7 @@ def rule_from(
     from etcdmaint.defrag.rule import DEFAULT_FREE_SPACE_ABOVE, DEFAULT_MIN_RECLAIM, Rule
 
     if all_members or members:
-        for option, value in (
+        for flag, value in (
             ("--free-space-above", free_space_above),
             ("--quota-usage-above", quota_usage_above),
             ("--fragmentation-above", fragmentation_above),
@@ -225,7 +225,7 @@ def rule_from(
             ("--all", (members and all_members) or None),
         ):
             if value is not None:
-                fault = f"says which members are defragmented: it cannot be given beside {option}"
+                fault = f"says which members are defragmented: it cannot be given beside {flag}"
                 raise InvalidInput("--member" if members else "--all", fault)
         return Rule(all=True, members=frozenset(members))
     floor = DEFAULT_FREE_SPACE_ABOVE if free_space_above is None else free_space_above
