@@ -68,6 +68,13 @@ def test_a_repeated_dry_run_judges_a_member_whose_compaction_has_ended(in_use, r
     assert not scene.writes
 
 
+def test_leadership_is_not_moved_after_the_deadline():
+    scene = Scene()
+    scene.before("look", when=lambda: scene.state.defragmented == 2, takes=3600)
+    assert scene.run().state.reason == "DeadlineExceeded"
+    assert "move leader" not in scene.writes
+
+
 def test_a_stop_is_heard_when_the_last_checks_are_repeated():
     scene = Scene()
     scene.before("intent")

@@ -28,8 +28,8 @@ def selected_by_rule(it: Candidate) -> Result:
 
 
 def room_on_disk(it: Candidate) -> Result:
-    """Its volume has room for the copy (D24)."""
-    return _judge(it, it.view.target.volume_size)
+    """Its volume has room for the copy, if its size is known (D24)."""
+    return _judge(it, size) if (size := it.view.target.volume_size) else GO
 
 
 def defragmentation_wanted(it: Candidate) -> Result:
