@@ -18,6 +18,7 @@ from etcdmaint.errors import (
     EtcdError,
     LearnerRefused,
     PermissionDenied,
+    RPCTimeout,
 )
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -125,8 +126,14 @@ async def observe(
     # Sampled in the first round: what a member has applied by the second one can only be compared in its
     # favour if it really has it. Not "the leader's": in an election nobody might be it.
     committed = [s.raft_index for s in first.values() if isinstance(s, MemberStatus)]
-    statuses = await cluster.statuses(timeout)
     metrics: dict[int, MemberMetrics | None] = {}
+    for member in down:
+        # A member that is being defragmented keeps its connections, but answers no Status.
+        if metrics_timeout is not None and isinstance(first[member.id], RPCTimeout):
+            page = await cluster.metrics(member.id, timeout=metrics_timeout)
+            if page and page.defrag_inflight:
+                metrics[member.id] = page
+    statuses = await cluster.statuses(timeout)
     busy: dict[int, EtcdError] = {}
     if metrics_timeout is not None:
         ids = [member.id for member in members]
@@ -252,7 +259,7 @@ def _corruption(seen: Observation) -> Objections:
 
 
 def _activities(seen: Observation) -> Objections:
-    for member in seen.members:
+    for member in (*seen.members, *seen.down):
         name, status = seen.name(member.id), seen.status(member.id)
         metrics = seen.metrics.get(member.id)
         if status is not None and status.downgrade_enabled:

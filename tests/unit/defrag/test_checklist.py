@@ -1,5 +1,6 @@
 """The order of the checks, and what a run does with their results. etcd is a fake."""
 
+import asyncio
 from dataclasses import replace
 
 import pytest
@@ -73,6 +74,19 @@ def test_leadership_is_not_moved_after_the_deadline():
     scene.before("look", when=lambda: scene.state.defragmented == 2, takes=3600)
     assert scene.run().state.reason == "DeadlineExceeded"
     assert "move leader" not in scene.writes
+
+
+def test_a_run_that_only_checks_the_alarms_defragments_no_member():
+    scene = Scene()
+    assert {row.reason for row in scene.run(defragment=False).state.rows} == {"NotSelected"}
+    assert "defragment" not in scene.writes
+
+
+def test_a_member_that_is_accepted_as_down_but_defragments_is_waited_for():
+    scene = Scene()
+    scene.world.members[2].busy = asyncio.Event()
+    assert scene.run(accept_down=frozenset({"m2"})).state.reason == "DefragmentationInFlight"
+    assert scene.writes == []
 
 
 def test_a_stop_is_heard_when_the_last_checks_are_repeated():
