@@ -6,14 +6,16 @@ import pytest
 from xdist.scheduler import LoadFileScheduling
 
 _NODE = "tests/node/"
+_FAULTS = "tests/life/test_random_faults.py"
+_MIGRATION = "tests/cluster/test_compression_migration.py"
 # These tests take minutes and share no server, so each is given out by itself.
-_APART = "tests/cluster/test_compression_migration.py"
+_APART = (f"{_FAULTS}::test_", _MIGRATION)
 # The longest first, so that the workers end together. The shared control planes end before tests/etcd
 # begins. Tests that only compute come last, where they delay no server.
 _ORDER = (
     _NODE,
-    "tests/life/test_random_faults.py",
-    _APART,
+    _FAULTS,
+    _MIGRATION,
     *(f"tests/cluster/test_{name}" for name in ("storage_purge", "flood", "demo", "gateway")),
     *(f"tests/cluster/test_{name}" for name in ("policy", "operator_lifecycle", "operator_crowd")),
     "tests/cluster/",
@@ -41,5 +43,12 @@ def pytest_xdist_make_scheduler(config, log):
     return _OneNode(config, log) if config.getvalue("dist") == "loadfile" else None
 
 
+def _place(item: pytest.Item) -> tuple[bool, int]:
+    """A soak that is cut short should lack only seeds, and none of the random faults."""
+    is_seed = bool(item.get_closest_marker("soak")) and "seed" in getattr(item, "fixturenames", ())
+    goes_last = is_seed and not item.nodeid.startswith(_FAULTS)
+    return goes_last, [item.nodeid.startswith(each) for each in _ORDER].index(True)
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    items.sort(key=lambda item: [item.nodeid.startswith(each) for each in _ORDER].index(True))
+    items.sort(key=_place)
