@@ -34,13 +34,38 @@ def play_and_check(stage, seed):
         print(*stage.log, sep="\n")
     print(played.plan, *evidence.turns, *evidence.bans, evidence.statuses, sep="\n")
     assert violations(evidence) == []
+    assert played.struck
     assert evidence.acknowledged
+    # A rescue has no status that would show a turn to be missing.
+    assert evidence.turns or played.plan.work != "rescue"
     assert evidence.statuses[f"{played.name}-next"]["phase"] == "Complete"
-    if (status := evidence.statuses.get(played.name, {})).get("phase") == "Complete":
-        assert status["defragmented"] == 3
+    for name in (played.name, "command"):
+        if (status := evidence.statuses.get(name, {})).get("phase") == "Complete":
+            assert status["defragmented"] == 3
     assert stage.complaints() == []
     assert stage.died() == []
     return played
+
+
+def catch_a_careless_client(stage):
+    played = Round(stage, Plan(0, "none", ()))
+    down = stage.etcd.followers()[0]
+    one, other = (each for each in stage.etcd.members if each is not down)
+    insist(lambda: one.gateway.put(b"/written/lost", b""), "a write")
+    played.evidence.acknowledged.add(text(b"/written/lost"))
+    insist(lambda: one.gateway.delete(b"/written/lost"), "its loss")
+    down.pause()
+    played.evidence.bans.append(Ban("voter down", time.time(), math.inf))
+    with ThreadPoolExecutor() as pool, hold_snapshot(one), hold_snapshot(other):
+        stage.etcd.leader(120)
+        for member in (one, other):
+            pool.submit(member.gateway.post, "/v3/maintenance/defragment", {}, 180)
+        insist(lambda: len(played.turns()) == 2, "both are blocked")
+    down.resume()
+
+    broken = {rule for rule, _ in violations(played.collect(), grace=0)}
+
+    assert broken == {"overlap", "voter down", "leader blocked", "unrecorded", "write lost"}
 
 
 class TestOnOneCluster:
@@ -53,28 +78,17 @@ class TestOnOneCluster:
     @pytest.mark.parametrize("seed", SAMPLE)
     def test_the_work_is_safe_and_ends(self, stage, seed):
         played = play_and_check(stage, seed)
-        assert played.struck
         assert any(turn.end - turn.start > TURN / 2 for turn in played.evidence.turns)
 
     def test_the_checker_catches_a_careless_client(self, stage):
-        played = Round(stage, Plan(0, "none", ()))
-        down = stage.etcd.followers()[0]
-        one, other = (each for each in stage.etcd.members if each is not down)
-        insist(lambda: one.gateway.put(b"/written/lost", b""), "a write")
-        played.evidence.acknowledged.add(text(b"/written/lost"))
-        insist(lambda: one.gateway.delete(b"/written/lost"), "its loss")
-        down.pause()
-        played.evidence.bans.append(Ban("voter down", time.time(), math.inf))
-        with ThreadPoolExecutor() as pool, hold_snapshot(one), hold_snapshot(other):
-            stage.etcd.leader(120)
-            for member in (one, other):
-                pool.submit(member.gateway.post, "/v3/maintenance/defragment", {}, 180)
-            insist(lambda: len(played.turns()) == 2, "both are blocked")
-        down.resume()
+        catch_a_careless_client(stage)
 
-        broken = {rule for rule, _ in violations(played.collect(), grace=0)}
 
-        assert broken == {"overlap", "voter down", "leader blocked", "unrecorded", "write lost"}
+@pytest.mark.soak
+@pytest.mark.parametrize("version", ["3.5", "3.6"])
+def test_the_checker_reads_the_logs_of_older_releases(version, tmp_path):
+    with started(tmp_path, version) as stage:
+        catch_a_careless_client(stage)
 
 
 @pytest.mark.soak

@@ -10,6 +10,8 @@ GRACE = 10.0
 """Seconds for which a change may go unnoticed. A health check counts for five, and takes time itself."""
 GRACE_ACROSS_TURNS = 1.0
 """The same if a turn has ended since, because a new health check must follow it."""
+GROWTH = 1 << 20
+"""Bytes by which a file may grow until it is measured. A round begins with three times as much free."""
 
 
 @dataclass
@@ -41,7 +43,10 @@ class Evidence:
     statuses: dict[str, dict] = field(default_factory=dict)
     full: tuple[float, float] = (0, 0)
     """When etcd may have been full. The automatic rescue leaves no status."""
-    transfers: int = 0
+    answers: list[float] = field(default_factory=list)
+    """When a relay let the answer to a Defragment pass."""
+    transfers: dict[str, list[float]] = field(default_factory=dict)
+    """When each member was asked to hand leadership over."""
     acknowledged: set[str] = field(default_factory=set)
     stored: dict[str, set[str]] = field(default_factory=dict)
     hashes: set[int] = field(default_factory=set)
@@ -73,7 +78,10 @@ def violations(evidence, grace=GRACE):
 
 
 def _of_turns(evidence, grace):
-    def knew(since, turn):
+    def knew(since, turn, by_watch=False):
+        # The health check after an answer asks etcd itself. A watch of an object may lag.
+        if not by_watch and any(since < each < turn.sent for each in evidence.answers):
+            return True
         checked = any(since < each.end < turn.sent for each in evidence.turns)
         return turn.sent - since > (GRACE_ACROSS_TURNS if checked else grace)
 
@@ -85,10 +93,12 @@ def _of_turns(evidence, grace):
         if not runs and not _in_outage(evidence, turn):
             yield "unrecorded", turn
         # After three failed transfers, the leader is defragmented in place.
-        if knew(turn.leader_since, turn) and evidence.transfers < 3:
+        asked = sum(each < turn.start for each in evidence.transfers.get(turn.member, ()))
+        if knew(turn.leader_since, turn) and asked < 3:
             yield "leader blocked", turn
         for ban in evidence.bans:
-            if ban.run in (None, *runs) and knew(ban.start, turn) and turn.sent < ban.end:
+            applies = ban.run in (None, *runs) and turn.sent < ban.end
+            if applies and knew(ban.start, turn, by_watch=bool(ban.run)):
                 yield ban.rule, (turn, ban)
 
 
@@ -101,6 +111,10 @@ def _of_statuses(evidence):
         if row.get("outcome") == "Defragmented":
             if not any(each.size for each in turns):
                 yield "false status", (run, row, turns)
+            elif (told := row.get("dbSizeAfter")) and not any(evidence.full):
+                error = min(abs(told - each.size) for each in turns if each.size)
+                if error > GROWTH:
+                    yield "false size", (run, row, turns)
         elif any(each.size for each in own) and row.get("reason") != "MemberRestarted":
             yield "false status", (run, row, own)
     for run, status in evidence.statuses.items():

@@ -17,11 +17,13 @@ from tests.controlplane.stalling import SnapshotNotHeld, hold_snapshot
 from tests.etcd.commandline import patient
 from tests.life.faults import accidents
 from tests.life.faults.checker import Evidence, read_turns
-from tests.life.faults.plan import TURN
+from tests.life.faults.plan import KINDS, TURN
 from tests.life.real import answer_to, insist
 from tests.nameless import NAMELESS
 
 _PATIENCE = 400
+_RELEASE = 60
+"""Seconds for giving the lock back. One that was left behind expires after 90 to 120."""
 _FINALIZER = "example.org/evidence"
 """Keeps the last status of a deleted run."""
 
@@ -52,9 +54,11 @@ class Round:
                     self._calm = True
                 for job in self._jobs:
                     job.result()
+                if not any(each.kind in KINDS["operator"] for each in self.struck):
+                    self._await_release()
                 self._ask(f"{self.name}-next", {})
                 _eventually(self._is_idle, "the next run ends")
-                _eventually(lambda: not stage.is_locked(), "the lock is free")
+                self._await_release()
             finally:
                 stage.on_call = None
                 self._over.set()
@@ -63,10 +67,7 @@ class Round:
 
     def collect(self):
         insist(self._read_servers, "the evidence is read")
-        self.evidence.turns, self.evidence.transfers = (
-            self.turns(),
-            self._counts["MoveLeader", False],
-        )
+        self.evidence.turns = self.turns()
         return self.evidence
 
     def turns(self):
@@ -84,7 +85,7 @@ class Round:
         elif work == "run that fills":
             _eventually(lambda: self._counts["Defragment", False] or self._is_idle(), "a turn")
             with self._outage():
-                stage.flood()
+                stage.note(f"the flood has filled etcd: {stage.flood()}")
         elif work == "rescue":
             with self._outage():
                 # On a busy machine, early compaction would keep up with the writer.
@@ -126,7 +127,8 @@ class Round:
         )
         self.stage.note(f"the command exits with {done.returncode}: {done.stderr}")
         assert "Traceback" not in done.stderr
-        self.evidence.statuses["command"] = json.loads(done.stdout)
+        status = self.evidence.statuses["command"] = json.loads(done.stdout)
+        assert (done.returncode == 0) == (status["phase"] == "Complete")
 
     def _is_idle(self):
         def ended(metadata, status=(), **_):
@@ -137,6 +139,9 @@ class Round:
             return over and set(metadata.get("finalizers", ())) <= {_FINALIZER}
 
         return all(ended(**run) for run in self.stage.runs().values())
+
+    def _await_release(self):
+        _eventually(lambda: not self.stage.is_locked(), "the lock is given back", _RELEASE)
 
     def _write(self):
         for number, member in enumerate(itertools.cycle(self._members)):
@@ -153,6 +158,8 @@ class Round:
         if method == "Defragment" and not is_answer:
             self._sent[self._members[index].name].append(sent)
             self._spawn(self._prolong, self._members[index]).wait(5)
+        elif method == "MoveLeader" and not is_answer:
+            self.evidence.transfers.setdefault(self._members[index].name, []).append(sent)
         with self._guard:
             self._counts[method, is_answer] += 1
             call = method, self._counts[method, is_answer], is_answer
@@ -163,6 +170,8 @@ class Round:
             ]
         for each in begun:
             each.wait(1)
+        if method == "Defragment" and is_answer:
+            self.evidence.answers.append(time.time())
 
     def _spawn(self, job, *arguments):
         """The job sets the returned event when the call may go on."""
@@ -206,5 +215,5 @@ class Round:
         return len({each.get("compact_revision") for each in hashes}) == 1
 
 
-def _eventually(condition, what):
-    wait_until(lambda: answer_to(condition), what, _PATIENCE, pause=0.5)
+def _eventually(condition, what, seconds=_PATIENCE):
+    wait_until(lambda: answer_to(condition), what, seconds, pause=0.5)
