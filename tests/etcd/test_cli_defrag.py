@@ -16,6 +16,7 @@ from etcdmaint.health import versions
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError
+from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
@@ -159,6 +160,19 @@ def test_writes_go_on_while_a_member_is_defragmented_and_another_is_down(
         code, out = run.ended()
     assert code == 0
     assert "2 of 2 members defragmented" in out
+
+
+def test_a_member_that_defragments_is_not_accepted_as_down(cluster, etcdmaint):
+    """Such a member may answer no Status, but its /metrics tells why."""
+    busy = cluster.followers()[0]
+    with cluster.hold_snapshot(busy):
+        cluster.etcdctl("--command-timeout=1s", "defrag", member=busy, check=False)
+        wait_until(busy.defragmenting, "the other client's defragmentation", 30.0)
+        flags = "--all", "--yes", "--command-timeout=2s", f"--accept-down={busy.name}"
+        refused = etcdmaint("defrag", endpoints(cluster), *flags)
+        assert counts(cluster) == [0, 0, 0]
+    assert refused.code == 3, refused.everything
+    assert f"member {busy.name} is being defragmented" in refused.err
 
 
 def test_waiting_outlasts_a_member_that_comes_back(
