@@ -30,9 +30,8 @@ NEXT_STEPS = {
     **dict.fromkeys(
         ("NoLeader", "LeaderDisagreement", "TermDisagreement", "LeaderUnknown"), _ELECTION
     ),
-    **dict.fromkeys(
-        ("DefragmentationInFlight", "SnapshotInProgress", "RaftSnapshotInProgress"), _BUSY
-    ),
+    **dict.fromkeys(("SnapshotInProgress", "RaftSnapshotInProgress"), _BUSY),
+    "DefragmentationInFlight": f"{_BUSY}. If a backup of that member is stuck, end the backup first",
     "TLSFailed": "check --cacert, --cert and --key, and the member's own certificate; --accept-down MEMBER "
     "goes on without that member",
     "NoQuorum": f"start the members that are down; {_ADDRESSES}",
