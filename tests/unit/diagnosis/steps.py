@@ -192,13 +192,13 @@ TABLES = {
 # What `rescue` advises by itself, for each `return` of these functions.
 RESCUE = {
     "_unsafe_advice": [unsafe("run this again with")],
-    "_alarm_advice": [
+    "_other_cause_advice": [
         Followed("test_a_member_that_runs_out_of_reach_is_named_and_stopped"),
         learner("etcdutl defrag", True),
         AGAIN,
         SMALLER,
-        Followed("test_the_live_data_of_another_application_is_never_purged"),
     ],
+    "_live_data_advice": [Followed("test_the_live_data_of_another_application_is_never_purged")],
 }
 
 

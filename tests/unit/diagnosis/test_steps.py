@@ -39,7 +39,10 @@ def test_every_step_from_a_table_is_followed_or_has_a_reason():
 
 
 def test_every_advice_of_the_rescue_is_followed_or_has_a_reason():
-    found = counted(rescue_report.__file__, lambda node: isinstance(node, ast.Return))
+    def advises(node):
+        return isinstance(node, ast.Return) and ast.unparse(node) != "return ''"
+
+    found = counted(rescue_report.__file__, advises)
     advice = {name: number for name, number in found if name.endswith("_advice")}
     assert advice == {name: len(listed) for name, listed in RESCUE.items()}
 
