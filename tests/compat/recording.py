@@ -43,7 +43,7 @@ def record(root, folder, scratch):
     surface.save(folder / "json.txt", fields | kubernetes_fields(scratch) | connect_fields(scratch))
     with ControlPlane(scratch / "plane") as plane:
         stored = {"values": values, **_operated(root, plane)}
-    if (root / "src/etcdmaint/defrag/tickets.py").exists():
+    if any(root.glob("src/etcdmaint/defrag/**/tickets.py")):
         stored["tickets"], connection = stories.protected(root, scratch)
         # The unfinished run stays the last.
         stored["objects"][-1:-1] = [connection, *stories.migrated(root, scratch)]

@@ -21,7 +21,7 @@ NEVER_PASSED_ON = (
     errors.LockHeld,
 )
 WITH_OWN_WORDS = (errors.EtcdmaintError, errors.ClusterNotReady, errors.ClusterNotHealthy)
-# With these the run of a rescue ends, or a member's limits refuse it.
+# With these the run of a rescue waits or ends, or a member's limits refuse it.
 OF_A_RUN = {
     "AlarmArmed",
     "DeadlineExceeded",
@@ -29,6 +29,7 @@ OF_A_RUN = {
     "MemberRestarted",
     "OutcomeUnknown",
     "TurnTooLong",
+    "WaitingForMember",
 }
 
 
@@ -62,8 +63,10 @@ def test_the_runbook_has_one_row_for_each_reason_and_no_other():
         "health/observation.py",
         "kube/targets/*.py",
         "etcd/*.py",
-        "defrag/*.py",
+        "defrag/**/*.py",
     )
     differing = {"MembersDiffer", "SplitCluster"}
-    assert OF_A_RUN | differing <= words(r"\w+", "defrag/*.py", "protection/**/*.py", "health/*.py")
+    assert OF_A_RUN | differing <= words(
+        r"\w+", "defrag/**/*.py", "protection/**/*.py", "health/*.py"
+    )
     assert sorted(rows()) == sorted({*NotProtected, *raised, *refused, *OF_A_RUN, *differing})
