@@ -215,12 +215,14 @@ def test_a_few_large_values_do_not_mislead_a_sample(start, monkeypatch, at):
 
 
 def test_the_live_data_of_another_application_is_never_purged(start):
-    scene = start(size=1, quota_backend_bytes=4 * MIB)
+    # Free pages are named as the cause above a fifth of the quota. A smaller file has a larger share of them.
+    scene = start(size=1, quota_backend_bytes=16 * MIB)
     plant(scene.cluster, [(b"vec/meta/segments/%d" % n, b"x") for n in range(2000)])
     scene.fill(lambda n: b"vec/meta/tombstones/%d" % n)
-    assert scene.diagnose()["evidence"][0]["resource"] == "vec/meta/tombstones/"
+    worst = scene.diagnose()
+    assert [each["resource"] for each in worst["evidence"][:1]] == ["vec/meta/tombstones/"], worst
     assert "raise --quota-backend-bytes" in scene.advice
-    scene.restart(scene.cluster.members[0], f"--quota-backend-bytes={16 * MIB}")
+    scene.restart(scene.cluster.members[0], f"--quota-backend-bytes={64 * MIB}")
     scene.follow("rescue")
     scene.assert_works()
 
