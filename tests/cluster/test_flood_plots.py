@@ -127,7 +127,8 @@ def test_an_early_compaction_does_not_spend_the_room_of_a_flood_on_copies(tmp_pa
             scene.wait_protected()
             with (
                 repeating(renew, 5),
-                repeating(lambda: scene.scanner.create(REPORTS, size=50_000), 15),
+                # Slow enough that some history is older than the 75 s that are kept.
+                repeating(lambda: scene.scanner.create(REPORTS, size=50_000), 7),
             ):
                 until(lambda: scene.in_use() > 0.65, "the flood is under way")
                 until(lambda: scene.in_use() > 0.86 or is_full(scene.etcd), "etcd is nearly full")
