@@ -244,6 +244,8 @@ def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
         assert "not known without the encryption keys" in said
         for number in range(7):
             member.gateway.put(b"other/%d" % number, bytes(1 << 20))
+        # These writes leave free pages, and a nearly full file is refused for another reason.
+        etcd.etcdctl("defrag", "--command-timeout=60s")
         said = it.etcdmaint("compression", "disable", "--yes", code=1)
         assert "no room to store configmaps uncompressed" in said
         assert it.request("GET", OBJECT)["spec"] == spec
