@@ -4,6 +4,7 @@
 """
 
 import os
+import re
 
 import pytest
 
@@ -31,7 +32,11 @@ def test_a_protected_etcd_ends_no_worse_than_its_twin(seed, tmp_path):
     assert not protected.cut_short, "more history went than was allowed"
     assert played.promised or scene.has_obstacle, "it was not Protected"
     assert played.healed or not played.promised, "it was Protected, and stayed full"
-    assert played.healed or protected.compacted < protected.last_written, "history went in vain"
+    if not played.healed and protected.compacted >= protected.last_written:
+        # Live data is counted after the compaction, so a disk that is too small for it may show only then.
+        assert re.search("History was dropped .*reason=NoDiskSpace", played.log), "it went in vain"
+        assert played.log.count("compacting to revision") == 1, "history went in vain twice"
+        assert "reason=MemberDefragmented" not in played.log, "a member was defragmented in vain"
     if played.within_rule and not scene.has_obstacle:
         assert not protected.refused, "a load within the rule was refused"
         assert twin.refused or scene.regular, "the load was too light to prove anything"

@@ -142,13 +142,19 @@ def play(scene, folder):
             wait_until(lambda g=g: _claim(g), "a claim", 120, pause=0.3) == "yes" for g in guards
         )
         outcomes = list(pool.map(lambda cluster: _load(scene, cluster, rate, total), clusters))
-        if promised and outcomes[0].alive:
+        if guarded.members[0].server.running:
+            outcomes[0].compacted = compacted_to(guarded.members[0])
+
+        def is_over():
+            in_vain = any("History was dropped" in each.log_text() for each in guards)
+            return (in_vain and not promised) or not guarded.members[0].status().errors
+
+        # A rescue that was not promised may be under way too.
+        if promised or outcomes[0].compacted >= outcomes[0].last_written:
             with contextlib.suppress(TimeoutError):
-                wait_until(lambda: not guarded.members[0].status().errors, "healed", 90, pause=0.5)
+                wait_until(is_over, "the rescue is over", 90, pause=0.5)
         for cluster, outcome in zip(clusters, outcomes, strict=True):
             outcome.alive = all(member.server.running for member in cluster.members)
-        if outcomes[0].alive:
-            outcomes[0].compacted = compacted_to(guarded.members[0])
         slowest = max([took, *compaction_seconds(guarded.members[0])])
         # The rule says nothing about the time while a snapshot is read.
         needed = math.inf if scene.snapshot else seconds_to_absorb(slowest)
