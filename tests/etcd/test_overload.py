@@ -72,7 +72,8 @@ async def test_a_read_that_is_not_answered_counts_as_slow(etcd_cluster_factory):
 
 @pytest.mark.parametrize("version", ["3.7", *soak("3.4", "3.5", "3.6")])
 def test_a_survivor_that_restarted_without_a_majority(etcd_cluster_factory, etcdmaint, version):
-    cluster = etcd_cluster_factory(version=version, metrics_urls=True)
+    # Without fsync, a killed member of 3.4 loses its log.
+    cluster = etcd_cluster_factory(version=version, metrics_urls=True, unsafe_no_fsync=False)
     survivor, *lost = cluster.members
     survivor.gateway.put(b"/orders/1", b"kept")
     # A member logs that a write is committed only with the next one.
