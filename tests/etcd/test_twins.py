@@ -1,6 +1,9 @@
 """Quota protection is never worse than doing nothing, and absorbs what the published rule says.
 
 `make soak` plays all seeds. ETCDMAINT_SEEDS=FIRST-LAST chooses others.
+
+Seed 20 fails: on etcd 3.4 with a quota of 24 MiB, the copies of an early compaction raise NOSPACE. Its scene
+passes on 3.7, and with 256 MiB.
 """
 
 import os
