@@ -135,7 +135,7 @@ class VirtualStage(logging.Handler):
         self.scene, self.actions, self.log, self._complaints = scene, story.Actions(), [], []
         self.replicas = [Replica(self, name) for name in ("heron", "ibis") if with_product]
         self.refused, self.cut_short, self._had_outage = 0, False, False
-        self._dropped_all_at = -math.inf
+        self._dropped_all_at, self._dropped_up_to = -math.inf, None
         tick = datetime(2026, 1, 1, 3, tzinfo=UTC) + jitter(_POLICY_UID, 3600)
         self.epoch = tick.timestamp() - _BEGINS_AT - (scene.nightly or 12 * 3600)
         self.network, self._strangers, self._killed = Network(self.epoch), [], []
@@ -306,8 +306,10 @@ class VirtualStage(logging.Handler):
         if action == "compaction":
             oldest = store.written_after(store.compacted - 1)
             self.cut_short |= not self._had_outage and self.now() - oldest < _CRITICAL - _TICK
-            if store.compacted >= self.etcd.last_put.revision:
-                self._dropped_all_at = self.now()
+            last = self.etcd.last_put.revision
+            # Only the first compaction after the last write drops a client's history.
+            if store.compacted >= last and last != self._dropped_up_to:
+                self._dropped_all_at, self._dropped_up_to = self.now(), last
         self.actions.begins(
             action, seconds, self._at_host.index(member) if member in self._at_host else None
         )
