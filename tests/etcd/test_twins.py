@@ -2,8 +2,8 @@
 
 `make soak` plays all seeds. ETCDMAINT_SEEDS=FIRST-LAST chooses others.
 
-Seed 20 fails: on etcd 3.4 with a quota of 24 MiB, the copies of an early compaction raise NOSPACE. Its scene
-passes on 3.7, and with 256 MiB.
+Seeds 20 and 53 fail: on etcd 3.4 with a quota of 24 and 32 MiB, the copies of an early compaction raise
+NOSPACE. The scene of seed 20 passes on 3.7, and with 256 MiB.
 """
 
 import os
