@@ -142,7 +142,7 @@ def play(scene, folder):
             wait_until(lambda g=g: _claim(g), "a claim", 120, pause=0.3) == "yes" for g in guards
         )
         outcomes = list(pool.map(lambda cluster: _load(scene, cluster, rate, total), clusters))
-        if guarded.members[0].server.running:
+        if running := guarded.members[0].server.running:
             outcomes[0].compacted = compacted_to(guarded.members[0])
 
         def is_over():
@@ -150,7 +150,7 @@ def play(scene, folder):
             return (in_vain and not promised) or not guarded.members[0].status().errors
 
         # A rescue that was not promised may be under way too.
-        if promised or outcomes[0].compacted >= outcomes[0].last_written:
+        if running and (promised or outcomes[0].compacted >= outcomes[0].last_written):
             with contextlib.suppress(TimeoutError):
                 wait_until(is_over, "the rescue is over", 90, pause=0.5)
         for cluster, outcome in zip(clusters, outcomes, strict=True):
