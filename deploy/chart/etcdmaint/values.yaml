@@ -253,4 +253,4 @@ extraEnv: []
 extraObjects: []
 
 # -- Do not set this. It tells the chart whether `helm upgrade --reuse-values` gave it older defaults.
-defaultsVersion: 0.4.0
+defaultsVersion: 0.5.0
