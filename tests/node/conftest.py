@@ -1,7 +1,9 @@
 """One node for all stories, which run in the order of their files' numbers, on one worker.
 
-Each file also runs alone. A story leaves the node as the next needs it: etcd takes writes, and the
-operator is installed. The node ends before other tests run, since it keeps a machine busy.
+Each file also runs alone. Its runs, brakes and compression objects are deleted when it ends. Fixtures undo its
+gateways, probes and changes of the protection, also after a failure. Written data, the chart's switch for
+compression, and encryption at rest stay. The stories that replace the installation come last.
+The node ends before other tests run, since it keeps a machine busy.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ import pytest
 from scripts.distribution import image
 from tests.node import machine
 from tests.node.node import Node
-from tests.node.steps import MIB, NAMESPACE, QUOTA, WHERE
+from tests.node.steps import MIB, NAMESPACE, QUOTA, WHERE, delete_objects
 
 
 @pytest.fixture(scope="package")
@@ -34,6 +36,12 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     for each in folder.iterdir():
         if each.name != "log":
             shutil.rmtree(each, ignore_errors=True) if each.is_dir() else each.unlink()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _without_leftovers(node: Node) -> Iterator[None]:
+    yield
+    delete_objects(node)
 
 
 @pytest.fixture(scope="package")

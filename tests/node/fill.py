@@ -6,7 +6,7 @@ whose addresses nobody outside can reach.
 
 from __future__ import annotations
 
-import os
+import random
 import ssl
 import sys
 
@@ -22,7 +22,7 @@ def write_until_full(gateway: Gateway) -> None:
     """Old revisions of one key, until etcd refuses the next one for lack of space."""
     while True:
         try:
-            gateway.put(b"fill/history", os.urandom(1_000_000))
+            gateway.put(b"fill/history", random.randbytes(1_000_000))
         except GatewayError as error:
             if error.code == _EXHAUSTED:
                 return
@@ -30,6 +30,7 @@ def write_until_full(gateway: Gateway) -> None:
 
 def main() -> None:
     """Do what the arguments say."""
+    random.seed(0)
     context = ssl.create_default_context(cafile=PKI / "etcd" / "ca.crt")
     context.load_cert_chain(
         PKI / "etcd" / "healthcheck-client.crt", PKI / "etcd" / "healthcheck-client.key"

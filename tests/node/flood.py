@@ -7,6 +7,7 @@
 import contextlib
 import http.client
 import json
+import random
 import ssl
 import subprocess
 import sys
@@ -72,5 +73,6 @@ def write_until(end):
 
 if __name__ == "__main__":
     who, *arguments = sys.argv[1:]
+    random.seed(who)
     seen = flood(*map(int, arguments)) if who == "scanner" else write_until(Path(*arguments))
     print(json.dumps(seen))

@@ -49,6 +49,13 @@ def test_a_writer_that_would_fill_etcd_is_never_refused(small):
     assert incidents(small, "EarlyCompaction")[-1]["historyKeptSeconds"] >= 10
 
 
+@pytest.fixture
+def protected_afterwards(small):
+    yield
+    protect(small, early=True, rescue=True)
+
+
+@pytest.mark.usefixtures("protected_afterwards")
 def test_a_full_etcd_heals_with_no_person_acting(small):
     protect(small, early=False, rescue=True)
     before = restarts(small)
@@ -64,10 +71,10 @@ def test_a_full_etcd_heals_with_no_person_acting(small):
         told, "the Event", 120, pause=1
     )
     assert restarts(small) == before
-    protect(small, early=True, rescue=True)
 
 
 @pytest.mark.soak
+@pytest.mark.usefixtures("protected_afterwards")
 def test_the_command_that_the_alert_names_rescues_a_full_etcd_behind_the_api_server(
     small: Node,
 ) -> None:
