@@ -56,6 +56,9 @@ def record(root, folder, scratch):
         stored["transfer"], policy = setup_stories.transferred(root, scratch)
         stored["objects"].insert(-1, policy)
         stored["applied"] = setup_stories.applied(scratch)
+    if (root / "src/etcdmaint/kube/targets/_resolver.py").exists():
+        stored["objects"].insert(-1, setup_stories.without_a_kind(root, scratch))
+        stored["rewritten"] = setup_stories.rewritten(scratch, framed)
     for each in [*stored["objects"], *stored.get("brakes", ())]:
         del each["metadata"]["managedFields"]
     text = yaml.safe_dump(stored, default_flow_style=None, width=120)

@@ -1,4 +1,4 @@
-"""Keeps what a release stores about a transfer of leadership, and about the chart's values."""
+"""Keeps what a release stores about leadership, the chart's values, a run's cluster and a rewrite."""
 
 import subprocess
 import sys
@@ -11,8 +11,10 @@ from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.gateway import text
 from tests.controlplane.processes import wait_until
+from tests.etcd.commandline import endpoints
 
 TRANSFER = "etcdmaint.io/transfer"
+REWRITTEN = "/etcdmaint.io/gateway/registry/rewritten"
 
 
 def _etcdmaint(*words):
@@ -67,3 +69,29 @@ def applied(scratch):
             team.release(mode=mode, connection={"compaction": {"interval": "10m"}})
             found[mode] = [team.get(path) for path in (CONNECTION, POLICY)]
     return found
+
+
+def without_a_kind(root, scratch):
+    """A run whose clusterRef names no kind, where the API server has no EtcdClusters."""
+    with ControlPlane(scratch / "kindless") as plane:
+
+        def completed():
+            found = objects.defrag(plane, "default")
+            return found["status"].get("phase") == "Complete" and found
+
+        install_crds(root, plane)
+        objects.connect(plane, "default", plane.etcd)
+        spec = {"clusterRef": {"name": "etcd"}, "rule": {"all": True}}
+        objects.create(plane, "default", "EtcdDefrag", "now", spec)
+        with operator(plane):
+            return wait_until(completed, "the run", 300, pause=1)
+
+
+def rewritten(scratch, frame):
+    """The key by which a command that has rewritten this frame asks the operator for an audit."""
+    with EtcdCluster(scratch / "rewritten", size=1) as etcd:
+        gateway = etcd.members[0].gateway
+        gateway.put(b"/registry/configmaps/default/a", frame)
+        said = _etcdmaint("storage", "rewrite", endpoints(etcd), "--to=bare", "--yes")
+        assert said.code == 0, said.everything
+        return {"key": REWRITTEN, "value": gateway.get_value(REWRITTEN.encode()).decode()}
