@@ -11,8 +11,10 @@ TEST_PROGRAMS := --all
 MINUTES ?= 5
 # A test with servers uses about a third of a core, so six fill two. More only make servers late.
 WORKERS ?= 6
+# For the tests' random draws, and the order of their sets.
+SEED = 0
 # Tests start hundreds of Python processes, which need byte code.
-PYTEST = PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest
+PYTEST = PYTHONDONTWRITEBYTECODE= ETCDMAINT_SEED=$(SEED) PYTHONHASHSEED=$(SEED) $(BIN)/python -m pytest
 # A worker that dies ends the run and names its test: xdist may wait for ever for one that replaces it.
 IN_PARALLEL = -n $(WORKERS) --max-worker-restart=0 --dist loadfile --no-loadscope-reorder --costs=$(COSTS)
 COSTS = 40

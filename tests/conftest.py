@@ -18,6 +18,8 @@ pytest_plugins = [
     "tests.controlplane.fixtures",
     "tests.costs",
     "tests.scheduling",
+    "tests.seeds",
+    "tests.server_logs",
     "tests.standstill",
     "tests.tiers",
 ]
@@ -29,6 +31,7 @@ _EXAMPLES = os.environ.get("ETCDMAINT_EXAMPLES", "")
 settings.register_profile(
     "unhurried",
     deadline=None,
+    print_blob=True,
     derandomize=not _EXAMPLES,
     max_examples=int(_EXAMPLES or "40"),
     suppress_health_check=[HealthCheck.too_slow],

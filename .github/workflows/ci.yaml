@@ -32,6 +32,13 @@ jobs:
           init-shell: none
       # The checks, `make test`, and then the rest. Some tests need root.
       - run: sudo env "PATH=$PATH" "ETCDMAINT_CACHE=$HOME/.cache/etcdmaint" CI=true NODE=0 .ci/run
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: logs-test-${{ github.run_attempt }}
+          path: build/test-logs
+          if-no-files-found: ignore
+          retention-days: 14
 
   # The node depends on the runner's kernel and cgroups, so the other tests have a result of their own.
   node:
@@ -51,6 +58,13 @@ jobs:
         with:
           init-shell: none
       - run: sudo env "PATH=$PATH" "ETCDMAINT_CACHE=$HOME/.cache/etcdmaint" CI=true make test-node
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: logs-node-${{ github.run_attempt }}
+          path: build/test-logs
+          if-no-files-found: ignore
+          retention-days: 14
 
   # The runner has Docker, kind, kubectl and Helm.
   kind:

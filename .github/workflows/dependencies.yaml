@@ -32,3 +32,10 @@ jobs:
           overwrite: true # when the job is run again
           retention-days: 14
       - run: make --keep-going check test
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: logs-upgrade-${{ github.run_attempt }}
+          path: build/test-logs
+          if-no-files-found: ignore
+          retention-days: 14

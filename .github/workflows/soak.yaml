@@ -28,3 +28,10 @@ jobs:
           init-shell: none
       # The real node needs root.
       - run: sudo env "PATH=$PATH" "ETCDMAINT_CACHE=$HOME/.cache/etcdmaint" CI=true NODE=1 make soak
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: logs-soak-${{ github.run_attempt }}
+          path: build/test-logs
+          if-no-files-found: ignore
+          retention-days: 14

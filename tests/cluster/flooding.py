@@ -4,7 +4,7 @@ import base64
 import contextlib
 import http.client
 import json
-import os
+import random
 import select
 import threading
 import time
@@ -55,7 +55,7 @@ _CRD = {
 
 def body_of(resource, namespace, size, **metadata):
     """A new object of about so many bytes."""
-    text, metadata = os.urandom(size // 2).hex(), metadata or {"generateName": "scan-"}
+    text, metadata = random.randbytes(size // 2).hex(), metadata or {"generateName": "scan-"}
     fields = {
         REPORTS: {"apiVersion": "example.com/v1", "kind": "Report", "results": text},
         "secrets": {"data": {"text": base64.b64encode(text.encode()).decode()}},

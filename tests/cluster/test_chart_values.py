@@ -2,7 +2,7 @@
 
 import base64
 import json
-import os
+import random
 
 import pytest
 import yaml
@@ -30,7 +30,10 @@ def team(request, tmp_path, capsys, monkeypatch):
 
 
 def write(team, size):
-    body = {"metadata": {"name": "a"}, "data": {"a": base64.b64encode(os.urandom(size)).decode()}}
+    body = {
+        "metadata": {"name": "a"},
+        "data": {"a": base64.b64encode(random.randbytes(size)).decode()},
+    }
     try:
         return team.plane.api.request("PUT", f"{CONFIGMAPS}/a", body)
     except ApiError as error:

@@ -1,7 +1,7 @@
 """The operator tells of a flood in its own cluster's etcd, and brakes it where the chart allows that."""
 
 import base64
-import os
+import random
 
 import pytest
 
@@ -90,7 +90,7 @@ def test_a_full_etcd_is_rescued_with_a_brake_on_the_one_user_who_floods_encrypte
 ):
     # etcd admits writes above its quota until its next commit.
     monkeypatch.setenv("ETCD_BACKEND_BATCH_INTERVAL", "10ms")
-    key = {"name": "a", "secret": base64.b64encode(os.urandom(32)).decode()}
+    key = {"name": "a", "secret": base64.b64encode(random.randbytes(32)).decode()}
     keys = tmp_path / "keys.yaml"
     keys.write_text(
         "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"

@@ -6,7 +6,7 @@ are in life: keys are written, some are deleted, and a compaction drops the dele
 
 from __future__ import annotations
 
-import os
+import random
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
@@ -42,7 +42,7 @@ def fill(
     size = max(1, min(_BATCH_KEYS, _BATCH_BYTES // value_size))
     batches = [keys[at : at + size] for at in range(0, len(keys), size)]
     # Random, so that no layer can compress it; the same for all keys, since nobody looks.
-    value = os.urandom(value_size)
+    value = random.randbytes(value_size)
 
     def write(batch: list[bytes]) -> None:
         _ask(lambda: writer.put(batch, value))

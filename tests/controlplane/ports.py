@@ -70,7 +70,7 @@ class Ports:
 def _candidates() -> Iterator[int]:
     ports = range(_LOWEST, _below_ephemeral())
     # From a random place, so that workers starting together do not fight over the same files.
-    start = random.randrange(len(ports))
+    start = random.SystemRandom().randrange(len(ports))
     for offset in range(len(ports)):
         yield ports[(start + offset) % len(ports)]
 

@@ -20,7 +20,7 @@ from typing import Self, TypeVar
 from .watchdog import Watchdog
 
 _WATCHDOG = Watchdog()
-_RUNNING = set[int]()
+_RUNNING = dict[int, Path]()
 _TAIL_LINES = 25
 _LINE_LENGTH = 400
 T = TypeVar("T")
@@ -110,7 +110,7 @@ class Server(Startable):
                 start_new_session=True,
             )
         self._process, self._paused = process, False
-        _RUNNING.add(process.pid)
+        _RUNNING[process.pid] = self.log
         try:
             _WATCHDOG.watch(process.pid)
             assert process.stdin is not None
@@ -160,7 +160,7 @@ class Server(Startable):
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(process.pid, signal.SIGKILL)
         process.wait()
-        _RUNNING.discard(process.pid)
+        _RUNNING.pop(process.pid, None)
         _WATCHDOG.forget(process.pid)
         if process.stdin is not None:
             with contextlib.suppress(BrokenPipeError):
@@ -230,6 +230,11 @@ def go_environment() -> dict[str, str]:
 def running_servers() -> frozenset[int]:
     """The process IDs of the servers that were started and not yet ended."""
     return frozenset(_RUNNING)
+
+
+def logs_of_running_servers() -> frozenset[Path]:
+    """Where those servers write their output."""
+    return frozenset(_RUNNING.values())
 
 
 def cpu_of_running_servers() -> float:

@@ -6,6 +6,7 @@ import asyncio
 import base64
 import json
 import os
+import random
 import re
 import shutil
 import subprocess
@@ -305,7 +306,7 @@ async def test_compressed_values_count_towards_the_quota(
 
             async def fill() -> None:
                 for number in range(30):
-                    value = b"{" + base64.b64encode(os.urandom(500_000))
+                    value = b"{" + base64.b64encode(random.randbytes(500_000))
                     await client.txn([], [PutOp(Writers.key(number), value)])
 
             with pytest.raises(SpaceExceeded):

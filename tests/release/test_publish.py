@@ -18,6 +18,7 @@ import yaml
 
 from scripts.distribution import image, publish, release
 from scripts.distribution.registry import Registry, RegistryError
+from tests import server_logs
 from tests.controlplane import build
 from tests.release import gh, registry
 from tests.release.builds import make, output, small_build
@@ -49,7 +50,8 @@ def test_the_workflows_pin_their_actions_hold_no_logic_and_only_one_job_may_writ
             if "write" in job.get("permissions", workflow["permissions"]).values():
                 writers.append(name)
             for step in job["steps"]:
-                assert "if" not in step
+                keeps_logs = step.get("with", {}).get("path") == server_logs.FOLDER
+                assert step.get("if") == ("failure() || cancelled()" if keeps_logs else None)
                 if "uses" in step:
                     assert re.fullmatch(r"[\w/-]+@[0-9a-f]{40}", step["uses"])
                 else:
@@ -57,6 +59,13 @@ def test_the_workflows_pin_their_actions_hold_no_logic_and_only_one_job_may_writ
                         r"make [^;&|$\n]+|sudo env [^;&|\n]+ (\.ci/run|make [\w-]+)", step["run"]
                     )
     assert writers == ["publish"]
+
+
+def test_each_job_that_runs_tests_on_servers_uploads_the_logs_of_those_that_fail():
+    testing = re.compile(r"(\.ci/run| test| test-node| soak)$")
+    jobs = [job["steps"] for workflow in WORKFLOWS.values() for job in workflow["jobs"].values()]
+    last = [steps[-1] for steps in jobs if any(testing.search(s.get("run", "")) for s in steps)]
+    assert {step["with"]["path"] for step in last} == {server_logs.FOLDER}
 
 
 @pytest.mark.node

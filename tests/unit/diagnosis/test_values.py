@@ -85,11 +85,9 @@ def test_what_is_in_order_gets_no_finding(values, beside):
 
 
 @pytest.mark.parametrize("provider", ["aescbc", "aesgcm", "secretbox"])
-def test_a_dropped_key_is_told_from_a_replaced_secret_and_nothing_is_to_be_deleted(
-    keys, provider, monkeypatch
-):
+def test_a_dropped_key_is_told_from_a_replaced_secret_and_nothing_is_to_be_deleted(keys, provider):
     # By chance, what a wrong secret makes of a random IV can begin like an object.
-    monkeypatch.setattr("os.urandom", random.Random(1).randbytes)
+    random.seed(1)
     chain, same = keys("spring", b"1", provider)
     # Enough for aescbc to find a right padding with the wrong secret.
     values = {

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import os
+import random
 from unittest.mock import Mock
 
 import h2.events
@@ -144,7 +144,7 @@ async def test_parts_of_a_streamed_range_stay_small() -> None:
 
 async def test_messages_larger_than_a_window_pass_both_ways() -> None:
     """G2, G27: a client that takes one byte at a time gets all of it."""
-    large = os.urandom(200_000)
+    large = random.randbytes(200_000)
     txn = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=KEY, value=large))])
     wire = await Wire().start()
     wire.client.h2.update_settings({h2.settings.SettingCodes.INITIAL_WINDOW_SIZE: 1})
@@ -170,7 +170,7 @@ async def test_what_a_slow_client_does_not_take_is_not_taken_from_etcd(monkeypat
     wire.client.auto_window = False
     # Of the connection; each stream has 64 KiB.
     wire.client.h2.increment_flow_control_window(1 << 30)
-    incompressible = ranged(*[encode(os.urandom(1 << 20)) for _ in range(6)])
+    incompressible = ranged(*[encode(random.randbytes(1 << 20)) for _ in range(6)])
     assert len(incompressible) > HELD
     first, second = [await wire.ask("KV/Range", b"\x0a\x01a") for _ in range(2)]
     for stream in (1, 3):

@@ -1,0 +1,50 @@
+"""Seeds the random draws of each test, and names the seed of one that fails.
+
+A test draws the same values alone and in a whole run. `make test SEED=7` draws others.
+Ports, names and tokens stay random: they must differ between processes, and decide no result.
+"""
+
+import os
+import random
+from types import SimpleNamespace
+
+import pytest
+
+SEED = os.environ.get("ETCDMAINT_SEED") or "0"
+_HASHES = os.environ.get("PYTHONHASHSEED") or "random"
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _seeded_product():
+    """The product's nonces and jitter come from `random` as well."""
+    nonces = SimpleNamespace(**vars(os) | {"urandom": random.randbytes})
+    jitter = SimpleNamespace(**vars(random) | {"Random": lambda: random.Random(random.random())})
+    with pytest.MonkeyPatch.context() as patch:
+        for module in ("ciphers", "kms_v2"):
+            patch.setattr(f"etcdmaint.compression.encryption.{module}.os", nonces)
+        for module in ("handlers.runtime.controller", "kube.leases"):
+            patch.setattr(f"etcdmaint.{module}.random", jitter)
+        # Builds and generated pages must be the same whatever the order of a set is.
+        patch.delenv("PYTHONHASHSEED", raising=False)
+        yield
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(fixturedef, request):
+    """A shared fixture draws the same values for whichever test comes first."""
+    random.seed(f"{SEED} {request.node.nodeid} {fixturedef.argname}")
+    return (yield)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item):
+    random.seed(f"{SEED} {item.nodeid}")
+    return (yield)
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport():
+    report = yield
+    if report.failed:
+        report.sections.append(("Seed", f"ETCDMAINT_SEED={SEED} PYTHONHASHSEED={_HASHES}"))
+    return report
