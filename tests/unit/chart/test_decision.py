@@ -1,0 +1,165 @@
+"""What the Job makes of a mode, an earlier record and other owners.
+
+The expected settings are those of docs/how-to/connect-with-the-chart.md.
+"""
+
+import json
+
+import pytest
+
+from tests.unit.chart.history import (
+    CRON,
+    EARLY,
+    HOST,
+    INTERVAL,
+    NIGHTLY,
+    ON,
+    RESCUE,
+    Connection,
+    Policy,
+    connect,
+    job,
+    patch,
+)
+
+MODES = ("", "protect", "observe", "off")
+HOURLY, NO_RESCUE, WEEKLY = {INTERVAL: "1h"}, {RESCUE: False}, {CRON: "@weekly"}
+DRY, SUSPENDED, RESUMED = {"dryRun": True}, {"suspend": True}, {"suspend": False}
+SMALL, LARGE, HUGE = ({"volumeSize": size} for size in ("10Gi", "20Gi", "30Gi"))
+UNPROTECTED = patch({EARLY: None, RESCUE: None})
+
+# What came before, and then the settings for each of MODES. A field's name stands for a conflict.
+CONNECTIONS = {
+    "new": ([], ON, ON, {}, {}),
+    "no record, on": ([connect(HOST | ON)], ON, ON, {}, {}),
+    "no record, not on": ([connect(HOST)], {}, ON, {}, {}),
+    "no record, then protect": ([connect(HOST), job("protect")], {}, ON, {}, {}),
+    "default": ([job()], ON, ON, {}, {}),
+    "policy=false": ([job(policy=False)], ON, ON, {}, {}),
+    "trial": ([job("observe")], ON, ON, {}, {}),
+    "off": ([job(), job("off")], ON, ON, {}, {}),
+    "protection removed": ([job(), UNPROTECTED], {INTERVAL: "5m"}, ON, {}, {}),
+    "another's interval": ([job(), patch(HOURLY)], ON | HOURLY, ON | HOURLY, INTERVAL, {}),
+    "that, then off": ([job(), patch(HOURLY), job("off")], ON | HOURLY, ON | HOURLY, {}, {}),
+    "another's veto": ([job(), patch(NO_RESCUE)], ON | NO_RESCUE, RESCUE, NO_RESCUE, NO_RESCUE),
+    "veto in a trial": ([job("observe"), patch(NO_RESCUE)], RESCUE, RESCUE, NO_RESCUE, NO_RESCUE),
+    "rescue in a trial": ([job("observe"), patch({RESCUE: True})], ON, ON, RESCUE, {}),
+    "connect in a trial": ([job("observe"), connect({INTERVAL: "5m"})], ON, ON, INTERVAL, {}),
+    "another's volume": ([job(), patch(SMALL)], ON | SMALL, ON | SMALL, SMALL, SMALL),
+}
+# The same, beside NIGHTLY.
+POLICIES = {
+    "new": ([], {}, {}, DRY, SUSPENDED),
+    "no record": ([connect(NIGHTLY)], {}, {}, DRY, SUSPENDED),
+    "trial": ([job("observe")], {}, {}, DRY, SUSPENDED),
+    "off": ([job(), job("off")], {}, {}, DRY, SUSPENDED),
+    "suspended": ([job(), patch(SUSPENDED)], SUSPENDED, SUSPENDED, DRY | SUSPENDED, SUSPENDED),
+    "resumed": ([job(), patch(RESUMED)], RESUMED, RESUMED, DRY | RESUMED, SUSPENDED),
+    "resumed in off": ([job("off"), patch(RESUMED)], RESUMED, RESUMED, DRY | RESUMED, SUSPENDED),
+    "another's schedule": (
+        [job(), patch(WEEKLY)],
+        WEEKLY,
+        WEEKLY,
+        DRY | WEEKLY,
+        SUSPENDED | WEEKLY,
+    ),
+}
+
+
+def cells(table):
+    return [
+        pytest.param(steps, mode, expected, id=f"{name}-{mode or 'unset'}")
+        for name, (steps, *row) in table.items()
+        for mode, expected in zip(MODES, row, strict=True)
+    ]
+
+
+def check(obj, step, expected):
+    """Every sync can run the Job, so a second run must give the same."""
+    for _ in range(2):
+        conflicts = step(obj).conflicts
+        if isinstance(expected, str):
+            (conflict,) = conflicts
+            assert f"has set spec.{expected} to" in conflict
+        else:
+            assert (conflicts, obj.settings) == ([], expected)
+
+
+@pytest.mark.parametrize(("steps", "mode", "expected"), cells(CONNECTIONS))
+def test_the_mode_of_a_connection(steps, mode, expected):
+    check(Connection(*steps), job(mode), expected)
+
+
+@pytest.mark.parametrize(("steps", "mode", "expected"), cells(POLICIES))
+def test_the_mode_of_a_policy(steps, mode, expected):
+    check(Policy(*steps), job(mode), NIGHTLY | expected)
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        ([job(policy=False)], {}),
+        ([job(), job(policy=False)], ON),
+        ([job("protect"), job(policy=False)], ON),
+        ([job(), job("off"), job(policy=False)], {}),
+        ([job(policy=False), job("protect"), job(policy=False)], {}),
+        ([job("protect", NO_RESCUE)], ON | NO_RESCUE),
+        ([job("observe", HOURLY | SMALL)], SMALL),
+        ([job("protect", {"quotaProtection": ""})], {INTERVAL: "5m"}),
+        ([job("", HOURLY | SMALL), job()], ON),
+        ([job(), patch(SMALL), job("", SMALL), job()], ON | SMALL),
+        ([job(), patch(SMALL), job("", LARGE)], "volumeSize"),
+        ([job(), patch(SMALL), job("off", LARGE)], "volumeSize"),
+        ([job(), patch(SMALL), job("", LARGE, force=True)], ON | LARGE),
+        ([job(), patch(SMALL), job("", LARGE, force=True), job()], ON | SMALL),
+        ([connect(HOST | SMALL), job("", LARGE)], LARGE),
+        ([connect(HOST), job(flags={"metricsPort": 2381})], {}),
+        ([job(), job(flags={"metricsPort": 2381})], ON | {"metricsPort": 2381}),
+    ],
+)
+def test_the_values_of_a_connection(steps, expected):
+    check(Connection(*steps[:-1]), steps[-1], expected)
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        ([job("", WEEKLY), job()], NIGHTLY),
+        ([job("", {"schedule": "", "rule.all": True})], {"rule.all": True}),
+        ([job("observe"), patch({"dryRun": False}), job("observe")], "dryRun"),
+        ([job(policy=False), job("protect"), job(policy=False)], NIGHTLY | SUSPENDED),
+        (
+            [
+                job(),
+                patch({CRON: None}),
+                job("", WEEKLY),
+                patch({"schedule.timezone": "UTC"}),
+                job(),
+            ],
+            NIGHTLY | WEEKLY | {"schedule.timezone": "UTC"},
+        ),
+    ],
+)
+def test_the_values_of_a_policy(steps, expected):
+    check(Policy(*steps[:-1]), steps[-1], expected)
+
+
+def test_off_records_the_owner_that_it_overrides_and_gives_the_field_back():
+    connection = Connection(job(), patch(HOURLY, "git"), job("off"))
+    assert json.loads(connection.record) == {
+        "mode": "off",
+        "policy": True,
+        "found": HOST,
+        "replaced": ON | HOURLY,
+        "overridden": {INTERVAL: {"value": "1h", "owners": [["git", "Apply"]]}},
+    }
+    job()(connection)
+    assert connection.owners[INTERVAL] == {"git"}
+
+
+@pytest.mark.parametrize("patched", [{}, {"endpoints": ["https://mine.example"]}])
+def test_the_endpoints_follow_the_host_unless_another_owner_has_set_them(patched):
+    connection = Connection(job(), patch(patched))
+    connection.found = {"endpoints": ["https://new.example"]}
+    job()(connection)
+    assert connection.fields == ON | connection.found | patched
