@@ -4,13 +4,13 @@ import json
 
 import pytest
 
+from etcdmaint._chart.model import RECORD, AppliedValues
 from etcdmaint.api.brake import Brake
 from etcdmaint.api.compression import StorageCompressionConfiguration, StorageCompressionStatus
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection, EtcdConnectionStatus
 from etcdmaint.api.defrag import ClusterRef, EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import ClusterKind
-from etcdmaint.cli.connect._values.model import RECORD, AppliedValues
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
 from etcdmaint.defrag import lock, tickets, turns

@@ -3,9 +3,10 @@
 A fake of server-side apply, for single fields. tests/cluster/test_connect_values.py uses the real one.
 """
 
-from etcdmaint.cli.connect._fields import flatten, nest
-from etcdmaint.cli.connect._values.decision import WantedObject, decide, last_applied
-from etcdmaint.cli.connect._values.model import CHART_MANAGER, RECORD, ChartValues
+from etcdmaint._chart.change import WantedObject, last_applied
+from etcdmaint._chart.decision import decide
+from etcdmaint._chart.fields import flatten, nest
+from etcdmaint._chart.model import CHART_MANAGER, RECORD, ChartValues
 
 INTERVAL, CRON = "compaction.interval", "schedule.cron"
 EARLY, RESCUE = "quotaProtection.earlyCompaction", "quotaProtection.rescue"

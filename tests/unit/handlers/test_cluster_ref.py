@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from etcdmaint._chart.other_objects import active_objects
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.policy import DEFRAG_POLICIES
-from etcdmaint.cli.connect._values.other_objects import active_objects
 from etcdmaint.defrag.record import Phase, RunState
 from etcdmaint.errors import StopRequested
 from etcdmaint.handlers.policy import PolicyController
@@ -109,4 +109,4 @@ async def test_the_check_before_a_trial_sees_the_same_cluster(kind):
     api.put(DEFRAG_POLICIES, asked("EtcdCluster") | {"kind": "EtcdDefragPolicy"})
     header = {"kind": "EtcdConnection", "metadata": {"namespace": "ns", "name": "etcd"}}
     change = SimpleNamespace(wanted=SimpleNamespace(header=header), result={})
-    assert len(await active_objects(api, [change], ())) == (kind == "EtcdConnection")
+    assert len(await active_objects(api, None, [change], ())) == (kind == "EtcdConnection")

@@ -27,7 +27,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
 
 if TYPE_CHECKING:
-    from etcdmaint.cli.connect._values.model import ChartValues
+    from etcdmaint._chart.model import ChartValues
     from etcdmaint.cli.connect.facts import ConnectionFacts
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.target import Target
@@ -138,7 +138,7 @@ def connect(
         )
     values = None
     if settings is not None:
-        from etcdmaint.cli.connect._values.model import ChartValues
+        from etcdmaint._chart.model import ChartValues
 
         if renew or style:
             raise InvalidInput("--values", "cannot be given beside --renew or --output")
@@ -274,15 +274,15 @@ async def _store(connection: ConnectionOptions, cluster: ClusterClient, plans: l
 
 async def _begin_job(connection: ConnectionOptions, values: ChartValues) -> bool:
     """Do what must not depend on etcd. Returns whether the Job goes on."""
-    from etcdmaint.cli.connect._values.model import ConnectMode
-    from etcdmaint.cli.connect._values.off import turn_off
-    from etcdmaint.cli.connect._values.revision import is_present
+    from etcdmaint._chart.model import ConnectMode
+    from etcdmaint._chart.off import turn_off
+    from etcdmaint._chart.revision import is_present
 
     async with connection.kubernetes.api() as api:
-        if not await is_present(api, values):
+        if not await is_present(api, console, values):
             return False
         if values.mode is ConnectMode.OFF:
-            await turn_off(api, values, [*_unreached(NAME), *_unreached(EVENTS_NAME)])
+            await turn_off(api, console, values, [*_unreached(NAME), *_unreached(EVENTS_NAME)])
     return True
 
 
@@ -292,7 +292,7 @@ def _unreached(name: str) -> tuple[Json, Json]:
 
 
 async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json) -> None:
-    from etcdmaint.cli.connect._values.job import EtcdObjects, apply_values
+    from etcdmaint._chart.job import EtcdObjects, apply_values
     from etcdmaint.cli.connect.store import require_own_etcd, store, warn_of_other_quota
 
     async with await connection.open() as cluster, connection.kubernetes.api() as api:
@@ -306,7 +306,7 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
         if len(etcds) == 1:
             # The values also hold for the objects of an etcd for Events that does not answer now.
             etcds.append(EtcdObjects(*_unreached(EVENTS_NAME), {}, None))
-        written = await apply_values(api, values, *etcds)
+        written = await apply_values(api, console, values, *etcds)
     by_name = dict(zip((NAME, EVENTS_NAME), plans, strict=False))
     for before, after in written:
         if after["kind"] == CONNECTION_KIND and (plan := by_name.get(after["metadata"]["name"])):

@@ -9,19 +9,20 @@ from datetime import datetime
 import click
 from cryptography import x509
 
+from etcdmaint._chart.fields import flatten, nest, owners
+from etcdmaint._chart.writes import KINDS
+from etcdmaint._chart.writes import stored as stored
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.objects import part_of
 from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.cli import console
-from etcdmaint.cli.connect._fields import flatten, nest, owners
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.cluster_identity import unproven_reason
-from etcdmaint.kube.resources import FIELD_MANAGER, SECRETS
+from etcdmaint.kube.resources import FIELD_MANAGER
 from etcdmaint.quantities import parse_bytes
 
-_KINDS = {each.kind: each for each in (SECRETS, ETCD_CONNECTIONS, DEFRAG_POLICIES)}
 _ONLY_NEW = ("quotaProtection", "maxTurn")
 """These change what the operator does, so an existing connection does not get them."""
 _KEPT = (*_ONLY_NEW, "compaction", "controlPlane", "metricsPort", "quotaBackendBytes")
@@ -45,18 +46,9 @@ async def require_own_etcd(
         ) from None
 
 
-async def stored(api: KubeApi, wanted: Json) -> Json:
-    """Read the object of the same kind and name; empty if there is none."""
-    metadata = wanted["metadata"]
-    try:
-        return await api.get(_KINDS[wanted["kind"]], metadata["namespace"], metadata["name"])
-    except NotFound:
-        return {}
-
-
 async def store(api: KubeApi, wanted: Json, *, given: Collection[str] = ()) -> tuple[Json, bool]:
     """Create or update an object; return it, and whether it is new. Fields that are `given` by flags win."""
-    resource, before = _KINDS[wanted["kind"]], await stored(api, wanted)
+    resource, before = KINDS[wanted["kind"]], await stored(api, wanted)
     if before and resource is DEFRAG_POLICIES:
         _say(wanted, "left as it is")
         return before, False

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from etcdmaint._chart.model import ChartValues, ConnectMode
+from etcdmaint._chart.report import JobLog
 from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import part_of
-from etcdmaint.cli import console
-from etcdmaint.cli.connect._values.model import ChartValues, ConnectMode
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, JOBS
@@ -16,7 +16,7 @@ _WHO_AM_I = Resource(
 )
 
 
-async def is_present(api: KubeApi, values: ChartValues) -> bool:
+async def is_present(api: KubeApi, log: JobLog, values: ChartValues) -> bool:
     """Whether the release is at the Job's revision. Raises ClusterNotReady while it is there only in part.
 
     A tool that fails to update the Deployment creates the new Job all the same, and may not prune the
@@ -33,7 +33,7 @@ async def is_present(api: KubeApi, values: ChartValues) -> bool:
             CONFIG_MAPS, revision.namespace, f"{prefix}{revision.name}-connect{suffix}"
         )
         if part_of(wanted, "data").get("hash") != revision.hash:
-            console.print_note(
+            log.print_note(
                 f"This Job applies no values: Job {part_of(wanted, 'data').get('job')} has superseded it."
             )
             return False
@@ -52,7 +52,7 @@ async def is_present(api: KubeApi, values: ChartValues) -> bool:
         # A rollback to an older chart takes this right away, so only the user's own roles may lack it.
         if not revision.custom_roles:
             raise
-        console.print_note(f"warning: whether this Job is superseded is not checked: {error}")
+        log.print_note(f"warning: whether this Job is superseded is not checked: {error}")
         return True
     raise ClusterNotReady(
         "UpgradeIncomplete",

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from typing import Protocol
 
+from etcdmaint._chart.change import ACTIONS, STOPS, ObjectChange, acts
+from etcdmaint._chart.fields import Json, flatten, is_below
+from etcdmaint._chart.model import ChartValues, ConnectMode
 from etcdmaint.api.metadata import is_dry_run, is_paused
 from etcdmaint.api.objects import part_of
-from etcdmaint.cli.connect._fields import Json, flatten, is_below
-from etcdmaint.cli.connect._values.decision import ACTIONS, STOPS, ObjectChange, acts
-from etcdmaint.cli.connect._values.model import ChartValues, ConnectMode
 
 SUMMARIES = {
     ConnectMode.OBSERVE: "This is a trial: the operator measures, and the policy makes dry runs. etcd is NOT "
@@ -17,6 +18,16 @@ SUMMARIES = {
     ConnectMode.OFF: "The chart's compaction, quota protection and policy are off, and do NOT protect etcd. "
     "The operator still measures, finishes a run that has begun, and runs your own EtcdDefrags.",
 }
+
+
+class JobLog(Protocol):
+    """Where the Job's sentences go."""
+
+    def print_line(self, text: str) -> None:
+        """Say what became of an object."""
+
+    def print_note(self, text: str) -> None:
+        """Give a warning or an explanation."""
 
 
 def title(obj: Json) -> str:

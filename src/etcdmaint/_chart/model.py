@@ -9,9 +9,9 @@ from typing import Annotated, Self
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 from pydantic.alias_generators import to_camel
 
+from etcdmaint._chart.fields import Fields, Json, Owner
 from etcdmaint.api.objects import part_of
 from etcdmaint.api.schema import parse
-from etcdmaint.cli.connect._fields import Fields, Json, Owner
 from etcdmaint.errors import InvalidInput
 
 CHART_MANAGER = "etcdmaint-chart"

@@ -5,20 +5,19 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Sequence
 
+from etcdmaint._chart.change import ObjectChange
+from etcdmaint._chart.report import JobLog, actions_of, defragments, title
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import cluster_of, part_of
 from etcdmaint.api.policy import DEFRAG_POLICIES
-from etcdmaint.cli import console
-from etcdmaint.cli.connect._values.decision import ObjectChange
-from etcdmaint.cli.connect._values.report import actions_of, defragments, title
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.targets._resolver import ClusterResolver
 
 
 async def active_objects(
-    api: KubeApi, changes: Sequence[ObjectChange], cluster_ids: Collection[int]
+    api: KubeApi, log: JobLog, changes: Sequence[ObjectChange], cluster_ids: Collection[int]
 ) -> list[str]:
     """One sentence for each such object, with its field."""
     headers = [each.wanted.header for each in changes]
@@ -28,7 +27,9 @@ async def active_objects(
     clusters = {(namespace, each["metadata"]["name"], each["kind"]) for each in headers}
 
     async def others(resource: Resource) -> list[Json]:
-        return [each for each in await _list(api, resource, namespace) if title(each) not in own]
+        return [
+            each for each in await _list(api, log, resource, namespace) if title(each) not in own
+        ]
 
     found = []
     for each in await others(ETCD_CONNECTIONS):
@@ -49,12 +50,12 @@ async def active_objects(
     return found
 
 
-async def _list(api: KubeApi, resource: Resource, namespace: str) -> list[Json]:
+async def _list(api: KubeApi, log: JobLog, resource: Resource, namespace: str) -> list[Json]:
     try:
         try:
             return await api.list(resource)
         except Forbidden:
-            console.print_note(f"warning: {resource.plural} outside {namespace} are not checked")
+            log.print_note(f"warning: {resource.plural} outside {namespace} are not checked")
             return await api.list(resource, namespace)
     except NotFound:
         return []

@@ -4,31 +4,30 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from etcdmaint.cli import console
-from etcdmaint.cli.connect._fields import Fields, flatten, is_below, nest
-from etcdmaint.cli.connect._values.decision import (
+from etcdmaint._chart.change import (
     ACTIONS,
     ObjectChange,
     WantedObject,
-    decide,
     last_applied,
 )
-from etcdmaint.cli.connect._values.model import (
+from etcdmaint._chart.decision import decide
+from etcdmaint._chart.fields import Fields, flatten, is_below, nest
+from etcdmaint._chart.model import (
     AppliedValues,
     ChartValues,
     ConnectMode,
 )
-from etcdmaint.cli.connect._values.other_objects import active_objects
-from etcdmaint.cli.connect._values.report import SUMMARIES, differences, title
-from etcdmaint.cli.connect._values.revision import is_present
-from etcdmaint.cli.connect._values.writes import (
+from etcdmaint._chart.other_objects import active_objects
+from etcdmaint._chart.report import SUMMARIES, JobLog, differences, title
+from etcdmaint._chart.revision import is_present
+from etcdmaint._chart.writes import (
     header_of,
     print_change,
     ref_of,
     retry_on_conflict,
+    stored,
     write,
 )
-from etcdmaint.cli.connect.store import stored
 from etcdmaint.defrag.scheduling.schedule import parse_schedule
 from etcdmaint.errors import InvalidInput
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, Rejected, merge_patch
@@ -52,28 +51,28 @@ class EtcdObjects:
 
 
 async def apply_values(
-    api: KubeApi, values: ChartValues, main: EtcdObjects, events: EtcdObjects
+    api: KubeApi, log: JobLog, values: ChartValues, main: EtcdObjects, events: EtcdObjects
 ) -> list[tuple[Json, Json]]:
     """Return each object before and after. Bad or conflicting values raise InvalidInput before any write."""
-    return await retry_on_conflict(lambda: _attempt(api, values, main, events))
+    return await retry_on_conflict(lambda: _attempt(api, log, values, main, events))
 
 
 async def _attempt(
-    api: KubeApi, values: ChartValues, main: EtcdObjects, events: EtcdObjects
+    api: KubeApi, log: JobLog, values: ChartValues, main: EtcdObjects, events: EtcdObjects
 ) -> list[tuple[Json, Json]]:
     changes, notes = await _plan(api, values, main, events)
     faults = [f"{title(each.wanted.header)}: {text}" for each in changes for text in each.conflicts]
     if values.mode.is_passive:
         ids = [each.cluster_id for each in (main, events) if each.cluster_id]
-        active = await active_objects(api, changes, ids)
+        active = await active_objects(api, log, changes, ids)
         if values.mode is ConnectMode.OBSERVE:
             faults += active
         else:
             for text in active:
-                console.print_note(f"warning: connect.mode=off does not stop {text}")
+                log.print_note(f"warning: connect.mode=off does not stop {text}")
         notes.append(SUMMARIES[values.mode])
     # The release can have changed while the Job waited for etcd.
-    if not await is_present(api, values):
+    if not await is_present(api, log, values):
         return []
     outcome = "no setting is changed"
     if values.mode is ConnectMode.OFF:
@@ -90,11 +89,11 @@ async def _attempt(
     written = []
     for change in (*rest, first):
         before, after = change.wanted.before, await write(api, change)
-        print_change(change, after)
+        print_change(log, change, after)
         notes += [f"{title(after)}: {text}" for text in differences(change, values, after)]
         written.append((before, after))
     for note in notes:
-        console.print_note(note)
+        log.print_note(note)
     return written
 
 

@@ -8,30 +8,29 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from etcdmaint.cli.connect._fields import Fields, owners
-from etcdmaint.cli.connect._values.decision import (
+from etcdmaint._chart.change import (
     ACTIONS,
     OFF,
     ObjectChange,
     WantedObject,
     acts,
     last_applied,
-    other_owners,
-    overrides,
 )
-from etcdmaint.cli.connect._values.model import (
+from etcdmaint._chart.fields import Fields, owners
+from etcdmaint._chart.model import (
     CHART_MANAGER,
     AppliedValues,
     ChartValues,
     ConnectMode,
 )
-from etcdmaint.cli.connect._values.writes import header_of, print_change, retry_on_conflict, write
-from etcdmaint.cli.connect.store import stored
+from etcdmaint._chart.other_owners import other_owners, overrides
+from etcdmaint._chart.report import JobLog
+from etcdmaint._chart.writes import header_of, print_change, retry_on_conflict, stored, write
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.kube.client import Forbidden, Json, KubeApi
 
 
-async def turn_off(api: KubeApi, values: ChartValues, objects: Sequence[Json]) -> None:
+async def turn_off(api: KubeApi, log: JobLog, values: ChartValues, objects: Sequence[Json]) -> None:
     """Turn off those that exist; the first is the main connection. One failure does not stop the rest."""
     first, *rest = map(header_of, objects)
     main = AppliedValues.of(await stored(api, first))
@@ -42,7 +41,7 @@ async def turn_off(api: KubeApi, values: ChartValues, objects: Sequence[Json]) -
         except Forbidden:
             return  # The Job reports that when it applies the other values.
         if it.before and (change := _switched_off(it, last_applied(it, values, main))):
-            print_change(change, await write(api, change))
+            print_change(log, change, await write(api, change))
 
     failures = []
     for header in (*rest, first):

@@ -6,20 +6,28 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import TypeVar
 
+from etcdmaint._chart.change import ObjectChange, WantedObject
+from etcdmaint._chart.fields import flatten, handed_back, handed_over, nest, owners
+from etcdmaint._chart.model import CHART_MANAGER, RECORD
+from etcdmaint._chart.report import JobLog, overridden, title
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.policy import DEFRAG_POLICIES
-from etcdmaint.cli import console
-from etcdmaint.cli.connect._fields import flatten, handed_back, handed_over, nest, owners
-from etcdmaint.cli.connect._values.decision import ObjectChange, WantedObject
-from etcdmaint.cli.connect._values.model import CHART_MANAGER, RECORD
-from etcdmaint.cli.connect._values.report import overridden, title
-from etcdmaint.cli.connect.store import stored
-from etcdmaint.kube.client import Conflict, Json, KubeApi
-from etcdmaint.kube.resources import ObjectRef
+from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound
+from etcdmaint.kube.resources import SECRETS, ObjectRef
 
+KINDS = {each.kind: each for each in (SECRETS, ETCD_CONNECTIONS, DEFRAG_POLICIES)}
 _T = TypeVar("_T")
 _RETRIES = 8
 """The operator's status writes change the objects' versions too."""
+
+
+async def stored(api: KubeApi, wanted: Json) -> Json:
+    """Read the object of the same kind and name; empty if there is none."""
+    metadata = wanted["metadata"]
+    try:
+        return await api.get(KINDS[wanted["kind"]], metadata["namespace"], metadata["name"])
+    except NotFound:
+        return {}
 
 
 async def retry_on_conflict(attempt: Callable[[], Awaitable[_T]]) -> _T:
@@ -37,7 +45,7 @@ def header_of(made: Json) -> Json:
 
 def ref_of(it: WantedObject) -> ObjectRef:
     """The object's name in the API."""
-    resource = DEFRAG_POLICIES if it.is_policy else ETCD_CONNECTIONS
+    resource = KINDS[it.header["kind"]]
     return ObjectRef(resource, it.header["metadata"]["namespace"], it.header["metadata"]["name"])
 
 
@@ -59,14 +67,14 @@ async def write(api: KubeApi, change: ObjectChange) -> Json:
     return after
 
 
-def print_change(change: ObjectChange, after: Json) -> None:
+def print_change(log: JobLog, change: ObjectChange, after: Json) -> None:
     """Name the fields that a write has changed, and the owners that it has overridden."""
     old, new = change.wanted.live, flatten(after["spec"])
     changed = ", ".join(path for path in sorted(old | new) if old.get(path) != new.get(path))
     outcome = f"changed: {changed}" if changed else "unchanged"
-    console.print_line(f"{title(after)} {outcome if change.wanted.before else 'created'}")
+    log.print_line(f"{title(after)} {outcome if change.wanted.before else 'created'}")
     for text in overridden(change):
-        console.print_note(f"warning: {title(after)}: {text}")
+        log.print_note(f"warning: {title(after)}: {text}")
 
 
 async def _hand_back(api: KubeApi, change: ObjectChange) -> None:

@@ -1,0 +1,256 @@
+"""Decides what the Job changes in one object. Pure functions.
+
+The base is what holds without `connect.mode` and the values for the spec: what was there, what the host
+says, and what `connect.policy` added when it became true. The base yields to every other owner. The mode
+and the values lie over it and do not yield, so another owner's different setting is a conflict.
+Only `off` overrides such a setting, and gives it back when it ends.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from etcdmaint._chart.change import (
+    ACCESS,
+    ACTIONS,
+    OFF,
+    PROTECTION,
+    STOPS,
+    ObjectChange,
+    WantedObject,
+    acts,
+)
+from etcdmaint._chart.fields import (
+    Fields,
+    Owner,
+    is_below,
+    owners,
+)
+from etcdmaint._chart.model import (
+    AppliedValues,
+    ChartValues,
+    ConnectMode,
+    OverriddenField,
+)
+from etcdmaint._chart.other_owners import other_owners, overrides, restorable
+from etcdmaint.kube.resources import FIELD_MANAGER
+
+_ONLY_NEW = ("maxTurn", "controlPlane.enforce")
+
+
+@dataclass(frozen=True, slots=True)
+class _Inputs:
+    """What every step reads. `others` has the fields of other owners, with their managers."""
+
+    it: WantedObject
+    values: ChartValues
+    last: AppliedValues
+    others: dict[str, set[str]]
+
+    @property
+    def turns_on(self) -> bool:
+        return self.last.turns_on(self.values)
+
+    @property
+    def protects(self) -> bool:
+        return self.turns_on or self.values.mode is ConnectMode.PROTECT
+
+    @property
+    def keeps_mode(self) -> bool:
+        """connect.policy=false removes nothing, also where it follows a mode."""
+        asks = self.values.mode or self.values.policy
+        return bool(self.last.mode and not asks and self.last.policy is not False)
+
+    @property
+    def on_request(self) -> bool:
+        return self.last.on_request and not (self.turns_on or self.keeps_mode)
+
+    @property
+    def found(self) -> Fields:
+        return self.last.found if self.it.found is None else self.it.found
+
+    def without_others(self, fields: Fields) -> Fields:
+        return {path: value for path, value in fields.items() if path not in self.others}
+
+
+def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> ObjectChange:
+    """Work out the change. It must not be written if it has conflicts."""
+    given = _Inputs(it, values, last, other_owners(it, last))
+    base = _base(given)
+    required = _with_mode(given, _required(given, base))
+    contested = {p: v for p, v in required.items() if p in given.others and v != it.live[p]}
+    returned, overridden = _overridden(given, required, contested)
+    restored = {path: last.overridden[path].value for path in returned}
+    wanted = _wanted(given, base, required) | restored
+    inherited = _inherited(given, wanted, required)
+    undone = base | _undone(given, required, contested, restored)
+    return ObjectChange(
+        wanted=it,
+        record=_record(given, wanted, undone, inherited, overridden),
+        taken=_taken(given, inherited, contested),
+        applied=_applied(given, wanted, required, inherited),
+        result={path: value for path, value in (it.live | wanted).items() if value is not None},
+        conflicts=_conflicts(given, contested, overridden),
+        returned=returned,
+    )
+
+
+def _base(given: _Inputs) -> Fields:
+    """What holds without the mode and the values; None for unset."""
+    it, last = given.it, given.last
+    kept = ACTIONS + STOPS if given.keeps_mode else ()
+    base = {path: value for path, value in it.live.items() if owners(it.before, path)}
+    base |= {path: value for path, value in last.replaced.items() if path not in kept}
+    base |= it.preset if it.is_policy and not it.before else _from_host(it, last)
+    return given.without_others(_protected(it, base) if given.turns_on else base)
+
+
+def _from_host(it: WantedObject, last: AppliedValues) -> Fields:
+    """Only a change on the host changes an existing connection, so a removed field stays removed."""
+    if it.found is None or not it.before:
+        return it.found or {}
+    changed: Fields = {p: None for p in last.found.keys() - it.found.keys() if is_below(p, "tls")}
+    for path, value in it.found.items():
+        if is_below(path, *ACCESS):
+            if path == "endpoints" or last.found.get(path) != value:
+                changed[path] = value
+        elif path not in (*last.found, *it.live, *_ONLY_NEW):
+            changed[path] = value
+    return changed
+
+
+def _protected(it: WantedObject, base: Fields) -> Fields:
+    """The setup of `connect --policy`, which keeps an existing schedule, rule and interval."""
+    if it.is_policy:
+        return base | dict.fromkeys(STOPS)
+    return base | {path: value for path, value in it.preset.items() if not acts(base.get(path))}
+
+
+def _required(given: _Inputs, base: Fields) -> Fields:
+    """The fields that protection, the flags and the values ask for; None for one that must be unset."""
+    it = given.it
+    required: Fields = (
+        dict.fromkeys(PROTECTION, True) if given.protects and not it.is_policy else {}
+    )
+    required |= {p: v for p, v in it.flags.items() if given.last.flags.get(p) != v}
+    removed = [path for path, value in it.values.items() if value == ""]
+    if it.values.get("rule.all"):
+        removed.append("rule")  # it excludes the thresholds
+    required |= {path: None for path in (*it.live, *base, *it.preset) if is_below(path, *removed)}
+    return required | {path: value for path, value in it.values.items() if value != ""}
+
+
+def _with_mode(given: _Inputs, required: Fields) -> Fields:
+    """Add what stops the object: in a trial, under `off`, and where nothing asks for a policy any more."""
+    it, mode = given.it, given.values.mode
+    if not mode.is_passive:
+        unwanted = given.on_request and not (mode or (given.values.policy and it.values))
+        return required | given.without_others({"suspend": True} if unwanted else {})
+    if it.is_policy:
+        return required | {"dryRun" if mode is ConnectMode.OBSERVE else "suspend": True}
+    off_already = [path for path in ACTIONS if path in given.others and not acts(it.live[path])]
+    return {p: v for p, v in (required | dict.fromkeys(ACTIONS)).items() if p not in off_already}
+
+
+def _overridden(
+    given: _Inputs, required: Fields, contested: Fields
+) -> tuple[dict[str, list[Owner]], dict[str, OverriddenField]]:
+    """The fields that go back to their owners after `off`, and those that are overridden from now on."""
+    if given.keeps_mode:
+        return {}, {}
+    returned, overridden = restorable(given.last, given.others, required)
+    if given.values.mode is ConnectMode.OFF:
+        overridden |= overrides(given.it, contested.keys() & OFF.keys())
+    return returned, overridden
+
+
+def _wanted(given: _Inputs, base: Fields, required: Fields) -> Fields:
+    """The required fields laid over the base."""
+    live = given.it.live
+    wanted = given.without_others(_protected(given.it, base) if given.protects else base) | required
+    if "schedule.cron" in live.keys() - required.keys() - given.others.keys() and any(
+        is_below(p, "schedule") and v is not None for p, v in (live | wanted).items()
+    ):
+        # The rest of a schedule is invalid without it.
+        wanted["schedule.cron"] = wanted.get("schedule.cron") or live["schedule.cron"]
+    return wanted
+
+
+def _conflicts(given: _Inputs, contested: Fields, overridden: Collection[str]) -> list[str]:
+    """One sentence for each field of another owner that the Job may not replace."""
+    return [
+        f"{' and '.join(sorted(given.others[path]))} has set spec.{path} to "
+        f"{json.dumps(given.it.live[path])}, but the values "
+        + ("remove it" if value is None else f"ask for {json.dumps(value)}")
+        for path, value in contested.items()
+        if not (given.values.force_conflicts or path in overridden)
+    ]
+
+
+def _inherited(given: _Inputs, wanted: Fields, required: Fields) -> Fields:
+    """The settings from before the first record that stay with the field manager of `connect`."""
+    it = given.it
+    return {
+        path: value
+        for path, value in given.last.inherited.items()
+        if it.live.get(path) == wanted.get(path) == value
+        if owners(it.before, path) == {FIELD_MANAGER}
+        if path not in required and not is_below(path, *ACCESS)
+    }
+
+
+def _taken(given: _Inputs, inherited: Fields, contested: Fields) -> dict[str, set[str]]:
+    """The owners that lose each field. Server-side apply removes a field only for its last owner."""
+    it = given.it
+    taken = {
+        path: {FIELD_MANAGER}
+        for path in it.live.keys() - inherited.keys()
+        if FIELD_MANAGER in owners(it.before, path) - given.others.get(path, set())
+    }
+    return taken | {path: owners(it.before, path) for path in contested}
+
+
+def _applied(given: _Inputs, wanted: Fields, required: Fields, inherited: Fields) -> Fields:
+    """The fields that the Job owns afterwards. It gives up the rest."""
+    live = given.it.live
+    applied = {p: v for p, v in wanted.items() if v is not None and p not in inherited}
+    # What the host says stays when another owner of the same value gives it up.
+    return applied | {
+        path: live[path]
+        for path in given.others
+        if given.found.get(path) == live[path] and is_below(path, *ACCESS) and path not in required
+    }
+
+
+def _undone(given: _Inputs, required: Fields, contested: Fields, restored: Fields) -> Fields:
+    """What the fields that change their owner become when the mode and the values are removed."""
+    taken = {
+        path: value if given.turns_on and path in PROTECTION else given.it.live[path]
+        for path, value in contested.items()
+    }
+    return taken | {path: None if path in required else value for path, value in restored.items()}
+
+
+def _record(
+    given: _Inputs,
+    wanted: Fields,
+    undone: Fields,
+    inherited: Fields,
+    overridden: dict[str, OverriddenField],
+) -> AppliedValues:
+    """What the next Job must know. After a rollback, that Job can be of an earlier release."""
+    it, values, last = given.it, given.values, given.last
+    return AppliedValues(
+        mode=values.mode,
+        policy=last.policy if values.mode else values.policy,
+        values=it.values,
+        replaced={p: undone.get(p) for p in sorted(wanted) if wanted[p] != undone.get(p)},
+        on_request=given.on_request,
+        found=given.found,
+        inherited=inherited,
+        overridden=overridden,
+        host_pending=last.host_pending and not it.is_policy,
+        flags={path: value for path, value in last.flags.items() if it.flags.get(path) == value},
+    )
