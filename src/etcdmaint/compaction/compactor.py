@@ -55,7 +55,7 @@ class Participant:
 
     `owner` names the object that asks. Only participants with the same owner and cluster ID share a compactor,
     whose interval is the shortest of theirs. A round is left out if `has_room`, or the `is_wanted` of
-    any of them, returns False.
+    any of them, returns False. `require_room` is as in `run_round`.
     """
 
     cluster: ClusterClient
@@ -64,6 +64,7 @@ class Participant:
     owner: tuple[str, ...] = ()
     has_room: Callable[[], Awaitable[bool]] | None = None
     is_wanted: Callable[[], Awaitable[bool]] | None = None
+    require_room: Callable[[MemberClient, int], Awaitable[None]] | None = None
 
 
 class Compactor:
@@ -129,7 +130,9 @@ class Compactor:
                 log.warning("leaving out a regular compaction", extra={"error": why})
                 return
             await self._compare_members()
-            held = await ask_until_sent(self._voters(), self.state)
+            held = await ask_until_sent(
+                self._voters(), self.state, require_room=self.in_use.require_room
+            )
         except MembersDiffer as error:
             cluster = format_id(self.cluster_id)
             log.warning("not compacting", extra={"cluster": cluster, "error": str(error)})

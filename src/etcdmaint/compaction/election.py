@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
-from collections.abc import Awaitable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
@@ -36,6 +36,8 @@ ALWAYS_COMPACTED = -1
 """A revision for which etcd checks the caller's role, and then answers that it is compacted."""
 
 _DECIMAL = re.compile(rb"[+-]?[0-9]{1,19}")
+
+_RequireRoom = Callable[["MemberClient", int], Awaitable[None]]
 
 
 class Result(StrEnum):
@@ -144,11 +146,13 @@ async def run_round(
     *,
     others: Sequence[MemberClient] = (),
     timeout: float | None = None,
+    require_room: _RequireRoom | None = None,
 ) -> Round:
     """Hold one round, at least one interval after the state was made; raises nothing but cancellation.
 
     Costs one Txn, and one Compact for the winner; under NOSPACE a Range in between, and a Compact at
     each of the `others`. An error leaves the state as it was, unless the Txn had been answered.
+    Under NOSPACE, `require_room` is given the revision first, and prevents its compaction by an EtcdError.
     """
     try:
         if state.barred:
@@ -158,7 +162,7 @@ async def run_round(
             state = replace(state, barred=False)
         answer = await member.txn(*request(state), timeout=timeout)
     except SpaceExceeded as refusal:
-        held = await _without_election(member, others, state, refusal, timeout)
+        held = await _without_election(member, others, state, refusal, timeout, require_room)
         return replace(held, nospace=True)
     except EtcdError as error:
         return Round(Result.ERROR, state, error=error)
@@ -169,12 +173,18 @@ async def run_round(
 
 
 async def ask_until_sent(
-    voters: Sequence[MemberClient], state: State, *, timeout: float | None = None
+    voters: Sequence[MemberClient],
+    state: State,
+    *,
+    timeout: float | None = None,
+    require_room: _RequireRoom | None = None,
 ) -> Round:
     """Hold a round, as `run_round`, with the first of these (at least one) to which it can be sent at all."""
     for voter in voters:
         others = [other for other in voters if other is not voter]
-        held = await run_round(voter, state, others=others, timeout=timeout)
+        held = await run_round(
+            voter, state, others=others, timeout=timeout, require_room=require_room
+        )
         if held.swapped or not isinstance(held.error, MemberUnreachable):
             break
     return held
@@ -233,6 +243,7 @@ async def _without_election(
     state: State,
     refusal: SpaceExceeded,
     timeout: float | None,
+    require_room: _RequireRoom | None,
 ) -> Round:
     """Under NOSPACE even the losing branch is refused, so no compactor's election works.
 
@@ -248,8 +259,13 @@ async def _without_election(
     held = _found(Result.RAW, kv, head)
     if state.revision == 0:
         return replace(held, result=Result.ERROR, error=refusal)
-    compaction = compact_physically(member, others, state.revision, PHYSICAL_TIMEOUT)
-    return await _outcome(compaction, state.revision, held)
+
+    async def compact() -> None:
+        if require_room is not None:
+            await require_room(member, state.revision)
+        await compact_physically(member, others, state.revision, PHYSICAL_TIMEOUT)
+
+    return await _outcome(compact(), state.revision, held)
 
 
 async def _outcome(compaction: Awaitable[object], revision: int, held: Round) -> Round:

@@ -359,15 +359,25 @@ class Protector:
         if allowed.rescue:
             self._dialler.remember(cluster, target, self.sampler.sizes)
             keyspace = Keyspace(target.kubernetes_prefix.encode())
-            estimate = partial(self._healer.estimate_live, member, keyspace)
+            estimate = partial(
+                self._healer.estimate_live, member, keyspace, has_room=bool(target.volume_size)
+            )
             earlier = (
                 self._full_since - each.last_seen_at for each in self.incidents if each.type is kind
             )
             again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in earlier)
             brake = await self._offered_brake(cluster, target)
             share = brake.limit if brake else HEADROOM_LIMIT
+            live = self._healer.live
             find_obstacle = partial(
-                self._obstacles.now, cluster, member, target, estimate, again=again, share=share
+                self._obstacles.now,
+                cluster,
+                member,
+                target,
+                estimate,
+                again=again,
+                share=share,
+                counts=(live.counted_values, partial(live.count_values, member)),
             )
             find_remaining = partial(self._obstacles.remaining, stated, share)
             outcome = await self._healer.heal(

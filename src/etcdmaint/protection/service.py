@@ -16,6 +16,7 @@ from etcdmaint.defrag._cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.protection._copies import RoundCheck
 from etcdmaint.protection._floods.flood_watch import FloodWatch
 from etcdmaint.protection.protector import FindCause, Protection, Protector
 
@@ -48,6 +49,7 @@ class ProtectionService:
         self._interval = interval
         self._connection = ClusterConnection(deps.timing.dial_timeout, None, connect)
         self._participant: Participant | None = None
+        self._check = RoundCheck(deps.clock, deps.timing.rpc_timeout)
         self._refreshed_at = -math.inf
 
     @property
@@ -102,5 +104,6 @@ class ProtectionService:
             self._participant.has_room = partial(
                 self.protector.has_room_to_compact, cluster, target
             )
+            self._participant.require_room = partial(self._check.require_room, cluster, target)
             self._compactors.join(self._participant)
         return await self.protector.step(cluster, target, self._allowed)

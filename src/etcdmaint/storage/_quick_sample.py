@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import math
+from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Final, cast
+from typing import Any, Final, NamedTuple, cast
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EtcdError
@@ -14,16 +16,25 @@ from etcdmaint.storage._live_sample import LiveSample, sample_live
 
 SECONDS = 1.0
 _REQUESTS, _COUNTED_KEYS, _BYTES = 120, 150_000, 24 << 20
+# Among smaller values, a compaction has grown a file of 2 GiB by at most 4 %.
+_LARGE_VALUE: Final = 100_000
 _NO_END: Final = b"\0"
 
 
-async def sample_quickly(member: MemberClient, keyspace: Keyspace) -> LiveSample:
-    """Return a sample of all keys, or an empty one if it fails or does not end within the limits."""
-    try:
+class QuickSample(NamedTuple):
+    """`live` is empty if the sample has not ended. `large` is the bytes of large values that it suggests."""
+
+    live: LiveSample
+    large: float
+
+
+async def sample_quickly(member: MemberClient, keyspace: Keyspace) -> QuickSample:
+    """Sample all keys, until that fails or reaches a limit."""
+    limited, live = _LimitedMember(member), LiveSample()
+    with suppress(EtcdError, TimeoutError, _LimitReached):
         async with asyncio.timeout(SECONDS):
-            return await sample_live(cast("MemberClient", _LimitedMember(member)), keyspace)
-    except (EtcdError, TimeoutError, _LimitReached):
-        return LiveSample()
+            live = await sample_live(cast("MemberClient", limited), keyspace)
+    return QuickSample(live, limited.large)
 
 
 class _LimitReached(Exception):
@@ -38,9 +49,16 @@ class _LimitedMember:
 
     def __init__(self, member: MemberClient) -> None:
         self._member = member
-        self._requests = self._counted = self._bytes = 0
+        self._requests = self._counted = self._bytes = self._large_bytes = 0
+        self._large_in_range = 0.0
         self._gaps: list[tuple[bytes, RangeResult]] = []
         """Places without a key, each with the next key of the store."""
+
+    @property
+    def large(self) -> float:
+        """The bytes of large values in the range that has most. Infinite if they ended the reading."""
+        ended = self._bytes >= _BYTES and 2 * self._large_bytes > self._bytes
+        return math.inf if ended else self._large_in_range
 
     async def range(self, start: bytes, end: bytes, **options: Any) -> RangeResult:
         for first, behind in self._gaps:
@@ -59,4 +77,9 @@ class _LimitedMember:
         self._requests += 1
         self._counted += answer.count
         self._bytes += sum(len(each.value) for each in answer.kvs)
+        if large := sorted(n for each in answer.kvs if (n := len(each.value)) >= _LARGE_VALUE):
+            self._large_bytes += sum(large)
+            # One large value among a few small ones does not stand for thousands.
+            in_range = sum(large[:-1]) * answer.count / len(answer.kvs)
+            self._large_in_range = max(self._large_in_range, in_range)
         return answer

@@ -19,6 +19,7 @@ class Protected(HistoryScene):
         self.wanted, self.values, self.brake = True, ValueSizes(), None
         monkeypatch.setattr(prevention, "read_changes", AsyncMock(return_value=([], 0)))
         monkeypatch.setattr(Contents, "values", self._answer("values"))
+        monkeypatch.setattr(LiveData, "count_values", self._answer("values"))
         for owner, name in (Contents, "live_bytes"), (LiveData, "estimate"), (LiveData, "measure"):
             monkeypatch.setattr(owner, name, self._answer("live"))
         self.protector = None

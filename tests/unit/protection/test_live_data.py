@@ -86,7 +86,9 @@ async def test_only_a_finished_rescue_of_this_outage_makes_the_next_one_count_fi
 def test_a_quick_sample_that_ends_is_the_usual_sample(seed):
     async def main():
         member = FullMember(drawn_store(seed))
-        assert await sample_quickly(member, Keyspace()) == await sample_live(member, Keyspace())
+        assert (await sample_quickly(member, Keyspace())).live == await sample_live(
+            member, Keyspace()
+        )
 
     timeless(main())
 
@@ -94,7 +96,7 @@ def test_a_quick_sample_that_ends_is_the_usual_sample(seed):
 def test_a_quick_sample_waits_a_second_for_a_busy_member():
     async def main():
         began, member = now(), Mock(range=lambda *_, **__: asyncio.sleep(60))
-        assert not (await sample_quickly(member, Keyspace())).count
+        assert not (await sample_quickly(member, Keyspace())).live.count
         assert now() - began == pytest.approx(1)
 
     timeless(main())
@@ -141,6 +143,9 @@ async def judge_of(monkeypatch, in_use, target=TARGET, probes=None):
         (7.8 * GIB, None, 7.9, True, "LiveDataTooLarge"),
         (7.8 * GIB, None, 4, True, None),
         (1, 40 * GIB, 4, False, None),
+        (1, 17.2 * GIB, 4, False, None),
+        (1, 12 * GIB, 7, True, "NoDiskSpace"),
+        (GIB, 12 * GIB, 7, True, "NoDiskSpace"),
         (1, 9.5 * GIB, 4, True, "NoDiskSpace"),
         (1, 9.5 * GIB, 0.01, True, None),
     ],

@@ -95,6 +95,7 @@ def rescue(
     enough. The command shows its plan and asks before it
     changes anything. If it is interrupted, run it again.
     """
+    from etcdmaint.cli.runs._disk_warning import disk_warning
     from etcdmaint.cli.runs.terminal import TerminalRun
     from etcdmaint.cli.source.storage_prefix import detected
     from etcdmaint.compaction.manual import ManualCompaction
@@ -142,6 +143,14 @@ def rescue(
         quietly = TerminalRun(connection, options.limits, quiet=True)
         return risk, await rescue_by(quietly, TerminalRun(connection, options.limits)).look()
 
+    async def warn_of_disk() -> str:
+        target = await TerminalRun(connection, options.limits).look()
+        if target.volume_size:
+            with contextlib.suppress(EtcdmaintError):
+                async with await connection.open() as cluster:
+                    return await disk_warning(cluster, target, connection.command_timeout)
+        return ""
+
     async def heal() -> Rescued | None:
         terminal = TerminalRun(connection, options.limits)
         return await terminal.finish(rescue_by(terminal).carry_out(keep))
@@ -169,6 +178,8 @@ def rescue(
                 if risk:
                     print_line()
                     print_line(risk)
+        if findings.full and (warning := run(warn_of_disk(), runner, doing="checking the disk")):
+            print_note(f"warning: {warning}")
         if not (options.yes or confirm("Go on?")):
             return ExitCode.FAILED
         rescued = runner.run(heal())

@@ -36,6 +36,7 @@ class CompactResult(CommandResult):
 
 async def hold_round(connection: ConnectionOptions, interval: float) -> CompactResult:
     """Wait for an interval (seconds) and compact what is older, unless another client has. Raises EtcdError."""
+    from etcdmaint.cli.runs._disk_warning import disk_warning
     from etcdmaint.compaction.election import ask_until_sent
     from etcdmaint.etcd.cluster import voters_of
     from etcdmaint.health.consistency import require_same_data
@@ -43,6 +44,8 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
     timeout = connection.command_timeout
     async with await connection.open() as cluster:
         state = await state_before_round(cluster, timeout)
+        if warning := await disk_warning(cluster, connection.target, timeout):
+            print_note(f"warning: {warning}")
         print_note(
             f"etcd is at revision {state.revision}; waiting {format_duration(interval)}, so that other "
             "clients can compact first and watchers can keep up"

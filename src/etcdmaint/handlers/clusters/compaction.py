@@ -6,6 +6,7 @@ EtcdConnections ask by their spec, EtcdClusters by an annotation. The election i
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
 from typing import Final
 
 from etcdmaint.api.conditions import Condition
@@ -15,17 +16,18 @@ from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
 from etcdmaint.compaction.progress import Progress, longest_gap
-from etcdmaint.errors import EtcdmaintError, PermissionDenied, SpaceExceeded
+from etcdmaint.errors import EtcdmaintError, NoDiskSpace, PermissionDenied, SpaceExceeded
 from etcdmaint.etcd.cluster import ask_any
 from etcdmaint.etcd.types import format_id
 from etcdmaint.handlers.clusters._compaction_interval import wanted_interval
-from etcdmaint.handlers.clusters.etcd_monitor import EtcdMonitor
+from etcdmaint.handlers.clusters.etcd_monitor import PROBE_TIMEOUT, EtcdMonitor
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.observability.observers import forget_rounds
+from etcdmaint.protection._copies import RoundCheck
 from etcdmaint.quantities import format_duration
 
 STALLED: Final = "CompactionStalled"
@@ -58,6 +60,7 @@ class CompactionRequest:
         self._is_wanted = is_wanted
         self._posts_events = posts_events
         self._participant: Participant | None = None
+        self._check = RoundCheck(deps.clock, PROBE_TIMEOUT)
         self._asked_at: float | None = None
         self._told = told if told in (STALLED, TOO_SHORT) else ""
 
@@ -120,6 +123,9 @@ class CompactionRequest:
             self._participant.cluster = etcd.client
             self._participant.interval = interval
             self._participant.user = login.user if login else ""
+            self._participant.require_room = partial(
+                self._check.require_room, etcd.client, etcd.target
+            )
             self.compactor = self._compactors.join(self._participant)
         if self.compactor is not None:
             closed = etcd.error if etcd.client is None else None
@@ -170,7 +176,7 @@ def condition_of(progress: Progress, user: str) -> Condition:
     every = format_duration(progress.interval)
     if progress.stalled:
         return _stalled(progress.interval, progress.error, user)
-    if isinstance(progress.error, PermissionDenied | MembersDiffer):
+    if isinstance(progress.error, PermissionDenied | MembersDiffer | NoDiskSpace):
         return Condition(False, progress.error.reason, _explain(progress.error, user))
     if progress.nospace:
         return Condition(

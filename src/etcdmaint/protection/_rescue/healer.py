@@ -176,9 +176,16 @@ class Healer:
         action, left.action = left.action, ""
         return action and f"{action} The process that did this has not reported it."
 
-    async def estimate_live(self, member: MemberClient, keyspace: Keyspace) -> int:
+    async def estimate_live(
+        self, member: MemberClient, keyspace: Keyspace, *, has_room: bool = False
+    ) -> int:
         """Under NOSPACE: return `LiveData.estimate`."""
-        return await self._live.estimate(member, keyspace)
+        return await self._live.estimate(member, keyspace, has_room=has_room)
+
+    @property
+    def live(self) -> LiveData:
+        """What is known of the live data during this outage."""
+        return self._live
 
     async def heal(
         self,

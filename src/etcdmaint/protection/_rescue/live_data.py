@@ -1,6 +1,7 @@
 """Measures the live data of a full etcd, and tells whether another rescue can help after one that did not.
 
-Every value is read only once a rescue looks futile: by a quick sample, or because it has compacted in vain.
+Every value is read only if its compaction could fill a disk, or once a rescue looks futile: by a quick sample,
+or because it has compacted in vain.
 That a rescue was not enough is read from etcd itself, so other replicas and restarted ones do not repeat it.
 """
 
@@ -8,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+from collections import Counter
 from contextlib import aclosing
 from fractions import Fraction
 
@@ -20,6 +22,7 @@ from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.deletions import Deletions
 from etcdmaint.quantities import format_size
@@ -27,11 +30,14 @@ from etcdmaint.storage._quick_sample import sample_quickly
 from etcdmaint.storage.account import PACKED_LEASE_BYTES, count_leases
 from etcdmaint.storage.footprint import Footprint
 from etcdmaint.storage.scan import EVERYTHING
+from etcdmaint.storage.usage import size_of
 
 _REST = 10
 """Counting reads every value, so it rests for this many times as long as it took."""
 _OUTDATED_BY = 0.1
 """The rest ends once deletions leave this share of the bytes in doubt."""
+_MANY_LARGE = 0.25
+"""With this share of the bytes in large values, a compaction is not risked in vain on an unknown disk."""
 _PACKED = 0.98
 """At least this share of a file is in use after its defragmentation."""
 
@@ -70,6 +76,7 @@ class LiveData:
         self._packed = self._revision = self._last_put = self._checked_revision = 0
         self._deletions: Deletions | None = None
         self._deleted = 0.0
+        self._values: ValueSizes | None = None
         self._rest_until = self._check_at = -math.inf
 
     async def too_large(
@@ -98,16 +105,35 @@ class LiveData:
     def _lasting(self) -> int:
         return round(self._packed * (1 - self._deleted)) + self.leases * PACKED_LEASE_BYTES
 
-    async def estimate(self, member: MemberClient, keyspace: Keyspace) -> int:
+    async def estimate(
+        self, member: MemberClient, keyspace: Keyspace, *, has_room: bool = False
+    ) -> int:
         """Return the live data that a few requests show in the present store, and 1 if they show none.
 
-        Return 0 if it has to be measured, because a rescue has compacted already. Raises EtcdError.
+        Return 0 if it has to be measured, because a rescue has compacted already. Also if they show many large
+        values, which a compaction may copy, unless it is known that the disk `has_room`. Raises EtcdError.
         """
         if self._deletions is not None:
             return await self._remaining(member)
         if await self._compacted_by_rescue(member):
             return 0
-        return max((await sample_quickly(member, keyspace)).size.least, 1)
+        live, large = await sample_quickly(member, keyspace)
+        if large and not has_room:
+            in_use = (await member.status(timeout=self._timeout)).db_size_in_use
+            if large > _MANY_LARGE * in_use:
+                return live.size.most  # 0 if the sample has not ended
+        return max(live.size.least, 1)
+
+    async def counted_values(self) -> ValueSizes | None:
+        """Return the values of the last count, if there was one. A full etcd has gained none since."""
+        return self._values
+
+    async def count_values(self, member: MemberClient, revision: int = 0) -> ValueSizes | None:
+        """Return the values that are live at a revision, by default the newest. Raises EtcdError."""
+        revision = revision or (await member.status(timeout=self._timeout)).header.revision
+        if revision != self._revision:
+            await self._count(member, revision)
+        return self._values
 
     async def measure(self, member: MemberClient, compacted: int = 0) -> int:
         """Return the size of a file with only the live data and the leases. Raises EtcdError.
@@ -116,13 +142,10 @@ class LiveData:
         With the revision to which a rescue has `compacted`, later deletions are ignored: they free nothing.
         """
         if compacted:
-            if compacted != self._revision:
-                await self._count(member, compacted)
+            await self.count_values(member, compacted)
             return max(self._packed + self.leases * PACKED_LEASE_BYTES, 1)
         if self._clock.monotonic() >= self._rest_until:
-            revision = (await member.status(timeout=self._timeout)).header.revision
-            if revision != self._revision:
-                await self._count(member, revision)
+            await self.count_values(member)
         return await self._remaining(member)
 
     def end_rest(self) -> None:
@@ -175,17 +198,19 @@ class LiveData:
         """Count the live bytes at a revision."""
         began, footprint, newest = self._clock.monotonic(), Footprint(), 0
         deletions = Deletions((await member.status(timeout=self._timeout)).db_size_in_use)
-        reader = RangeReader(member, low_memory=True)
+        reader, sizes = RangeReader(member, low_memory=True), Counter[int]()
         async with aclosing(reader.read(*EVERYTHING, revision)) as chunks:
             async for chunk in chunks:
                 footprint.add(chunk.entries)
                 deletions.add(chunk.entries)
+                sizes.update(map(size_of, chunk.entries))
                 newest = max([newest, *(entry.mod_revision for entry in chunk.entries)])
         for _ in footprint.pack():
             await asyncio.sleep(0)
         self._packed, self._last_put = footprint.estimate().likely, newest
         self._revision = self._checked_revision = revision
         self._deletions, self._deleted = deletions, 0.0
+        self._values = ValueSizes.of(sizes.items())
         self.leases = await count_leases(member, self._timeout)
         self._rest_until = self._after_rest(began)
 

@@ -38,6 +38,7 @@ from etcdmaint.health.observation import judge
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import disk_when_full, wal_size
 from etcdmaint.health.versions import refused_releases
+from etcdmaint.protection._copies import Values, lacking_for_copies
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.live_data import too_large
 from etcdmaint.protection.sampler import Sampler
@@ -53,8 +54,6 @@ _VALID, _VALID_WHEN_BLOCKED = 300.0, 30.0
 _SHORTEST_PROBE = 1.0
 # A size that was computed must be this far above the limit: a defragmentation may pack it a little better.
 _UNCERTAINTY = 1.03
-# The share of the quota by which a compaction can enlarge the file, with values of 1 MB.
-_COPIED = 0.15
 # What the health check refuses for longer than an election or a restart takes.
 _LASTING = frozenset({"MemberNotStarted", "MembersDisagree", "DowngradeEnabled"})
 
@@ -112,6 +111,7 @@ class Obstacles:
         *live: LiveSize,
         again: bool = False,
         share: Fraction = HEADROOM_LIMIT,
+        counts: Sequence[Values] = (),
     ) -> Condition | None:
         """Under NOSPACE: return why a rescue cannot heal the cluster, or None.
 
@@ -119,11 +119,12 @@ class Obstacles:
         The next is asked only to confirm an obstacle.
         `again`: this outage follows closely on another, so its writer is still at work.
         `share`: how much of the quota the live data may take.
+        `counts`: as for `lacking_for_copies`. Without any, only the room for the defragmentation is checked.
         """
         if not (full := self._full):
             return None  # the alarm only has to be disarmed
-        obstacle = self._of_cluster(target, full) or await self._of_sizes(
-            cluster, member, target, full, live, share
+        obstacle = self._of_cluster(target, full) or await self._of_rescue(
+            cluster, member, target, live, share, counts
         )
         if again and not obstacle and target.volume_size:
             obstacle = self._of_next_fill(full, target.volume_size, 0)
@@ -150,6 +151,26 @@ class Obstacles:
     def _full(self) -> list[Member]:
         sizes, members = self._sampler.sizes, self._sampler.observation.members
         return [each for each in members if each.id in sizes and _is_full(sizes[each.id])]
+
+    async def _of_rescue(
+        self,
+        cluster: ClusterClient,
+        member: MemberClient,
+        target: Target,
+        live: Sequence[LiveSize],
+        share: Fraction,
+        counts: Sequence[Values],
+    ) -> Condition | None:
+        """Return an obstacle to the compaction or to the defragmentation. Each must fit the disk by itself."""
+        await self._read_limits(cluster, member, target, self._full)
+        metrics = {member_id: each.metrics for member_id, each in self._limits.items()}
+        seen = replace(self._sampler.observation, metrics=metrics)
+        if await lacking_for_copies(target, seen):
+            live = live[-1:]  # the values have to be counted anyway
+        if obstacle := await self._of_sizes(cluster, member, target, self._full, live, share):
+            return obstacle
+        lacking = await lacking_for_copies(target, seen, *counts) if counts else ""
+        return Condition(False, NoDiskSpace.reason, lacking) if lacking else None
 
     def _of_next_fill(self, members: Sequence[Member], volume: int, live: int) -> Condition | None:
         """Return an obstacle if the writes that a rescue lets in would fill a disk, and stop its member."""
@@ -207,19 +228,19 @@ class Obstacles:
         members = [each for each in members if each.id in self._sampler.sizes]
         await self._read_limits(cluster, member, target, members)
 
-        def first_obstacle(size: float, *, rough: bool = False) -> Condition | None:
-            found = (self._of_member(target, each, size, share, rough) for each in members)
+        def first_obstacle(size: float) -> Condition | None:
+            found = (self._of_member(target, each, size, share) for each in members)
             return next(filter(None, found), None)
 
         obstacle = first_obstacle(math.inf)
         for measure in live:
             if obstacle is not None and (size := await measure()):
-                obstacle = first_obstacle(size, rough=measure is not live[-1])
+                obstacle = first_obstacle(size)
         self._blocked = obstacle is not None
         return obstacle
 
     def _of_member(
-        self, target: Target, member: Member, live: float, share: Fraction, rough: bool
+        self, target: Target, member: Member, live: float, share: Fraction
     ) -> Condition | None:
         now, limits = self._sampler.sizes[member.id], self._limits[member.id]
         quota, in_use = now.quota or 0, int(min(now.db_size_in_use, live))
@@ -229,9 +250,7 @@ class Obstacles:
             return too_large(in_use, quota, sampled=not self._sampler.alarms)
         status = self._sampler.observation.status(member.id)
         if target.volume_size and status is not None:
-            # A compaction that fills the disk stops the member, so it is not risked on a rough size.
-            copied = max(in_use, round(_COPIED * (quota or now.db_size))) if rough else in_use
-            full = MemberSizes(max(now.db_size, quota), copied, quota)
+            full = MemberSizes(max(now.db_size, quota), in_use, quota)
             wal = wal_size(status, limits.metrics, more=full.db_size - now.db_size)
             if lacking := lacking_room(full, target.volume_size, urgent=True, wal=wal):
                 return Condition(False, NoDiskSpace.reason, f"member {member}: {lacking}")

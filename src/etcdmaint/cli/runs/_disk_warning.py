@@ -1,0 +1,37 @@
+"""Warns a person whose compaction of a full etcd could fill a disk. It refuses nothing."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+from etcdmaint.cli.progress import working
+from etcdmaint.clock import SystemClock
+from etcdmaint.errors import EtcdmaintError
+from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._copies import lacking_for_copies, read_members
+from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.target import Target
+
+# Counting adds to the outage. After this long, the warning goes by the bytes in use.
+_COUNTING_SECONDS = 10.0
+
+
+async def disk_warning(cluster: ClusterClient, target: Target, timeout: float) -> str:
+    """Return why a compaction could fill a known volume of a full etcd, or ""."""
+    if not target.volume_size:
+        return ""
+    seen = await read_members(cluster, timeout)
+    if not any(alarm.kind is AlarmKind.NOSPACE for alarm in seen.alarms):
+        return ""
+
+    async def count() -> ValueSizes | None:
+        with suppress(EtcdmaintError, TimeoutError), working("measuring what a compaction copies"):
+            async with asyncio.timeout(_COUNTING_SECONDS):
+                member, _ = await ask_any(cluster, lambda voter: voter.status(timeout=timeout))
+                return await LiveData(SystemClock(), timeout).count_values(member)
+        return None
+
+    return await lacking_for_copies(target, seen, count)

@@ -1,0 +1,91 @@
+"""Tells whether the pages that a compaction of a full etcd copies fit on the members' disks.
+
+A full quota leaves etcd readable, and a full disk ends it. The copies are live values, so a disk that has no
+room for them has none for a defragmentation either: leaving such a compaction out costs no rescue.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Awaitable, Callable, Iterator
+from functools import partial
+
+from etcdmaint.clock import Clock
+from etcdmaint.compaction.manual import read_compacted
+from etcdmaint.errors import NoDiskSpace, RPCTimeout
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.health.observation import Observation
+from etcdmaint.health.room import ValueSizes, copied_by_compaction, disk_need, wal_size
+from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.quantities import format_size
+from etcdmaint.target import Target
+
+Values = Callable[[], Awaitable[ValueSizes | None]]
+"""Returns the values that a compaction leaves, or None if they are not known."""
+
+
+async def lacking_for_copies(target: Target, seen: Observation, *counts: Values) -> str:
+    """Return why a compaction could fill a known volume, or "". Raises as the `counts` do.
+
+    Until the values are counted, all bytes in use may be copied. Each of the `counts` is asked only if
+    what is known by then does not fit. A sample would not do: it can miss the large values.
+    """
+    lacking = next(_shortages(target, seen, None), "")
+    for count in counts:
+        if lacking:
+            lacking = next(_shortages(target, seen, await count()), "")
+    return lacking
+
+
+def _shortages(target: Target, seen: Observation, values: ValueSizes | None) -> Iterator[str]:
+    for member in seen.members:
+        status, metrics = seen.status(member.id), seen.metrics.get(member.id)
+        volume = target.volume_size
+        # A volume that is smaller than the file is stated wrongly.
+        if status is None or not volume or volume < status.db_size:
+            continue
+        copied = status.db_size_in_use
+        if values is not None:
+            snapshot = metrics is None or metrics.has_snapshot
+            copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
+        need = disk_need(status.db_size, copied, volume, wal_size(status, metrics))
+        if need.copy > (free := volume - need.file - need.wal):
+            yield (
+                f"a compaction can need up to {format_size(need.copy)} for the pages that it copies, and the "
+                f"disk of member {member} has about {format_size(free)} free. A full disk stops the member. "
+                "Enlarge the volume, or delete large objects"
+            )
+
+
+async def read_members(cluster: ClusterClient, timeout: float) -> Observation:
+    """Return what `lacking_for_copies` needs of the members that answer."""
+    ids = [member.id for member in cluster.members]
+    statuses, pages = await asyncio.gather(
+        cluster.statuses(timeout),
+        asyncio.gather(*(cluster.metrics(each, timeout=timeout) for each in ids)),
+    )
+    metrics = dict(zip(ids, pages, strict=True))
+    return Observation(members=cluster.members, statuses=statuses, metrics=metrics)
+
+
+class RoundCheck:
+    """Checks the regular rounds of one compactor. A store that does not change is counted once."""
+
+    def __init__(self, clock: Clock, timeout: float) -> None:
+        self._live = LiveData(clock, timeout)
+        self._timeout = timeout
+
+    async def require_room(
+        self, cluster: ClusterClient, target: Target, member: MemberClient, revision: int
+    ) -> None:
+        """Raise NoDiskSpace if a compaction to this revision could fill a disk, or another EtcdError."""
+        if not target.volume_size or await read_compacted(member) >= revision:
+            return
+        seen = await read_members(cluster, self._timeout)
+        if not any(seen.voices()):
+            raise RPCTimeout("etcd is full, and is not compacted: no member has told its size")
+        count = partial(self._live.count_values, member, revision)
+        if lacking := await lacking_for_copies(target, seen, count):
+            raise NoDiskSpace(f"etcd is full, and is not compacted: {lacking}")

@@ -1,0 +1,133 @@
+"""Whether a compaction of a full etcd fits the disk. A fake member has the values, and no pages."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.compaction.election import Result, State, run_round
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.errors import NoDiskSpace, RPCTimeout
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection import _copies
+from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.protection.protector import Protection
+from tests.unit.clock import FakeClock
+from tests.unit.compaction.stepped import WatchedStore
+from tests.unit.defrag.pretended import MIB, QUOTA, timeless
+from tests.unit.protection.protected import Protected
+from tests.unit.protection.test_live_data import FullMember, judge_of
+from tests.unit.protection.test_protector import GIB, TARGET, cluster_of, using
+from tests.unit.storage.stores import platform_store
+
+LARGE, SMALL = ValueSizes.of([(MIB, 2000)]), ValueSizes.of([(2048, 1_000_000)])
+
+
+def full(size, **metrics):
+    cluster = cluster_of(using(0, db_size=size, db_size_in_use=size))
+    cluster.metrics = AsyncMock(return_value=MemberMetrics(**metrics))
+    return cluster
+
+
+@pytest.mark.parametrize(
+    ("volume", "values", "snapshots", "counted", "fits"),
+    [
+        (0, LARGE, 0, False, True),
+        (1, LARGE, 0, False, True),
+        (5, LARGE, 0, False, True),
+        (3, LARGE, 0, True, False),
+        (3, SMALL, 0, True, True),
+        (3, SMALL, 1, True, False),
+        (3, None, 0, True, False),
+    ],
+)
+async def test_values_are_counted_unless_all_bytes_in_use_fit(
+    volume, values, snapshots, counted, fits
+):
+    seen = await _copies.read_members(full(2 * GIB, snapshot_streams=snapshots), 5)
+    target, count = replace(TARGET, volume_size=volume * GIB), AsyncMock(return_value=values)
+    lacking = await _copies.lacking_for_copies(target, seen, count)
+    assert (count.called, not lacking) == (counted, fits)
+
+
+async def test_the_copies_of_the_compaction_and_the_defragmentation_are_not_added(monkeypatch):
+    target = replace(TARGET, volume_size=11 * GIB)
+    judge, cluster = await judge_of(monkeypatch, 8, target)
+    live, counts = AsyncMock(return_value=LARGE.bytes), [AsyncMock(return_value=LARGE)]
+    assert await judge.now(cluster, None, target, live, counts=counts) is None
+
+
+def test_a_rescue_waits_until_the_large_values_are_gone_whatever_the_estimate_says(monkeypatch):
+    scene = Protected(monkeypatch)
+    scene.fill()
+    scene.use(1.0)
+    scene.target, scene.values = replace(scene.target, volume_size=QUOTA + GIB), LARGE
+
+    async def main():
+        assert (await scene.step(Protection(rescue=True)), scene.writes) == ("NoDiskSpace", [])
+        scene.values = ValueSizes.of([(MIB, 10)])
+        await scene.sleep(5)
+        assert await scene.step(Protection(rescue=True)) == "Rescued"
+
+    timeless(main())
+
+
+def test_a_regular_round_counts_again_only_after_deletions(monkeypatch):
+    monkeypatch.setattr(_copies, "read_compacted", AsyncMock(return_value=0))
+    member = FullMember((b"/app/flood/%d" % n, 200_000) for n in range(100))
+    scene = full(20 * MIB), replace(TARGET, volume_size=30 * MIB), member
+    check = _copies.RoundCheck(FakeClock(), 5)
+
+    async def main():
+        for _ in range(2):
+            member.load.clear()
+            with pytest.raises(NoDiskSpace, match="has about 10Mi free"):
+                await check.require_room(*scene, member.revision)
+        assert not member.load
+        member.delete(b"flood")
+        await check.require_room(*scene, member.revision)
+
+    timeless(main())
+
+
+async def test_a_regular_round_does_not_take_silence_for_room(monkeypatch):
+    monkeypatch.setattr(_copies, "read_compacted", AsyncMock(return_value=0))
+    cluster, target = full(GIB), replace(TARGET, volume_size=2 * GIB)
+    cluster.statuses = AsyncMock(return_value={1: RPCTimeout("busy")})
+    with pytest.raises(RPCTimeout):
+        await _copies.RoundCheck(FakeClock(), 5).require_room(cluster, target, Mock(), 5)
+
+
+@pytest.mark.parametrize(("nospace", "result"), [(False, Result.WON), (True, Result.ERROR)])
+async def test_only_a_round_under_nospace_asks_for_room_and_the_next_has_a_newer_revision(
+    nospace, result
+):
+    store = WatchedStore(revision=10)
+    store.nospace = nospace
+    held = await run_round(store, State(0, 5), require_room=AsyncMock(side_effect=NoDiskSpace("")))
+    assert (held.result, bool(store.compactions)) == (result, not nospace)
+    assert held.state.revision == store.revision
+
+
+STORES = {
+    "results": lambda: [(b"/app/results/%04d" % n, MIB) for n in range(2000)],
+    "folders": lambda: [(b"/app%d/results/%d" % divmod(n, 10), MIB) for n in range(2000)],
+    "mixed": lambda: [(b"/app/results/%04d" % n, 99 if n % 3 else MIB) for n in range(6000)],
+    "kubernetes": lambda: platform_store(1, 6144),
+}
+
+
+@pytest.mark.parametrize(
+    ("store", "has_room", "counts"),
+    [
+        ("results", False, True),
+        ("folders", False, True),
+        ("mixed", False, True),
+        ("results", True, False),
+        ("kubernetes", False, False),
+    ],
+)
+def test_on_an_unknown_disk_only_many_large_values_are_counted_first(store, has_room, counts):
+    member, live = FullMember(STORES[store]()), LiveData(FakeClock(), 5)
+    assert (timeless(live.estimate(member, Keyspace(), has_room=has_room)) == 0) == counts
