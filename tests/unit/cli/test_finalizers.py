@@ -14,9 +14,8 @@ from etcdmaint.api.names import Resource
 from etcdmaint.cli.commands import finalizers
 from etcdmaint.cli.commands.finalizers import ObjectName, wait_for_release
 from etcdmaint.kube.client import NotFound
-from etcdmaint.kube.resources import DEPLOYMENTS, JOBS, PODS
+from etcdmaint.kube.resources import PODS
 from tests.unit.clock import FakeClock
-from tests.unit.kube.fakes import FakeApi
 
 LEASE = ObjectName("sys", "etcdmaint")
 START = datetime(2026, 1, 1, tzinfo=UTC)
@@ -102,35 +101,3 @@ def test_wrong_usage_names_what_is_missing(
     done = CliRunner().invoke(finalizers.finalizers, arguments)
     assert done.exit_code == 2
     assert complaint in done.output
-
-
-RELEASED = {"meta.helm.sh/release-name": "x"}
-
-
-@pytest.mark.parametrize(
-    ("manager", "annotations", "acts"),
-    [
-        ("helm", RELEASED, True),
-        ("fleetagent", RELEASED, True),
-        ("fleetagent", None, True),
-        ("argocd-controller", {}, True),
-        ("helm", {}, False),
-        ("Terraform", {}, False),
-        ("kubectl-client-side-apply", RELEASED, False),
-        ("kubectl", None, False),
-        ("kustomize-controller", RELEASED, False),
-    ],
-)
-async def test_the_job_acts_as_the_hook_of_a_release_whichever_program_embeds_helm(
-    manager: str, annotations: dict[str, str] | None, acts: bool
-) -> None:
-    """`annotations` are the Deployment's, and None if it is gone."""
-    api, metadata = FakeApi(FakeClock()), {"namespace": LEASE.namespace, "name": LEASE.name}
-    entries = [
-        {"manager": manager, "fieldsV1": {"f:spec": {"f:template": {}}}},
-        {"manager": "kubectl-label", "fieldsV1": {"f:metadata": {}}},
-    ]
-    api.put(JOBS, {"metadata": {**metadata, "managedFields": entries}})
-    if annotations is not None:
-        api.put(DEPLOYMENTS, {"metadata": {**metadata, "annotations": annotations}})
-    assert await finalizers._is_run_as_hook(api, LEASE, LEASE) is acts

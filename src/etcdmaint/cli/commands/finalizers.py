@@ -2,7 +2,7 @@
 
 The operator puts a finalizer on every unfinished EtcdDefrag, and only a running operator takes it off. The
 chart's uninstall hook runs this. An operator that still runs would put the finalizer back at once: so it is
-stopped first, and waited for, as it may be in a member's turn.
+stopped first, unless it is deleted already, and waited for, as it may be in a member's turn.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ import click
 
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.names import FINALIZER
-from etcdmaint.api.objects import part_of
 from etcdmaint.cli.console import print_line, print_note
 from etcdmaint.cli.options import (
     KUBERNETES_OPTIONS,
@@ -28,14 +27,11 @@ from etcdmaint.cli.options import (
 )
 from etcdmaint.cli.signals import run
 from etcdmaint.clock import Clock, SystemClock
-from etcdmaint.kube.client import KubeApi, NotFound
+from etcdmaint.kube._uninstall.hook import UninstallHook
+from etcdmaint.kube._uninstall.leftovers import mark_connections, release_lease
+from etcdmaint.kube.client import Forbidden, KubeApi, NotFound
 from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
 from etcdmaint.kube.resources import DEPLOYMENTS, JOBS, LEASES, PODS, ObjectRef
-
-_RELEASE = "meta.helm.sh/release-name"
-"""Helm's library puts this annotation on what it installs, in any program. `helm template` does not."""
-_IGNORE_HOOKS = ("kubectl", "kustomize-controller")
-"""The beginnings of field managers that apply a hook like any manifest."""
 
 
 @click.command("finalizers")
@@ -59,12 +55,13 @@ _IGNORE_HOOKS = ("kubectl", "kustomize-controller")
     "namespaces",
     multiple=True,
     type=LABEL,
-    help="Free the EtcdDefrags of this namespace; can be repeated. Default: all.",
+    help="A namespace that the operator watches; can be repeated. Default: all.",
 )
 @click.option(
     "--hook-job",
     type=OBJECT,
-    help="Do nothing unless this Job is the uninstall hook of a Helm release or of Argo CD.",
+    help="Do nothing unless this Job is the uninstall hook of a Helm release or of Argo CD. "
+    "A post-delete hook stops nothing, and acts only once the Deployment is deleted.",
 )
 @grouped("kubernetes", Kubernetes, *KUBERNETES_OPTIONS)
 def finalizers(
@@ -78,50 +75,54 @@ def finalizers(
     """Stop the operator, and take its finalizer off unfinished EtcdDefrags.
 
     Nothing else of them is changed and no member is touched. A Defragment that is being carried out
-    goes on inside etcd; the lock it holds there ends by itself.
+    goes on inside etcd; the lock it holds there ends by itself. The conditions of EtcdConnections
+    become Unknown until an operator runs again.
     """
     told = kubernetes.kubeconfig or kubernetes.context
     if not (told or os.environ.get("KUBERNETES_SERVICE_HOST")):
         raise click.UsageError("say which cluster is meant, by --kubeconfig or --context")
 
     async def work() -> str:
-        deployment = ObjectRef(DEPLOYMENTS, stop_deployment.namespace, stop_deployment.name)
         async with kubernetes.api() as api:
-            if hook_job and not await _is_run_as_hook(api, hook_job, stop_deployment):
-                return (
-                    f"Nothing was changed: Job {hook_job} is not the hook of a Helm release or of Argo CD, "
-                    "so no uninstall is known to be under way. Render the chart with --no-hooks to omit it."
-                )
-            with contextlib.suppress(NotFound):
-                await api.merge(deployment, {"spec": {"replicas": 0}}, "scale")
-            await wait_for_release(api, lease, SystemClock(), patience=wait)
-            count = await strip(api, namespaces or ("",))
-        return f"{count} {ETCD_DEFRAGS.kind}{'' if count == 1 else 's'} freed of {FINALIZER}"
+            return await _uninstall(
+                api, SystemClock(), stop_deployment, lease, hook_job, namespaces or ("",), wait
+            )
 
     print_line(run(work()))
 
 
-async def _is_run_as_hook(api: KubeApi, job: ObjectName, deployment: ObjectName) -> bool:
-    """Whether the Job was created for an uninstall, and not applied with rendered manifests.
-
-    Helm keeps the state of a release in Secrets, which this Job must not be able to read. Its field manager
-    is the name of the program that embeds it, and Helm 4 applies hooks just as kubectl does.
-    """
-    metadata = (await api.get(JOBS, job.namespace, job.name))["metadata"]
-    creators = [
-        str(entry.get("manager"))
-        for entry in metadata.get("managedFields") or ()
-        if "f:template" in part_of(entry, "fieldsV1", "f:spec")
-    ]
-    if any(each.startswith("argocd") for each in creators):
-        return True  # it runs hooks, and makes no release
-    if any(each.startswith(_IGNORE_HOOKS) for each in creators):
-        return False
+async def _uninstall(
+    api: KubeApi,
+    clock: Clock,
+    operator: ObjectName,
+    lease: ObjectName,
+    job: ObjectName | None,
+    namespaces: Sequence[str],
+    wait: float,
+) -> str:
+    """Return the result as a sentence. Raises KubeError."""
+    deployment, hook = ObjectRef(DEPLOYMENTS, operator.namespace, operator.name), None
+    if job:
+        hook = await UninstallHook.read(api, ObjectRef(JOBS, job.namespace, job.name), deployment)
+        if obstacle := await hook.obstacle(api):
+            return f"Nothing was changed: {obstacle}"
+    if hook is None or hook.stops_operator:
+        with contextlib.suppress(NotFound):
+            await api.merge(deployment, {"spec": {"replicas": 0}}, "scale")
+    await wait_for_release(api, lease, clock, patience=wait)
+    if hook and (obstacle := await hook.obstacle(api)):
+        return f"No finalizer was removed: {obstacle}"
+    count = await strip(api, namespaces)
+    # The charts before 0.5.0 give the Job neither right.
     try:
-        operator = await api.get(DEPLOYMENTS, deployment.namespace, deployment.name)
-    except NotFound:
-        return True  # no operator is left to take the finalizers off
-    return _RELEASE in part_of(operator, "metadata", "annotations")
+        await mark_connections(api, namespaces)
+    except Forbidden as error:
+        print_note(f"warning: EtcdConnections keep their last status: {error}")
+    try:
+        await release_lease(api, ObjectRef(LEASES, lease.namespace, lease.name))
+    except Forbidden as error:
+        print_note(f"warning: the next operator waits until Lease {lease} expires: {error}")
+    return f"{count} {ETCD_DEFRAGS.kind}{'' if count == 1 else 's'} freed of {FINALIZER}"
 
 
 async def wait_for_release(

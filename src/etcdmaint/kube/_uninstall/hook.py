@@ -1,0 +1,87 @@
+"""Decides whether the chart's uninstall Job may act.
+
+That the Job runs proves no uninstall. kubectl applies it with the other manifests, Argo CD also creates it
+for an Application that is deleted without its resources, and its Pod can start after the next install.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Self
+
+from etcdmaint.api.objects import part_of
+from etcdmaint.kube.client import Json, KubeApi, NotFound, read_exactly
+from etcdmaint.kube.resources import ObjectRef
+
+_OPERATOR = "etcdmaint.io/operator-deployment"
+"""Names the Deployment in place of --stop-deployment, which the images before 0.5.0 always scale to zero."""
+_RELEASE = "meta.helm.sh/release-name"
+"""Helm's library puts this annotation on what it installs, in any program. `helm template` does not."""
+_IGNORE_HOOKS = ("kubectl", "kustomize-controller")
+"""The beginnings of field managers that apply a hook like any manifest."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UninstallHook:
+    """What the Job's own object says about it.
+
+    Helm keeps the state of a release in Secrets, which this Job must not be able to read. Its field manager
+    is the name of the program that embeds it, and Helm 4 applies hooks just as kubectl does.
+    """
+
+    job: ObjectRef
+    deployment: ObjectRef
+    created: str
+    by_argo: bool
+    applied_as_manifest: bool
+    stops_operator: bool
+    """False for a hook that acts only after the Deployment is deleted."""
+
+    @classmethod
+    async def read(cls, api: KubeApi, job: ObjectRef, deployment: ObjectRef) -> Self:
+        """Read the Job. Raises KubeError."""
+        metadata = (await read_exactly(api, job))["metadata"]
+        annotations = part_of(metadata, "annotations")
+        creators = [
+            str(entry.get("manager"))
+            for entry in metadata.get("managedFields") or ()
+            if "f:template" in part_of(entry, "fieldsV1", "f:spec")
+        ]
+        by_argo = any(each.startswith("argocd") for each in creators)
+        post_delete = annotations.get("helm.sh/hook") == "post-delete" or (
+            by_argo and annotations.get("argocd.argoproj.io/hook") == "PostDelete"
+        )
+        return cls(
+            job=job,
+            deployment=replace(deployment, name=annotations.get(_OPERATOR, deployment.name)),
+            created=metadata["creationTimestamp"],
+            by_argo=by_argo,
+            applied_as_manifest=any(each.startswith(_IGNORE_HOOKS) for each in creators),
+            stops_operator=not post_delete,
+        )
+
+    async def obstacle(self, api: KubeApi) -> str | None:
+        """Return why the Job must change nothing now, or None. Raises KubeError."""
+        try:
+            operator = (await read_exactly(api, self.deployment))["metadata"]
+        except NotFound:
+            operator = None
+        if not self._is_hook(operator):
+            return (
+                f"Job {self.job} is not the hook of a Helm release or of Argo CD, so no uninstall is "
+                "known to be under way. Render the chart with --no-hooks to omit it."
+            )
+        if operator is None or operator.get("deletionTimestamp"):
+            return None
+        if not self.stops_operator:
+            return f"Deployment {self.deployment} exists, and is not being deleted."
+        # Both are in UTC, to the second.
+        if operator["creationTimestamp"] > self.created:
+            return f"Deployment {self.deployment} was installed after this Job was created."
+        return None
+
+    def _is_hook(self, operator: Json | None) -> bool:
+        if self.by_argo:
+            return True  # it runs hooks, and makes no release
+        released = operator is None or _RELEASE in part_of(operator, "annotations")
+        return released and not self.applied_as_manifest

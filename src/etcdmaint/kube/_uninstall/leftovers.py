@@ -1,0 +1,75 @@
+"""Corrects what a stopped operator leaves behind: its hold on the Lease, and the status of its connections.
+
+An uninstall deletes the operator's rights together with its Pods, so it can do neither by itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime
+from typing import Any
+
+from etcdmaint.api.conditions import Condition, find_condition, set_conditions
+from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
+from etcdmaint.api.objects import part_of
+from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound, read_exactly
+from etcdmaint.kube.resources import PODS, ObjectRef
+
+_STOPPED = Condition(
+    None,
+    "OperatorStopped",
+    "The operator was uninstalled or stopped. It no longer checks, compacts or protects this etcd.",
+)
+_MEASURED = (
+    ConnectionCondition.READY,
+    ConnectionCondition.REACHABLE,
+    ConnectionCondition.HEALTHY,
+    ConnectionCondition.CHECKS_PASSED,
+    ConnectionCondition.COMPACTING,
+    ConnectionCondition.PROTECTED,
+)
+
+
+async def release_lease(api: KubeApi, ref: ObjectRef) -> None:
+    """Free a Lease whose holder's Pod is gone, so that the next install need not wait. Raises KubeError."""
+    with suppress(NotFound, Conflict):  # a conflict is a renewal, or a new holder
+        lease = await read_exactly(api, ref)
+        if holder := part_of(lease, "spec").get("holderIdentity"):
+            try:
+                await api.get(PODS, ref.namespace, holder)
+            except NotFound:
+                version = {"resourceVersion": lease["metadata"]["resourceVersion"]}
+                await api.merge(ref, {"metadata": version, "spec": {"holderIdentity": ""}})
+
+
+async def mark_connections(api: KubeApi, namespaces: Sequence[str]) -> None:
+    """Set the conditions of the EtcdConnections in these namespaces to Unknown. Raises KubeError."""
+    for namespace in namespaces:
+        with suppress(NotFound):  # the kind itself is not installed
+            for connection in await api.list(ETCD_CONNECTIONS, namespace):
+                await _mark(api, connection)
+
+
+async def _mark(api: KubeApi, connection: Json) -> None:
+    metadata = connection["metadata"]
+    ref = ObjectRef(ETCD_CONNECTIONS, metadata["namespace"], metadata["name"], metadata["uid"])
+    with suppress(NotFound):
+        while patch := _status_patch(part_of(connection, "status"), api.server_now()):
+            try:
+                await api.patch_status(ref, patch, connection["metadata"]["resourceVersion"])
+            except Conflict:
+                connection = await read_exactly(api, ref)
+            else:
+                return
+
+
+def _status_patch(status: Mapping[str, Any], now: datetime) -> Json:
+    """The members, sizes and incidents stay, because the next install goes on from them."""
+    before = status.get("conditions") or []
+    wanted = {kind: _STOPPED for kind in _MEASURED if find_condition(before, kind)}
+    after = set_conditions(before, wanted, status.get("observedGeneration", 0), now)
+    patch: Json = {} if after == before else {"conditions": after}
+    if status.get("protected") in ("True", "False"):
+        patch["protected"] = "Unknown"
+    return patch
