@@ -43,6 +43,7 @@ from etcdmaint.handlers.compression.controller import (
 from etcdmaint.handlers.compression.frames import FrameController
 from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.policy import PolicyController
+from etcdmaint.handlers.runtime._failing import show_failing
 from etcdmaint.handlers.runtime._watch_guard import WatchGuard
 from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.controller import Controller, watch_kind
@@ -150,6 +151,7 @@ class _Term:
         measured = (deps, compactors, policies, options.connection_intervals)
         connections, clusters = ConnectionController(*measured), ClusterController(*measured)
         policies.know_clusters(connections, clusters)
+        self.defrags.clusters = protections
         floods = ConnectionFloods(deps, protections[0])
         connections.protection = floods
         protections[0].on_condition = floods.on_condition = connections.wake
@@ -260,6 +262,7 @@ class Operator:
         for controller in (*self._protections, *standing_by, *self._term.controllers):
             controller.show_metrics()
         show_compactors(self._compactors)
+        show_failing((each.failing, len(tuple(each))) for each in self._controllers())
 
     def _unreachable(self) -> str | None:
         # Leader and standby ask for the Lease all the time, and for nothing else whatever happens.

@@ -10,10 +10,11 @@ import asyncio
 import contextlib
 import logging
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import partial
+from typing import Any
 
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import asks_for_dry_run
@@ -68,6 +69,8 @@ class DefragController(Controller[SharedObject]):
         super().__init__(deps)
         self.holds_burst: Callable[[ClusterKey], bool] = lambda cluster: False
         """Whether early compaction is holding a burst of writes to a cluster."""
+        self.clusters: Sequence[Controller[Any]] = ()
+        """The controllers that know which clusters exist."""
         self._draining = False
         self._correcting = asyncio.Lock()
         self._under_way: dict[str, _Run] = {}
@@ -178,7 +181,8 @@ class DefragController(Controller[SharedObject]):
         try:
             defrag = EtcdDefrag.parse(it.obj)
             cluster = self._deps.resolver.reference(it.obj)
-            environment = DefragEnvironment(self._deps, it.ref, defrag, cluster)
+            failed = partial(self.failing.note_attempt, it.ref.uid)
+            environment = DefragEnvironment(self._deps, it.ref, defrag, cluster, failed)
             ids = await self._member_ids(it, environment) if rows_lack_ids(it.obj) else {}
             sweep = self._sweep(it, defrag, environment, run.stop)
             state = (await sweep.run(read_state(it.obj, ids))).state
@@ -259,6 +263,8 @@ class DefragController(Controller[SharedObject]):
         newest: dict[tuple[Phase, ClusterKey], datetime] = {}
         by_member: dict[tuple[str, ...], float] = {}
         longest: dict[ClusterKey, timedelta] = {}
+        kinds = {each.resource.kind for each in self.clusters if each.listed}
+        existing = {it.ref.key for each in self.clusters for it in each}
         for it in self:
             status, cluster = EtcdDefragStatus.of(it.obj), self._deps.resolver.key(it.obj)
             phase = status.phase or Phase.NEW
@@ -268,6 +274,13 @@ class DefragController(Controller[SharedObject]):
                 if row.started_at and row.finished_at:
                     turn = row.finished_at - row.started_at
                     longest[cluster] = max(turn, longest.get(cluster, turn))
+            gone = cluster[-1] in kinds and cluster not in existing
+            if (
+                gone
+                and phase is Phase.FAILED
+                and read_state(it.obj).reason != ClusterNotFound.reason
+            ):
+                continue  # no later run can end its alert
             if phase is Phase.RUNNING:
                 metrics.RUN_START.show(status.started_at, it.ref.namespace, it.ref.name, DEFRAGMENT)
             elif (

@@ -81,6 +81,28 @@ ACTIVE_RUNS = StateGauge(
     "Runs in this process that hold their etcd cluster's lock, not counting those that wait for it.",
     ["operation"],
 )
+CONTROLLER_ERRORS = Counter(
+    "etcdmaint_controller_errors_total",
+    "Failed attempts to `list` a kind or to `reconcile` one of its objects. Conflicts, invalid objects and "
+    "errors of etcd are not counted.",
+    ["kind", "operation", "reason"],
+)
+CONTROLLER_FAILING = StateGauge(
+    "etcdmaint_controller_failing",
+    "Objects whose last `reconcile` ended with such an error, or 1 if the last `list` did. Absent while "
+    "nothing fails.",
+    ["kind", "operation", "reason"],
+)
+KIND_INSTALLED = StateGauge(
+    "etcdmaint_kind_installed",
+    "Whether the Kubernetes API serves this kind: 1 or 0. Absent until it has answered.",
+    ["kind"],
+)
+KIND_OBJECTS = StateGauge(
+    "etcdmaint_kind_objects",
+    "Objects of this kind that this replica knows.",
+    ["kind"],
+)
 
 # --- calls to others ------------------------------------------------------------------------------
 
@@ -192,7 +214,8 @@ MEMBER_LAST_SUCCESS = StateGauge(
 )
 LAST_FAILURE = StateGauge(
     "etcdmaint_last_failure_timestamp_seconds",
-    "When the newest run on that cluster that still exists failed, as Unix time; dry runs do not count.",
+    "When the newest run on that cluster that still exists failed, as Unix time; dry runs do not count. "
+    "Once the cluster's object is deleted, only runs that did not find it count.",
     [*_CLUSTER, "operation"],
 )
 LONGEST_TURN = StateGauge(
@@ -350,7 +373,7 @@ PROTECTION_ENABLED = StateGauge(
 PROTECTION_READY = StateGauge(
     "etcdmaint_quota_protection_ready",
     "Whether this process can protect the etcd cluster behind this object: 1 or 0, with the reason of the "
-    "condition Protected. Floods and brakes have metrics of their own.",
+    "condition Protected. Unknown counts as 1. Floods and brakes have metrics of their own.",
     [*_CLUSTER, "reason"],
 )
 PROTECTION_LAST_ACTION = StateGauge(
@@ -358,6 +381,12 @@ PROTECTION_LAST_ACTION = StateGauge(
     "When this process last compacted that cluster early (EarlyCompaction) or rescued it (NoSpace), as "
     "Unix time.",
     [*_CLUSTER, "type"],
+)
+PROTECTION_LAST_RESCUE = StateGauge(
+    "etcdmaint_quota_protection_last_rescue_timestamp_seconds",
+    "When any replica last rescued that cluster, as Unix time. It comes from the last five incidents, so "
+    "that of an EtcdConnection outlasts a restart.",
+    _CLUSTER,
 )
 PROTECTION_INCIDENT = StateGauge(
     "etcdmaint_quota_protection_incident_timestamp_seconds",

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import datetime
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.protection import IncidentCause
+from etcdmaint.api.protection import Incident, IncidentCause
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, format_id
 from etcdmaint.observability import metrics
@@ -30,6 +32,14 @@ def show_protection(protector: Protector, condition: Condition, *labels: str) ->
     began = {(each.type, *_cause(each.cause)): each.first_seen_at for each in protector.incidents}
     for which, moment in began.items():
         metrics.PROTECTION_INCIDENT.show(moment, *labels, *which)
+
+
+def show_last_rescue(incidents: Iterable[Incident], now: datetime, *labels: str) -> None:
+    """Show the last rescue by any process. One that a wrong clock has put into the future hides no other."""
+    ends = (each.last_seen_at for each in incidents if stored_text.is_rescue(each.action or ""))
+    metrics.PROTECTION_LAST_RESCUE.show(
+        max((at for at in ends if at <= now), default=None), *labels
+    )
 
 
 def _cause(cause: IncidentCause | None) -> tuple[str, str, str]:

@@ -186,7 +186,7 @@ tests:
           It leads to this cluster's own etcd, which answers without credentials. Nothing is maintained through it.
           If it is yours, add its namespace to controlPlaneNamespaces.
         runbook: docs/runbooks/ConnectionRefused.md
-  - {alertname: EtcdConnectionRefused, eval_time: 30m}
+  - {alertname: EtcdConnectionRefused, eval_time: 40m}
 
 - name: Compaction has stalled, and goes on again
   interval: 1m
@@ -205,7 +205,7 @@ tests:
           More than two compaction intervals have passed, and old revisions fill the database. The condition
           Compacting of this EtcdCluster, or its events, say why.
         runbook: docs/runbooks/CompactionStalled.md
-  - {alertname: EtcdCompactionStalled, eval_time: 40m}
+  - {alertname: EtcdCompactionStalled, eval_time: 50m}
 
 - name: A run failed and none succeeded since, until one does; elsewhere one succeeded at once, and was deleted
   interval: 1m
@@ -639,7 +639,7 @@ tests:
         summary: New keys fill etcd a/patroni within 5m 0s.
         description: Compaction does not help. Stop the writer.
         runbook: docs/runbooks/Flood.md
-  - {alertname: EtcdLiveDataGrows, eval_time: 20m}
+  - {alertname: EtcdLiveDataGrows, eval_time: 40m}
   - {alertname: EtcdBrakeInForce, eval_time: 10m}
   - alertname: EtcdBrakeInForce
     eval_time: 20m
@@ -649,7 +649,7 @@ tests:
         summary: etcdmaint denies new reports.example.com in namespace scanner, because they were filling etcd.
         description: Stop the writer, delete its objects, and lift the brake. `etcdmaint brake` lists the brakes.
         runbook: docs/runbooks/Flood.md
-  - {alertname: EtcdBrakeInForce, eval_time: 30m}
+  - {alertname: EtcdBrakeInForce, eval_time: 40m}
 
 - name: Live data fills one etcd, and another is paused
   interval: 30s
@@ -668,6 +668,122 @@ tests:
         summary: Quota protection cannot act on etcd a/etcd.
         description: The label reason says why, and the log of etcdmaint has the details.
         runbook: docs/runbooks/QuotaProtection.md
+
+- name: One etcd is rescued by a replica that then ends, another by one that was never scraped, and a third is compacted early
+  interval: 1m
+  input_series:
+  - series: etcdmaint_quota_protection_last_action_timestamp_seconds{namespace="a", kind="EtcdConnection", name="etcd", type="NoSpace"}
+    values: _x12 700 stale
+  - series: etcdmaint_quota_protection_last_rescue_timestamp_seconds{namespace="a", kind="EtcdConnection", name="other"}
+    values: _x35 1900x60
+  - series: etcdmaint_quota_protection_last_action_timestamp_seconds{namespace="a", kind="EtcdConnection", name="early", type="EarlyCompaction"}
+    values: _x12 700x60
+  alert_rule_test:
+  - alertname: EtcdWasRescued
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
+      exp_annotations:
+        summary: etcd a/etcd was full, and quota protection has rescued it.
+        description: &rescued It refused writes meanwhile. It can fill again until the cause is removed.
+        runbook: docs/runbooks/QuotaProtection.md
+  - alertname: EtcdWasRescued
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: other, kind: EtcdConnection}
+      exp_annotations:
+        summary: etcd a/other was full, and quota protection has rescued it.
+        description: *rescued
+        runbook: docs/runbooks/QuotaProtection.md
+  - {alertname: EtcdWasRescued, eval_time: 50m}
+
+- name: No sample of the live data finishes in one etcd, and the third one does in another
+  interval: 1m
+  input_series:
+  - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdConnection", name="etcd", reason="LiveDataUnknown"}
+    values: 1x60
+  - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdConnection", name="well", reason="LiveDataUnknown"}
+    values: 1x11 stale
+  - series: etcdmaint_quota_protection_ready{namespace="a", kind="EtcdConnection", name="well", reason="Protected"}
+    values: _x12 1x60
+  alert_rule_test:
+  - {alertname: EtcdProtectionUnknown, eval_time: 20m}
+  - alertname: EtcdProtectionUnknown
+    eval_time: 50m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: a, name: etcd, kind: EtcdConnection}
+      exp_annotations:
+        summary: It is not known whether quota protection could rescue etcd a/etcd.
+        description: Run `etcdmaint diagnose` to see how much of the quota is live data.
+        runbook: docs/runbooks/QuotaProtection.md
+
+- name: One operator has no permissions, a webhook refuses the runs of another, and a third has no Kubernetes API
+  interval: 1m
+  input_series:
+  - series: leader_election_master_status{job="rights"}
+    values: 1x60
+  - series: etcdmaint_controller_failing{job="rights", kind="EtcdConnection", operation="list", reason="Forbidden"}
+    values: 1x35 stale
+  - series: etcdmaint_controller_failing{job="rights", kind="EtcdDefrag", operation="list", reason="Forbidden"}
+    values: 1x35 stale
+  - series: leader_election_master_status{job="webhook"}
+    values: 1x60
+  - series: etcdmaint_controller_failing{job="webhook", kind="EtcdDefragPolicy", operation="reconcile", reason="KubernetesUnavailable"}
+    values: 1x35 stale
+  - series: leader_election_master_status{job="away"}
+    values: 1 1 0x60
+  - series: etcdmaint_controller_failing{job="away", kind="EtcdConnection", operation="list", reason="KubernetesUnavailable"}
+    values: 1x60
+  alert_rule_test:
+  - {alertname: EtcdmaintKeepsFailing, eval_time: 10m}
+  - alertname: EtcdmaintCannotListConnections
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: critical, job: rights}
+      exp_annotations:
+        summary: etcdmaint cannot list EtcdConnections, so etcd may be neither maintained nor protected.
+        description: Their status can be old. Check the permissions of the operator, and do not restart it.
+        runbook: docs/runbooks/OperatorFails.md
+  - alertname: EtcdmaintKeepsFailing
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: warning, job: webhook, kind: EtcdDefragPolicy}
+      exp_annotations:
+        summary: etcdmaint keeps failing to work on objects of the kind EtcdDefragPolicy.
+        description: Its log has the error. A missing permission or an admission webhook may be the cause.
+        runbook: docs/runbooks/OperatorFails.md
+  - {alertname: EtcdmaintCannotListConnections, eval_time: 50m}
+  - {alertname: EtcdmaintKeepsFailing, eval_time: 50m}
+
+- name: One install loses the CRD of its policies, one has no CRD, one has only Cozystack's, and one has no connection
+  interval: 1m
+  input_series:
+  - {series: 'etcdmaint_kind_installed{job="loses", kind="EtcdDefragPolicy"}', values: 1x5 0x60}
+  - {series: 'etcdmaint_kind_objects{job="loses", kind="EtcdDefragPolicy"}', values: 1x5 0x60}
+  - {series: 'etcdmaint_kind_installed{job="none", kind="EtcdConnection"}', values: 0+0x60}
+  - {series: 'etcdmaint_kind_installed{job="none", kind="EtcdCluster"}', values: 0+0x60}
+  - {series: 'etcdmaint_kind_installed{job="cozystack", kind="EtcdConnection"}', values: 0+0x60}
+  - {series: 'etcdmaint_kind_installed{job="cozystack", kind="EtcdDefragPolicy"}', values: 0+0x60}
+  - {series: 'etcdmaint_kind_objects{job="cozystack", kind="EtcdDefragPolicy"}', values: 0+0x60}
+  - {series: 'etcdmaint_kind_installed{job="cozystack", kind="EtcdCluster"}', values: 1x60}
+  - {series: 'etcdmaint_kind_installed{job="empty", kind="EtcdConnection"}', values: 1x60}
+  - {series: 'etcdmaint_kind_objects{job="empty", kind="EtcdConnection"}', values: 1x5 0x60}
+  - {series: 'etcdmaint_kind_installed{job="empty", kind="EtcdCluster"}', values: 0+0x60}
+  alert_rule_test:
+  - {alertname: EtcdmaintCRDMissing, eval_time: 10m}
+  - alertname: EtcdmaintCRDMissing
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {severity: critical, job: loses, kind: EtcdDefragPolicy}
+      exp_annotations:
+        summary: The CRD of EtcdDefragPolicy is missing, so etcd may be neither maintained nor protected.
+        description: &crd Deleting a CRD deletes its objects. Install it again, and then create them again.
+        runbook: docs/runbooks/OperatorFails.md
+    - exp_labels: {severity: critical, job: none, kind: EtcdConnection}
+      exp_annotations:
+        summary: The CRD of EtcdConnection is missing, so etcd may be neither maintained nor protected.
+        description: *crd
+        runbook: docs/runbooks/OperatorFails.md
 
 - name: An etcd stops answering
   interval: 30s

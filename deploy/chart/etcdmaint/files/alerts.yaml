@@ -1,6 +1,8 @@
 # Alerts for etcd, from the metrics of etcdmaint. Each fires only where a person can do something about it.
 # Load this file into Prometheus (rule_files) as it is; the chart makes a PrometheusRule of it.
 # Every `by` and `on` starts with `cluster`, the label that tells Kubernetes clusters apart in a central Prometheus.
+# It needs Prometheus 2.42. Most series come from the leading replica, and are absent for minutes when that is lost:
+# `keep_firing_for` bridges the gap.
 groups:
 - name: etcdmaint
   # NOSPACE pages within 90 s: 30 to measure, 30 to scrape, and these.
@@ -8,6 +10,7 @@ groups:
   rules:
   - alert: EtcdNoSpace
     # If the operator is gone, no new Pod can start while etcd is full: then its last report counts.
+    # It does not count if a replica has led since, as after the EtcdConnection was deleted.
     expr: |-
       max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 1
       or (
@@ -15,7 +18,15 @@ groups:
         unless on (cluster, namespace, name, kind) etcdmaint_cluster_alarm
         unless on (cluster)
         max by (cluster) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 1
+        unless
+        last_over_time(timestamp(max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}))[3d:1m])
+        < on (cluster) group_left ()
+        last_over_time(timestamp(
+          max by (cluster) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 1
+        )[3d:1m])
       )
+    # Only until a new leader has measured.
+    keep_firing_for: 2m
     labels:
       severity: critical
     annotations:
@@ -24,12 +35,26 @@ groups:
         The NOSPACE alarm is armed. Unless quota protection heals it within minutes, run `etcdmaint rescue`
         on a member's host as root.
       runbook: docs/runbooks/NoSpaceAlarm.md
+  - alert: EtcdWasRescued
+    # Most outages end between two scrapes, so EtcdNoSpace does not see them.
+    expr: |-
+      min by (cluster, namespace, name, kind) (
+        abs(time() - last_over_time(etcdmaint_quota_protection_last_action_timestamp_seconds{type="NoSpace"}[15m]))
+        or abs(time() - last_over_time(etcdmaint_quota_protection_last_rescue_timestamp_seconds[15m]))
+      ) < 15 * 60
+    labels:
+      severity: warning
+    annotations:
+      summary: etcd {{ $labels.namespace }}/{{ $labels.name }} was full, and quota protection has rescued it.
+      description: It refused writes meanwhile. It can fill again until the cause is removed.
+      runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdFullInMinutes
     expr: |-
       max by (cluster, namespace, name, kind) (
         etcdmaint_member_db_size_in_use_bytes > 0.7 * etcdmaint_member_quota_bytes
         and predict_linear(etcdmaint_member_db_size_in_use_bytes[2m], 300) > etcdmaint_member_quota_bytes
       )
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -40,6 +65,8 @@ groups:
     expr: |-
       clamp_min(min by (cluster, namespace, name, kind, resource, object_namespace, writer) (
         etcdmaint_flood_full_timestamp_seconds) - time(), 0)
+    # A new leader needs more than one measurement to see it.
+    keep_firing_for: 15m
     labels:
       severity: warning
     annotations:
@@ -56,6 +83,7 @@ groups:
     expr: |-
       max by (cluster, namespace, name, kind, resource, object_namespace, user, manager) (
         etcdmaint_brake_end_timestamp_seconds{automatic="true"}) > time()
+    keep_firing_for: 10m
     labels:
       severity: critical
     annotations:
@@ -80,6 +108,7 @@ groups:
       count_over_time((
         time() - max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_last_action_timestamp_seconds) < 300
       )[1h:1m]) >= 19
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -90,16 +119,30 @@ groups:
     expr: |-
       max by (cluster, namespace, name, kind, reason) (etcdmaint_quota_protection_ready{reason!="Paused"}) == 0
     for: 2m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
       summary: Quota protection cannot act on etcd {{ $labels.namespace }}/{{ $labels.name }}.
       description: The label reason says why, and the log of etcdmaint has the details.
       runbook: docs/runbooks/QuotaProtection.md
+  - alert: EtcdProtectionUnknown
+    # These are the reasons of Protected=Unknown outside an outage. A sample that has failed is repeated after five minutes.
+    expr: |-
+      max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_ready{reason=~"Starting|LiveDataUnknown"})
+    for: 30m
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: It is not known whether quota protection could rescue etcd {{ $labels.namespace }}/{{ $labels.name }}.
+      description: Run `etcdmaint diagnose` to see how much of the quota is live data.
+      runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdUnreachable
     expr: |-
       max by (cluster, namespace, name, kind) (etcdmaint_cluster_reachable) == 0
     for: 10m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -110,6 +153,7 @@ groups:
     expr: |-
       max by (cluster, namespace, name, kind) (etcdmaint_cluster_refused) == 1
     for: 2m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -136,6 +180,7 @@ groups:
         etcdmaint_cluster_check{check="SameData", result="failed"} or etcdmaint_cluster_alarm{alarm="CORRUPT"}
       ) == 1
     for: 2m
+    keep_firing_for: 10m
     labels:
       severity: critical
     annotations:
@@ -147,6 +192,8 @@ groups:
     expr: |-
       max by (cluster, namespace, name, kind, check) (etcdmaint_cluster_check{urgent="true", check!~"SameData|Alarms"}) == 1
     for: 30m
+    # A new leader needs more than one measurement to see it.
+    keep_firing_for: 15m
     labels:
       severity: warning
     annotations:
@@ -159,6 +206,7 @@ groups:
       clamp_min(min by (cluster, namespace, name, kind) (etcdmaint_cluster_full_timestamp_seconds{size="in_use"}) - time(), 0)
       < 24 * 3600
     for: 30m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -178,6 +226,7 @@ groups:
           and
           (etcdmaint_member_db_size_bytes - etcdmaint_member_db_size_in_use_bytes) > 0.45 * etcdmaint_member_db_size_bytes
         ))[1d:10m]) > 130
+        and on (cluster, namespace, name, kind, member_id) etcdmaint_member_db_size_bytes
         unless
         time() - max by (cluster, namespace, name, kind, member_id) (
           max_over_time(etcdmaint_member_last_success_timestamp_seconds[2d])
@@ -190,6 +239,7 @@ groups:
         unless
         max by (cluster, namespace, name, kind) (max_over_time(etcdmaint_member_last_success_timestamp_seconds[2d]))
       )
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -202,6 +252,7 @@ groups:
     expr: |-
       max by (cluster, namespace, name, kind) (etcdmaint_compaction_stalled) == 1
     for: 5m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -220,6 +271,7 @@ groups:
         0 * max by (cluster, namespace, name, kind) (etcdmaint_last_failure_timestamp_seconds)
       )
     for: 5m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -232,6 +284,7 @@ groups:
     # A run's own deadline is an hour at least: 15 minutes, and for each member five minutes and its timeout.
     expr: |-
       time() - max by (cluster, namespace, name) (etcdmaint_run_start_timestamp_seconds) > 4 * 3600
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -246,6 +299,7 @@ groups:
     expr: |-
       max by (cluster, namespace, name) (etcdmaint_policy_unsuccessful_ticks) >= 3
     for: 1h
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -259,6 +313,7 @@ groups:
     expr: |-
       sum by (cluster, reason) (etcdmaint_policies{reason=~"|ClusterNotFound|Invalid.*|OlderCRD|OtherController|StampFailed"}) > 0
     for: 15m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -271,6 +326,7 @@ groups:
       clamp_min(min by (cluster, namespace, name, kind) (etcdmaint_client_certificate_expiration_timestamp_seconds) - time(), 0)
       < 14 * 86400
     for: 10m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -293,6 +349,56 @@ groups:
         The operator cannot write its Lease. If `kubectl` cannot write either, the etcd of the Kubernetes API may
         be full: run `etcdmaint status` on a control-plane host.
       runbook: docs/runbooks/OperatorDoesNotLead.md
+  - alert: EtcdmaintCannotListConnections
+    # While the whole Kubernetes API is away, the alert before is enough.
+    expr: |-
+      max by (cluster, job) (
+        etcdmaint_controller_failing{kind="EtcdConnection", operation="list", reason!="NamespaceForbidden"})
+      and on (cluster, job) leader_election_master_status == 1
+    for: 5m
+    keep_firing_for: 10m
+    labels:
+      severity: critical
+    annotations:
+      summary: etcdmaint cannot list EtcdConnections, so etcd may be neither maintained nor protected.
+      description: Their status can be old. Check the permissions of the operator, and do not restart it.
+      runbook: docs/runbooks/OperatorFails.md
+  - alert: EtcdmaintKeepsFailing
+    # An operator without any permission raises only the alert before.
+    expr: |-
+      max by (cluster, job, kind) (etcdmaint_controller_failing)
+      and on (cluster, job) leader_election_master_status == 1
+      unless on (cluster, job)
+      etcdmaint_controller_failing{kind="EtcdConnection", operation="list", reason!="NamespaceForbidden"}
+    for: 15m
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: etcdmaint keeps failing to work on objects of the kind {{ $labels.kind }}.
+      description: Its log has the error. A missing permission or an admission webhook may be the cause.
+      runbook: docs/runbooks/OperatorFails.md
+  - alert: EtcdmaintCRDMissing
+    # Each CRD is optional. One is missing if it had objects, or if the operator has nothing to work on without it.
+    expr: |-
+      max by (cluster, job, kind) (etcdmaint_kind_installed{kind=~"EtcdConnection|EtcdDefrag|EtcdDefragPolicy"}) == 0
+      and on (cluster, job, kind) (
+        max_over_time(etcdmaint_kind_objects[1d]) > 0
+        or (
+          etcdmaint_kind_installed{kind="EtcdConnection"}
+          unless on (cluster, job) etcdmaint_kind_installed{kind="EtcdCluster"} == 1
+          unless on (cluster, job) etcdmaint_kind_objects{kind="StorageCompressionConfiguration"} > 0
+        )
+      )
+    # A CRD that is installed after the operator is seen within ten minutes.
+    for: 15m
+    keep_firing_for: 10m
+    labels:
+      severity: critical
+    annotations:
+      summary: The CRD of {{ $labels.kind }} is missing, so etcd may be neither maintained nor protected.
+      description: Deleting a CRD deletes its objects. Install it again, and then create them again.
+      runbook: docs/runbooks/OperatorFails.md
   - alert: EtcdGatewayValueDamaged
     # The value was stored uncompressed: nothing is lost.
     expr: |-
@@ -311,6 +417,7 @@ groups:
     expr: |-
       sum by (cluster) (etcdmaint_storage_compression_configurations{condition="Converged", status!="True"}) > 0
     for: 15m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -324,6 +431,7 @@ groups:
       max by (cluster, namespace, name) (etcdmaint_storage_gateway_condition{
         condition="Compressing", status="False"}) > 0
     for: 15m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -336,6 +444,7 @@ groups:
       max by (cluster, namespace, name) (etcdmaint_storage_gateway_condition{
         condition="Readable", status="False"}) > 0
     for: 5m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -362,6 +471,7 @@ groups:
       max by (cluster, namespace, name) (etcdmaint_storage_compression_condition{
         condition="Converged", reason="BehindGateway"}) > 0
     for: 5m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -376,6 +486,7 @@ groups:
         reason!~"Running|Paused|NotLoaded|FilesDiffer|BehindGateway|ApiServerUnknown",
         reason!~"NoGateway|NotThroughGateways|GatewaysBehind|Encrypted|PolicyOwned|AuditOff"}) > 0
     for: 30m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -388,6 +499,7 @@ groups:
       max by (cluster, namespace, name) (etcdmaint_storage_compression_condition{
         condition="Fits", status!="True"}) > 0
     for: 5m
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:
@@ -400,6 +512,7 @@ groups:
       sum by (cluster) (etcdmaint_storage_compression_configurations{condition="Reversible", status="False"}) > 0
       or sum by (cluster) (etcdmaint_storage_gateway_condition{condition="Reversible", status="False"}) > 0
     for: 1h
+    keep_firing_for: 10m
     labels:
       severity: warning
     annotations:

@@ -68,10 +68,16 @@ async def _serve_metrics(
     # Only /metrics needs aiohttp and the Prometheus client, which take long to load.
     from etcdmaint.observability.http import application, serving
     from etcdmaint.observability.metrics import StateCollector
-    from etcdmaint.observability.protection import show_flood, show_protection, show_sizes
+    from etcdmaint.observability.protection import (
+        show_flood,
+        show_last_rescue,
+        show_protection,
+        show_sizes,
+    )
 
     def show() -> None:
         show_protection(service.protector, service.protector.condition, "", name, KIND)
+        show_last_rescue(service.protector.incidents, SystemClock().now(), "", name, KIND)
         show_flood(service.watch.flood, SystemClock().now(), "", name, KIND)
         show_sizes(service.protector.sampler, service.cluster, "", name, KIND)
 

@@ -13,10 +13,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection
+from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection, EtcdConnectionStatus
 from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL
 from etcdmaint.api.objects import ClusterKey, part_of
-from etcdmaint.api.protection import QuotaProtectionSpec, annotated_protection
+from etcdmaint.api.protection import Incident, QuotaProtectionSpec, annotated_protection
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.latest_writer import latest_writer
 from etcdmaint.errors import InvalidInput
@@ -32,7 +32,7 @@ from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.kube.targets.cozystack import paused_by
 from etcdmaint.observability import metrics
-from etcdmaint.observability.protection import show_protection, show_sizes
+from etcdmaint.observability.protection import show_last_rescue, show_protection, show_sizes
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.progress import LoggedProgress
@@ -221,6 +221,7 @@ class ProtectionController(Controller[ProtectedCluster]):
         for it in self:
             if it.condition is not None:
                 show_protection(it.protector, it.condition, *it.ref.key)
+                show_last_rescue(_incidents(it), self._deps.clock.now(), *it.ref.key)
             elif it.off:
                 metrics.PROTECTION_ENABLED.show(False, *it.ref.key)
             if self._leaderless and (it.protector.sampler.sizes or it.etcd.error):
@@ -256,6 +257,14 @@ class ClusterProtection(ProtectionController):
             return spec, interval_of(self.resource, obj)
         except InvalidInput:
             return spec, 0.0
+
+
+def _incidents(it: ProtectedCluster) -> tuple[Incident, ...]:
+    """Return those that this process has seen, and those that any has recorded."""
+    if not (recorded := part_of(it.obj, "status").get("incidents")):
+        return it.protector.incidents
+    status = EtcdConnectionStatus.model_validate({"incidents": recorded})
+    return (*it.protector.incidents, *status.incidents)
 
 
 def _is_in_burst(it: ProtectedCluster) -> bool:

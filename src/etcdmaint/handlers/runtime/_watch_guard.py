@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from http import HTTPStatus
 
 import aiohttp
 from yarl import URL
@@ -21,12 +22,16 @@ _EXPIRED = "1"
 
 
 class WatchGuard:
-    """A middleware for kopf's session. `on_gap` is given the plural of each kind that kopf lists again."""
+    """A middleware for kopf's session. `on_gap` is given the plural of each kind that kopf lists again.
+
+    It is also given each kind whose permissions are taken away, or given back.
+    """
 
     def __init__(self, api: KubeApi, server: str, on_gap: Callable[[str], None]) -> None:
         self._api = api
         self._prefix = URL(server).path.rstrip("/")
         self._on_gap = on_gap
+        self._forbidden: set[str] = set()
         self._resumable: dict[str, bool] = {}
         """For each path that was watched since its last list: whether the API has answered all along."""
 
@@ -34,6 +39,15 @@ class WatchGuard:
         self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
         """Send the request; a watch that may have missed something is sent so that it expires."""
+        response, path = await self._send(request, handler), request.url.path
+        if (response.status == HTTPStatus.FORBIDDEN) != (path in self._forbidden):
+            self._forbidden ^= {path}
+            self._on_gap(path.rpartition("/")[2])
+        return response
+
+    async def _send(
+        self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+    ) -> aiohttp.ClientResponse:
         path, query = request.url.path, request.url.query
         if query.get("watch") != "true":
             response = await handler(request)

@@ -22,6 +22,7 @@ from etcdmaint.api.metadata import generation_of, is_paused
 from etcdmaint.api.names import Resource
 from etcdmaint.clock import wait_for_event
 from etcdmaint.errors import EtcdmaintError
+from etcdmaint.handlers.runtime._failing import NAMESPACE_FORBIDDEN, Failing
 from etcdmaint.handlers.runtime._summary import with_summary
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import (
@@ -42,6 +43,8 @@ _TICK = 5.0
 """Seconds. An RPC for which the process has to wake up takes three times the CPU time of one among twenty."""
 _PROMPTLY, _REST = 1.0, 10.0
 """Seconds. An API that has not answered within the first is not waited for during the second."""
+_CRD_GOES_WITHIN = 30.0
+"""Seconds after its last object."""
 _INTENT = ("generation", "annotations", "deletionTimestamp")
 """What of the metadata tells that a person wants something else."""
 
@@ -109,10 +112,13 @@ class Controller(ABC, Generic[T]):
         self._group: asyncio.TaskGroup | None = None
         self._random = random.Random()  # noqa: S311  # to spread the load, not to keep a secret
         self._installed = True
+        self._refusals = Failures()
         self._ask_at = -math.inf
         self.starting = False
         """Whether the first list is under way."""
         self._gap = asyncio.Event()
+        self._emptied = False
+        self.failing = Failing(self.resource.kind, deps)
         self.listeners: list[Callable[[T, bool], None]] = []
         """Called with each object that is new or has changed, and (False) with each that is gone."""
 
@@ -159,6 +165,12 @@ class Controller(ABC, Generic[T]):
         """The watch had a gap. Only a list shows what was deleted in it, or what a restore took back."""
         self._gap.set()
 
+    def check_kind(self) -> None:
+        """After the last object is deleted, find out whether its CRD is too. No watch says that."""
+        if not self._tracked:
+            self._emptied = True
+            self.list_now()
+
     def on_update(self, obj: Json) -> T:
         """Keep this version of the object unless a newer one is known, and start a task for a new object."""
         # Who wrote which field takes more memory than the rest, and is read afresh where it counts.
@@ -170,6 +182,7 @@ class Controller(ABC, Generic[T]):
         if it is None:
             ref = ObjectRef(self.resource, metadata["namespace"], metadata["name"], metadata["uid"])
             it = self._tracked[ref.uid] = self.track(ref, obj)
+            self.failing.installed = True
             self._start(it)
         elif not _is_older(obj, it.obj):
             before, it.obj = it.obj["metadata"], obj
@@ -226,10 +239,13 @@ class Controller(ABC, Generic[T]):
                     except KubeError as error:
                         # Of this kind alone: each is listed by its own controller.
                         failures.tell("cannot list", error, kind=self.resource.kind)
+                        self.failing.note_list(error.reason)
                         pause = failures.retry()
                     else:
                         missing = any(it.missing for it in self)
                         pause = min(self._deps.list_interval, _TICK if missing else math.inf)
+                        if self._emptied and not self._gap.is_set():
+                            pause, self._emptied = min(pause, _CRD_GOES_WITHIN), False
                         failures = Failures()
                         if self._group is None:
                             self._group = group
@@ -316,6 +332,7 @@ class Controller(ABC, Generic[T]):
                 share = 1.0
         finally:
             it.task = None
+            self.failing.note_attempt(it.ref.uid)
             await self.release(it)
 
     def _aligned(self, pause: float) -> float:
@@ -330,10 +347,13 @@ class Controller(ABC, Generic[T]):
             pause = await self.reconcile(it)
         except EtcdmaintError as error:
             it.failures.tell("cannot reconcile", error, **about)
-        except Exception:  # the outermost shell of one object: the others go on, and so does it
+            self.failing.note_attempt(it.ref.uid, error)
+        except Exception as error:  # the outermost shell of one object: all of them go on
+            self.failing.note_attempt(it.ref.uid, error)
             log.exception("a fault while reconciling an object", extra=about)
         else:
             it.failures = Failures()
+            self.failing.note_attempt(it.ref.uid)
             return pause
         return it.failures.retry()
 
@@ -353,13 +373,19 @@ class Controller(ABC, Generic[T]):
             except NotFound:
                 if self._installed:
                     log.info("a kind is not installed", extra={"kind": self.resource.kind})
-                self._installed = False
+                self._installed = self.failing.installed = False
+                self.failing.note_list()
                 return set()
             except Forbidden as error:
                 refused.append(error)
         if len(refused) == len(namespaces):
             raise refused[0]
-        self._installed = True
+        if refused:
+            self._refusals.tell("cannot list", refused[0], kind=self.resource.kind)
+        else:
+            self._refusals = Failures()
+        self._installed = self.failing.installed = True
+        self.failing.note_list(NAMESPACE_FORBIDDEN if refused else "")
         return found
 
 
@@ -375,6 +401,7 @@ def watch_kind(
         for controller in (each for each in controllers() if each.resource == kind):
             if type == "DELETED":
                 controller.on_delete(uid)
+                controller.check_kind()
             else:
                 controller.on_update({key: body[key] for key in body})
 

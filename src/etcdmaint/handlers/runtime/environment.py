@@ -7,6 +7,7 @@ request is made once: a run that gets no answer waits, as for anything else.
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from etcdmaint.api.defrag import ClusterRef, EtcdDefrag
@@ -26,6 +27,7 @@ from etcdmaint.handlers.runtime.status import phase_of, write_state
 from etcdmaint.kube.client import (
     Forbidden,
     Json,
+    KubeError,
     NotFound,
     Rejected,
     read_exactly,
@@ -50,6 +52,8 @@ class DefragEnvironment:
     ref: ObjectRef
     defrag: EtcdDefrag
     resolved: ClusterRef | None = None
+    on_unwritten: Callable[[KubeError], None] | None = None
+    """Is told why a status was not written. The run waits then, so its controller sees no error."""
 
     @property
     def cluster_ref(self) -> ClusterRef:
@@ -89,7 +93,12 @@ class DefragEnvironment:
 
     async def record(self, state: RunState) -> None:
         """Write the status of the object."""
-        await write_record(self.deps, self.ref, state, self.cluster_ref.kind)
+        try:
+            await write_record(self.deps, self.ref, state, self.cluster_ref.kind)
+        except KubeError as error:
+            if self.on_unwritten is not None:
+                self.on_unwritten(error)
+            raise
 
     def event(self, severity: Severity, reason: str, message: str) -> None:
         """An Event on the object, and a line in the log."""
