@@ -5,12 +5,13 @@ A command builds a `Target` from its flags, and the operator from an EtcdConnect
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
+from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.etcd.types import DesiredMember
+from etcdmaint.etcd.types import DesiredMember, MemberStatus
 
 RENEW_DEADLINE = 10.0
 """Seconds without its API server after which kube-controller-manager exits, by default."""
@@ -56,3 +57,7 @@ class Target:
     max_turn: float | None = None
     controllers: Controllers | None = None
     fields: Fields = Fields()
+    measure_disk: Callable[[MemberStatus], MeasuredDisk | None] | None = field(
+        default=None, compare=False, repr=False
+    )
+    """Measures the disk of a member on this host. Only commands have it."""

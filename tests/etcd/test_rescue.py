@@ -118,8 +118,9 @@ def test_an_etcd_full_of_history_is_healed_step_by_step(
     assert done.err.count("[y/N]") == 1
     plan, result = done.out.split("etcd takes writes again")
     assert "Make sure that no other person or tool does" in plan
-    assert "Room on the disk is not checked" in plan
-    assert "Room on the disk" not in result
+    assert "liveness probes allow is not known" in plan
+    assert "liveness probes" not in result
+    assert "Room on the disk" not in done.out, "the members run on this host"
     assert "compact_rev_key" not in plan + done.err
     assert f"history up to revision {head} will be dropped in 1s" in done.err
     assert alarms(cluster) == ""

@@ -222,7 +222,10 @@ class Defragmenter:
         """The row as Failed, with what the error means for its member (D34)."""
         message = str(error)
         if isinstance(error, NoDiskSpace):
-            message += "; the member exits at its next write, make room on its disk first"
+            message += (
+                "; the member exits at its next write, make room on its disk first. Delete the unfinished "
+                "copy, member/snap/db.tmp.* in its data directory. Another run needs a larger volume"
+            )
         if error.reason in OUTCOME_UNKNOWN:
             message += "; the member is idle again and was not defragmented"
         now = self._deps.clock.now()

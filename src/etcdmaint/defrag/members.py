@@ -10,13 +10,13 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from datetime import datetime
 
+from etcdmaint.defrag._copy_room import why_copy_does_not_fit
 from etcdmaint.defrag.record import MemberRow, Outcome, Role
-from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate, lacking_room
+from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
 from etcdmaint.defrag.run import DesiredMember, LeaderTransfer
 from etcdmaint.errors import ClusterNotHealthy, NoDiskSpace
 from etcdmaint.health._distance import distant_peers
 from etcdmaint.health.observation import Observation
-from etcdmaint.health.room import wal_size
 from etcdmaint.target import Target
 
 RESTARTS_LIMIT = 5
@@ -66,8 +66,7 @@ def judge_member(
         message=message,
     )
     desired = desired_member(target, row.member_id, row.name)
-    status = observation.status(row.member_id)
-    wal = wal_size(status, observation.metrics.get(row.member_id)) if status else 0
+    status, metrics = observation.status(row.member_id), observation.metrics.get(row.member_id)
     if rule.members and row.name not in rule.members:
         reason, message = "NotSelected", "the run names other members"
     elif not due:
@@ -78,9 +77,7 @@ def judge_member(
             f"its container has restarted {desired.restarts} times: if it became unready, the "
             "operator of this cluster would delete it"
         )
-    elif target.volume_size and (
-        lacking := lacking_room(sizes, target.volume_size, urgent=urgent, wal=wal)
-    ):
+    elif lacking := why_copy_does_not_fit(target, status, metrics, sizes, urgent=urgent):
         reason, message = NoDiskSpace.reason, lacking
     else:
         return row

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from etcdmaint.api.protection import MIN_HISTORY, MIN_HISTORY_WHEN_CRITICAL
 from etcdmaint.diagnosis._pace import USUAL_INTERVAL
+from etcdmaint.diagnosis._volume import instead_of_quota
 from etcdmaint.diagnosis.findings import Facts, Step
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._filling import seconds_that_fit
@@ -35,8 +36,8 @@ def _rate(facts: Facts) -> float:
 
 
 def _quota(facts: Facts) -> int:
-    """The smallest one; without any, the size of the largest file."""
-    quotas = [each.quota for each in facts.measured if each.quota and each.quota > 0]
+    """The smallest one, or what a volume leaves of it; without any, the size of the largest file."""
+    quotas = [limit for each in facts.measured if (limit := each.limit)]
     return min(quotas or [each.db_size or 0 for each in facts.measured[:1]], default=0)
 
 
@@ -80,6 +81,10 @@ def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
     if 4 * retention < 3 * present and not (burst and pace and pace.kept.regular):
         yield compaction(facts)
     needed = _live(facts) + _INTERVALS * min(retention, present) * _rate(facts)
+    # Quota protection acts near the quota, which a smaller volume never reaches.
+    if enlarge := instead_of_quota(facts, "If the writes must go on"):
+        yield enlarge
+        return
     if pace and pace.history_rate and needed > NEARLY_FULL * _quota(facts):
         yield quota(facts, "If the writes must go on", needed)
     if pressing or burst:
@@ -93,6 +98,8 @@ def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
 
 def quota(facts: Facts, condition: str, needed: float = 0.0) -> Step:
     """Raise the quota to twice its size, or to more if the `needed` bytes would nearly fill that."""
+    if enlarge := instead_of_quota(facts, condition):
+        return enlarge
     present, quotas = _quota(facts), [each.quota or 0 for each in facts.measured]
     if not all(quotas):
         # The file may have shrunk, so any size could be below the real quota.

@@ -123,11 +123,11 @@ class Pace:
 
 
 def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
-    """Return how the member with the least room grows; None without a quota."""
+    """Return how the member with the least room grows; None without a quota or a volume that limits it."""
     sizes = [
-        (each.quota - each.db_size_in_use, each.db_size_in_use, each.reclaimable or 0)
+        (limit - each.db_size_in_use, each.db_size_in_use, each.reclaimable or 0)
         for each in report.members
-        if each.quota and each.quota > 0 and each.db_size_in_use is not None
+        if (limit := each.limit) and each.db_size_in_use is not None
     ]
     if not sizes:
         return None

@@ -12,6 +12,7 @@ from dataclasses import replace
 from etcdmaint.diagnosis import (
     _cures,
     _membership,
+    _volume,
     file_findings,
     fragmentation,
     gateways,
@@ -134,7 +135,7 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
         _busy,
         fragmentation.fragmented,
     )
-    found = [finding for rule in rules for finding in rule(facts)]
+    found = [_volume.after_failed_copy(facts, finding) for rule in rules for finding in rule(facts)]
     if damaged := [*members.damaged(facts), *file_findings.cannot_start(facts)]:
         # Nothing else may be done first.
         found = [*damaged, *(replace(finding, steps=()) for finding in found)]

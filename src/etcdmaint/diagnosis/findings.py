@@ -189,6 +189,8 @@ class Facts:
     growth: Mapping[str, MemberGrowth] = field(default_factory=dict)
     obstacles: Mapping[Call, str] = field(default_factory=dict)
     """What the checks of an advised command have against it, in a sentence."""
+    failed_copies: frozenset[int] = frozenset()
+    """The members whose last defragmentation by the operator has filled their disk."""
 
     @property
     def voters(self) -> list[MemberReport]:

@@ -36,6 +36,10 @@ class Forecast:
     text: str
     full_at: datetime | None = None
 
+    def of_volume(self) -> Forecast:
+        """Say that the limit was the volume, and not the quota."""
+        return Forecast(f"volume {self.text}", self.full_at) if self.full_at else self
+
 
 def with_sample(samples: Sequence[SizeSample], new: SizeSample) -> tuple[SizeSample, ...]:
     """The samples to keep, the newest last; two of one hour become one.

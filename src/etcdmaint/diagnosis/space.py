@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.diagnosis import _cures, _snapshots
+from etcdmaint.diagnosis import _cures, _snapshots, _volume
 from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, shrink_learners, sparing_leases
 from etcdmaint.diagnosis._deletion import deletion, is_refused
@@ -72,12 +72,13 @@ def _live_range(facts: Facts, member: MemberReport) -> ByteRange:
 
 
 def full(facts: Facts) -> Iterator[Finding]:
-    """NOSPACE is armed, a file is near its quota, or it grows towards it."""
+    """NOSPACE is armed, a file is near its quota or the end of its volume, or it grows towards that."""
     if (member := facts.fullest) is None:
         return
     held = _by_snapshot(facts, member)
     yield from _snapshots.held(facts, besides=member if held else None)
-    yield from [held] if held else _by_contents(facts, member)
+    for finding in [held] if held else _by_contents(facts, member):
+        yield _volume.with_room_first(facts, finding)
 
 
 def _by_snapshot(facts: Facts, member: MemberReport) -> Finding | None:
@@ -91,6 +92,7 @@ def _by_snapshot(facts: Facts, member: MemberReport) -> Finding | None:
     if member not in _snapshots.holders(facts) or not in_use - held <= limit < in_use:
         return None
     told, steps = f"{member.name} has {member.size_of_quota}.", _snapshots.ending(facts, member)
+    told += _volume.described(facts)
     cause = f"{'' if surplus else 'probably that '}{_snapshots.cause(facts, member)} ({describe(parts)})."
     if armed:
         summary = f"{facts.armed(AlarmKind.NOSPACE)}: etcd takes no writes. {told}"
@@ -102,12 +104,17 @@ def _by_snapshot(facts: Facts, member: MemberReport) -> Finding | None:
 def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
     armed, pace = AlarmKind.NOSPACE in facts.alarms, facts.pace
     parts, soon, told = account(facts, member), "", f"{member.name} has {member.size_of_quota}."
+    told += _volume.described(facts)
     if facts.full_in is not None:
         soon = f"full in about {rough_deadline(facts.full_in)}, {facts.full_by}"
     state, left = State.READ_ONLY if armed else State.AT_RISK, _earliest(facts)
     seen = f" {pace.seen}" if pace and pace.history_rate and left < math.inf else ""
     if armed:
         summary = f"{facts.armed(AlarmKind.NOSPACE)}: etcd takes no writes. {told}"
+    elif member.usage >= 1:
+        summary = f"etcd has reached its quota. {told} The next write can arm NOSPACE."
+    elif _volume.nearly_full(facts):
+        summary = f"a volume is nearly full. {told}" + (f" It is {soon}." if soon else "") + seen
     elif member.usage > NEARLY_FULL:
         summary = f"etcd is nearly full. {told}" + (f" It is {soon}." if soon else "") + seen
         if pace and left == math.inf:
@@ -132,7 +139,8 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
         steps.insert(0, Step(text))
     much_history = 4 * parts[OLD] > (member.db_size or 0)
     steady = pace and pace.kept.regular and pace.history_rate and left == math.inf
-    if steady and much_history and not (armed or facts.file_growth(HISTORY_SECONDS)):
+    at_quota = armed or member.usage >= 1
+    if steady and much_history and not (at_quota or facts.file_growth(HISTORY_SECONDS)):
         # This history has levelled off at a retention that someone chose.
         more = _cures.quota(facts, "If it stays this full, and its clients need this much history")
         yield Finding(state, summary, cause, evidence, (more,))

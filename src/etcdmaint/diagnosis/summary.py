@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from fractions import Fraction
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -20,6 +20,7 @@ from etcdmaint.errors import AuthenticationRequired, EtcdError, PermissionDenied
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import AlarmKind, Member
+from etcdmaint.health._disk import Disk, Volumes
 from etcdmaint.health.availability import ArmedAlarm, armed_alarms
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.result import Check
@@ -58,6 +59,15 @@ class MemberReport:
     reclaimable_percent: float | None = None
     quota_source: str | None = None
     peer_urls: tuple[str, ...] = ()
+    disk: Disk | None = field(default=None, repr=False, metadata={"shown": False})
+
+    @property
+    def limit(self) -> int | None:
+        """The size of the file at which the quota or the volume ends, whichever is first; None if not known."""
+        quota = self.quota if (self.quota or 0) > 0 else None
+        return min(
+            filter(None, (quota, self.disk.limit(self.quota) if self.disk else None)), default=None
+        )
 
     @property
     def may_be_down(self) -> bool:
@@ -134,7 +144,12 @@ class ClusterSummary:
 
 
 async def read_summary(
-    cluster: ClusterClient, *, timeout: float, quota_bytes: int | None, count_keys: bool = False
+    cluster: ClusterClient,
+    *,
+    timeout: float,
+    quota_bytes: int | None,
+    count_keys: bool = False,
+    volumes: Volumes | None = None,
 ) -> tuple[Survey, ClusterSummary]:
     """Take a survey, and read the lock and the history beside it. The arguments are `take_survey`'s."""
 
@@ -163,6 +178,8 @@ async def read_summary(
         )
     if isinstance(history := asked.result(), History):
         survey = replace(survey, compacted_revision=history.compacted_revision)
+    if volumes is not None:
+        survey = survey.with_disks(volumes)
     endpoints = {}
     for member in cluster.members:
         with contextlib.suppress(EtcdError):
@@ -251,6 +268,7 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
         role=role,
         peer_urls=tuple(member.peer_urls),
         quota=survey.quota(member.id),
+        disk=survey.disks.get(member.id),
         quota_source=next((source for source, quota in quotas.items() if quota), None),
         unreachable=why_unreachable(answer) if isinstance(answer, EtcdError) else None,
         alarms=tuple(sorted(a.kind for a in observation.alarms if a.member_id == member.id)),

@@ -139,13 +139,15 @@ def _stuck(survey: Survey) -> Iterator[str]:
 
 
 def space(survey: Survey) -> Check:
-    """No member's file is near its quota."""
+    """No member's file is near its quota, and no volume that ends before the quota is nearly full."""
     check, full, unknown = CheckName.SPACE, [], []
     for member_id, name, status in survey.answers():
         if (quota := survey.quota(member_id)) is None:
             unknown.append(name)
         elif 0 < NEARLY_FULL * quota < status.db_size:
             full.append(f"{name} has {format_size(status.db_size)} of {format_size(quota)}")
+        if (disk := survey.disks.get(member_id)) and disk.is_nearly_full(quota):
+            full.append(f"{name} has {disk}")
     if full:
         return check.failed("; ".join(full))
     if unknown:

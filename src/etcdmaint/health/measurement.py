@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 
 from etcdmaint.api.conditions import Condition
@@ -15,6 +15,7 @@ from etcdmaint.etcd.types import AlarmKind, Member
 from etcdmaint.health.availability import armed_alarms
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.observation import Observation, judge
+from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.health.result import OPTIONAL, Check, CheckResult
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_count
@@ -40,6 +41,10 @@ class Measurement:
     protected: Condition | None = None
     outdated: tuple[str, ...] | None = None
     """The given endpoints that lead to no member; None where that is not known."""
+    volume_usage: Mapping[int, float] = field(default_factory=dict)
+    """By member ID, the share that is taken of each volume that ends before the quota."""
+    volume_limit: int | None = None
+    """The size of the file at which the first of them is full."""
 
     @property
     def checks_passed(self) -> Condition:
@@ -48,6 +53,8 @@ class Measurement:
             return Condition(None, "NotMeasured", "No member could be asked.")
         details = "Run `etcdmaint diagnose -o wide` with --connection for details."
         if failed := [check.name for check in self.checks if check.has_failed]:
+            if any(share > NEARLY_FULL for share in self.volume_usage.values()):
+                details = f"A member's volume is nearly full. {details}"
             return Condition(False, f"{failed[0]}Failed", f"Failed: {', '.join(failed)}. {details}")
         unchecked = (each.name for each in self.checks if each.result is CheckResult.NOT_CHECKED)
         if names := ", ".join(name for name in unchecked if name not in OPTIONAL):
@@ -97,6 +104,8 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
         each for each, told in observation.metrics.items() if told and told.defrag_inflight
     ]
     answers = [observation.status(member.id) for member in observation.members]
+    first = {i: disk for i, disk in survey.disks.items() if disk.ends_before(survey.quota(i))}
+    limits = (disk.limit(survey.quota(i)) for i, disk in first.items())
     return Measurement(
         reachable=_reachable(observation, defragmenting, survey.read_error),
         healthy=_healthy(survey),
@@ -107,6 +116,8 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
         ),
         revision=max((answer.header.revision for answer in answers if answer), default=0),
         alarms=frozenset(alarm.kind for alarm in observation.alarms),
+        volume_usage={member_id: disk.usage for member_id, disk in first.items()},
+        volume_limit=min(filter(None, limits), default=None),
     )
 
 

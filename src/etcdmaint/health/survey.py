@@ -14,6 +14,7 @@ from etcdmaint.errors import ClusterCorrupt, EtcdError, EtcdmaintError, RPCTimeo
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Member, MemberStatus
+from etcdmaint.health._disk import Disk, Volumes, disk_of
 from etcdmaint.health.consistency import Comparison, compare_members
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.timed_reads import TimedReads
@@ -50,6 +51,16 @@ class Survey:
     compacted_revision: int | None = None
     reads: Mapping[int, TimedReads] = field(default_factory=dict)
     cache: Comparison = field(default=Comparison(unchecked="no API server was asked"))
+    disks: Mapping[int, Disk] = field(default_factory=dict)
+
+    def with_disks(self, volumes: Volumes) -> Survey:
+        """Add the disks that are stated, or can be measured."""
+        found = {
+            member_id: disk
+            for member_id, _, status in self.answers()
+            if (disk := disk_of(volumes, status, self.latest.members.get(member_id)))
+        }
+        return replace(self, disks=found)
 
     @property
     def has_quorum(self) -> bool:

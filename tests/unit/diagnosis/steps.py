@@ -37,6 +37,7 @@ unsafe = scene("a_release_that_can_lose_data_is_rescued_with_consent")
 waiting = scene("what_is_in_progress_is_waited_for")
 backup = scene("a_backup_that_holds_pages_is_named_and_stopped")
 leak = scene("a_leak_is_stopped_and_its_keys_are_deleted")
+volume = scene("a_failed_copy_is_deleted_and_the_volume_enlarged")
 large = scene("a_large_value_is_made_smaller")
 unreadable = scene("objects_that_cannot_be_read_are_made_readable")
 flood = scene("a_flood_is_braked_and_a_full_etcd_is_rescued_with_a_brake")
@@ -146,6 +147,10 @@ STEPS = {
         flood("Delete the configmaps"),
         Followed("test_the_advice_of_diagnose_leads_from_a_full_etcd_to_one_that_works"),
     ],
+    "_volume._AGAIN": [AGAIN],
+    "_volume._enlarge": [volume("Enlarge the volume")],
+    "_volume._delete_leftovers": [volume("Delete .*db.tmp")],
+    "_volume.after_failed_copy": ["It joins the two steps above, which are followed."],
     "values._KEEP": [WARNING],
     "values._SAME_FILE": [LOOK],
     "values._REWRITE": [unreadable("write every object again")],

@@ -164,6 +164,7 @@ async def examine_cluster(
     """Ask the members, and see what they store and who writes. Raises EtcdError if none can be asked."""
     from etcdmaint.cli.reports.cluster_report import read_forecast
     from etcdmaint.cli.runs.terminal import compare_hashes_at
+    from etcdmaint.cli.source._failed_copies import read_failed_copies
     from etcdmaint.cli.source.api_server_cache import compare_cache_at
     from etcdmaint.compression.resources import Keyspace
     from etcdmaint.diagnosis.examination import Examination
@@ -171,12 +172,17 @@ async def examine_cluster(
 
     target, timeout = connection.target, connection.command_timeout
     async with reading_cluster(connection, scope) as etcd:
-        (survey, report), forecast, (protected, policy) = await asyncio.gather(
+        (survey, report), forecast, (protected, policy), failed = await asyncio.gather(
             read_summary(
-                etcd.cluster, timeout=timeout, quota_bytes=target.quota_bytes, count_keys=True
+                etcd.cluster,
+                timeout=timeout,
+                quota_bytes=target.quota_bytes,
+                count_keys=True,
+                volumes=target,
             ),
             read_forecast(connection),
             _read_cures(connection),
+            read_failed_copies(connection),
         )
         facts = await Examination(
             etcd.cluster,
@@ -203,7 +209,9 @@ async def examine_cluster(
     if target.access.login and timeout > ConnectionOptions(target).command_timeout:
         flags.append(f"--command-timeout={timeout:g}s")  # The login may need it.
     name = f"{ref.namespace}/{ref.name}" if (ref := connection.object_name) else ""
-    return replace(facts, flags=shlex.join(flags), connection=name, defrag_policy=policy)
+    return replace(
+        facts, flags=shlex.join(flags), connection=name, defrag_policy=policy, failed_copies=failed
+    )
 
 
 async def _read_cures(connection: ConnectionOptions) -> tuple[bool | None, str]:

@@ -104,7 +104,8 @@ async def survey(connection: ConnectionOptions) -> ClusterReport:
     timeout, quota = connection.command_timeout, connection.target.quota_bytes
     async with await connection.open() as cluster:
         (_, summary), forecast = await asyncio.gather(
-            read_summary(cluster, timeout=timeout, quota_bytes=quota), read_forecast(connection)
+            read_summary(cluster, timeout=timeout, quota_bytes=quota, volumes=connection.target),
+            read_forecast(connection),
         )
     return ClusterReport.of(summary, forecast)
 

@@ -45,6 +45,6 @@ NEXT_STEPS = {
     "DowngradeEnabled": "finish the downgrade, or run `etcdctl downgrade cancel`",
     "Paused": "remove the annotation, or use --profile or --endpoints instead of --connection",
     "ForeignDefragmentation": "run this again when the other client has finished",
-    "NoDiskSpace": "enlarge the member's volume, then run this again with the new --volume-size",
+    "NoDiskSpace": "enlarge the member's volume, then run this again with the new --volume-size, if any",
 }
 """By the reason of a run. The messages of other reasons name the next step themselves."""

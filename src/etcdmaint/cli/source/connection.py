@@ -235,9 +235,12 @@ def with_connection(
     """
 
     def build(**values: Any) -> ConnectionOptions:
+        from etcdmaint.etcd._local_disk import LocalDisks
+
         source = click.get_current_context().get_parameter_source
         typed = {name for name in values if source(name) is ParameterSource.COMMANDLINE}
         found = _chosen(values, typed, changes=changes, kubernetes=kubernetes)
+        found.target = replace(found.target, measure_disk=LocalDisks().measure)
         found.flags = f"{found.flags} {_flags(typed)}".strip()
         return found
 

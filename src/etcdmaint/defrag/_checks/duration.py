@@ -15,6 +15,7 @@ from etcdmaint._prefixes import has_control_plane
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._checks.context import Candidate
 from etcdmaint.defrag._checks.result import GO, Result
+from etcdmaint.defrag._copy_room import unknown_disks
 from etcdmaint.defrag._duration import turn_limit
 from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes
 from etcdmaint.errors import EtcdError, PermissionDenied
@@ -49,8 +50,9 @@ def _note_unchecked(it: Candidate, budget: Budget) -> None:
     if silent := [it.seen.name(m.id) for m in it.seen.members if it.seen.metrics.get(m.id) is None]:
         why = f"/metrics of {', '.join(silent)} cannot be read, see {fields.metrics}"
         note("Clients that read a snapshot are not noticed", why)
-    if it.view.target.volume_size is None:
-        note("Room on the disk is not checked", f"set {fields.volume_size}")
+    if unknown := unknown_disks(it.view.target, it.seen):
+        whose = f" for {', '.join(unknown)}" if len(unknown) < len(it.seen.voters) else ""
+        note("Room on the disk is not checked", f"set {fields.volume_size}{whose}")
     if budget.seconds is None:
         note("The time that liveness probes allow is not known", f"set {fields.max_turn}")
 

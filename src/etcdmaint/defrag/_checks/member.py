@@ -16,6 +16,7 @@ from etcdmaint.defrag.members import judge_member, why_leadership_stays
 from etcdmaint.defrag.record import Outcome, Role
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
+from etcdmaint.target import Target
 
 _NEVER_DUE = frozenset({"NotSelected", "Learner", "RestartCountTooHigh"})
 # Seconds for which a person waits to see whether leases are kept alive, before a warning.
@@ -24,12 +25,13 @@ _WATCH_LEASES = 5.0
 
 def selected_by_rule(it: Candidate) -> Result:
     """The member is a voter with enough to give back (D18, D20)."""
-    return _judge(it, volume_size=None)
+    return _judge(it, replace(it.view.target, volume_size=None, measure_disk=None))
 
 
 def room_on_disk(it: Candidate) -> Result:
-    """Its volume has room for the copy, if its size is known (D24)."""
-    return _judge(it, size) if (size := it.view.target.volume_size) else GO
+    """Its volume has room for the copy, if it is stated or can be measured (D24)."""
+    target = it.view.target
+    return _judge(it, target) if target.volume_size or target.measure_disk else GO
 
 
 def defragmentation_wanted(it: Candidate) -> Result:
@@ -50,12 +52,11 @@ async def room_beside_leftover(it: Candidate) -> Result:
         f"its last restart may have left a file db.tmp.* of {format_size(restart.size)}. Delete that and "
         f"the key {TURNS_KEY.decode()}. Beside it, "
     )
-    return _judge(it, max(1, volume_size - restart.size), left)
+    return _judge(it, replace(it.view.target, volume_size=max(1, volume_size - restart.size)), left)
 
 
-def _judge(it: Candidate, volume_size: int | None, preface: str = "") -> Result:
+def _judge(it: Candidate, target: Target, preface: str = "") -> Result:
     request, now = it.deps.request, it.deps.clock.now()
-    target = replace(it.view.target, volume_size=volume_size)
     row = it.row = judge_member(request.rule, target, it.seen, it.row, now, urgent=request.urgent)
     return GO if row.outcome is Outcome.PENDING else it.skip(row.reason, preface + row.message)
 

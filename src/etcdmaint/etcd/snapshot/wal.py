@@ -59,12 +59,31 @@ def read_wal(folder: Path) -> WriteAheadLog | None:
     return log
 
 
+def read_ids(segment: Path) -> tuple[int, int] | None:
+    """Return the IDs of the cluster and the member, with which every segment begins. Raises OSError."""
+    with segment.open("rb") as file:
+        head = file.read(_SECTOR)
+    while header := int.from_bytes(head[:_FRAME_HEADER], "little"):
+        length, padding = _frame_sizes(header)
+        end = _FRAME_HEADER + length
+        if (record := _RECORD.match(head[:end], _FRAME_HEADER)) and record[1][0] == _METADATA:
+            ids = _numbers(head[record.end() : end])
+            return ids.get(2, 0), ids.get(1, 0)
+        head = head[end + padding :]
+    return None
+
+
+def _frame_sizes(header: int) -> tuple[int, int]:
+    """Return the lengths of a record and of its padding."""
+    return header & (1 << 56) - 1, header >> 56 & 7 if header >> 63 else 0
+
+
 def _read_segment(path: Path, log: WriteAheadLog, crc: int, *, last: bool) -> int:
     """Note what a segment has in `log`, and return the CRC at its end."""
     end, size, state = 0, path.stat().st_size, b""
     with path.open("rb") as file:
         while header := int.from_bytes(file.read(_FRAME_HEADER), "little"):
-            length, padding = header & (1 << 56) - 1, header >> 56 & 7 if header >> 63 else 0
+            length, padding = _frame_sizes(header)
             begin, end = end, end + _FRAME_HEADER + length + padding
             frame = file.read(length + padding) if end <= size else b""
             if record := _RECORD.match(frame, 0, length):

@@ -220,7 +220,10 @@ def _with_forecast(
         revision=found.revision,
     )
     sizes = with_sample(status.sizes, sample)
-    live, file = forecast_in_use(sizes, quota, now), forecast_file(sizes, quota, now)
+    limit = min(filter(None, (quota, found.volume_limit)), default=None)
+    live, file = forecast_in_use(sizes, limit, now), forecast_file(sizes, limit, now)
+    if limit != quota:
+        live, file = live.of_volume(), file.of_volume()
     forecast = ForecastStatus(
         in_use=live.text, in_use_full_at=live.full_at, file=file.text, file_full_at=file.full_at
     )

@@ -178,7 +178,7 @@ class EtcdMonitor:
             assert self.error is not None
             return unreachable(self.error)
         assert self.target is not None
-        now = self._deps.clock.monotonic()
+        volumes, now = self.target, self._deps.clock.monotonic()
         period = self._intervals.refresh_members
         whole = self._survey is None or self._is_due(self._scraped_at, period)
         # A difference in the keys stops the compactor, so it must show here, and until it is gone.
@@ -199,6 +199,7 @@ class EtcdMonitor:
         if whole:
             self._scraped_at = now
             survey = self._with_earlier(survey)
+        survey = survey.with_disks(volumes)
         if survey.silent:
             self.distrust()
         before, self._survey = self._survey, survey

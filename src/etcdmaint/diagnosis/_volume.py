@@ -1,0 +1,115 @@
+"""What a diagnosis says of a volume that ends before the quota, or has no room for a command. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcdmaint.diagnosis._calls import Verb
+from etcdmaint.diagnosis.findings import Facts, Finding, Step
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.health._disk import Disk
+from etcdmaint.quantities import format_size
+
+_Volumes = list[tuple[MemberReport, Disk]]
+_COPYING = (Verb.COMPACT, Verb.DEFRAG, Verb.RESCUE)
+_AGAIN = Step(
+    "Run `diagnose` again after that. Until then, do not compact, defragment or rescue: each needs room on the "
+    "volume first."
+)
+
+
+def _known(facts: Facts) -> _Volumes:
+    """The members whose disk is known, the one with the least room first."""
+    found = ((each, each.disk) for each in facts.measured if each.disk)
+    return sorted(found, key=lambda each: each[1].free)
+
+
+def nearly_full(facts: Facts) -> _Volumes:
+    """The volumes for which the check Space fails."""
+    return [(member, disk) for member, disk in _known(facts) if disk.is_nearly_full(member.quota)]
+
+
+def _ending_first(facts: Facts) -> _Volumes:
+    """The volumes that are full before any member reaches its quota."""
+    quotas = (each.quota for each in facts.measured if each.quota and each.quota > 0)
+    quota = min(quotas, default=-1)
+    return [(member, disk) for member, disk in _known(facts) if member.quota and disk.limit(quota)]
+
+
+def described(facts: Facts) -> str:
+    """Name the volume that ends first, if one does. A blank leads."""
+    for member, disk in nearly_full(facts) or _ending_first(facts):
+        first = " The volume is full before the quota is." if 0 < member.usage < 1 else ""
+        return f" {member.name} has {disk}.{first} A member whose volume is full exits."
+    return ""
+
+
+def instead_of_quota(facts: Facts, condition: str) -> Step | None:
+    """The step that takes the place of a larger quota, where that would gain nothing."""
+    if not (volumes := nearly_full(facts) or _ending_first(facts)):
+        return None
+    return replace(_enlarge(volumes, f"{condition}, enlarge"), raises_quota=True)
+
+
+def _enlarge(volumes: _Volumes, verb: str = "Enlarge") -> Step:
+    names = ", ".join(sorted(member.name for member, _ in volumes))
+    also = "or free space on it" if volumes[0][1].measured else "and correct spec.volumeSize"
+    return Step(f"{verb} the volume of {names}, {also} (docs/runbooks/VolumeFull.md).")
+
+
+def with_room_first(facts: Facts, finding: Finding) -> Finding:
+    """Begin the finding on space with the volumes that are nearly full, or too small for its rescue."""
+    volumes = nearly_full(facts)
+    steps = [each for each in finding.steps if not (volumes and each.raises_quota)]
+    if not volumes and any(each.call and each.call.verb is Verb.RESCUE for each in steps):
+        volumes = [each for each in _known(facts) if _copy(facts, each[1]) > each[1].free]
+        for member, disk in volumes[:1]:
+            copy = format_size(_copy(facts, disk))
+            told = f"{member.name} has {disk}. A copy of its live data needs {copy}."
+            finding = replace(finding, summary=f"{finding.summary} {told}")
+    if not volumes:
+        return finding
+    if any(disk.leftovers and _copy(facts, disk) > disk.free for _, disk in volumes):
+        steps = [_AGAIN]
+    # No command copies more than is in use.
+    elif any(disk.copy_of(disk.status.db_size_in_use) > disk.free for _, disk in volumes):
+        steps = list(map(_once_there_is_room, steps))
+    return replace(finding, steps=(*_delete_leftovers(volumes), _enlarge(volumes), *steps))
+
+
+def after_failed_copy(facts: Facts, finding: Finding) -> Finding:
+    """Advise no second copy to a member whose last one has filled a disk that cannot be seen from here."""
+    unseen = (each for each in facts.members if not (each.disk and each.disk.measured))
+    names = ", ".join(each.name for each in unseen if each.member_id in facts.failed_copies)
+    if not (names and any(map(_copies, finding.steps))):
+        return finding
+    first = Step(
+        f"The last defragmentation of {names} has filled the volume. Unless that is mended, delete "
+        "member/snap/db.tmp.* in the data directory, and enlarge the volume (docs/runbooks/VolumeFull.md)."
+    )
+    return replace(finding, steps=(first, *map(_once_there_is_room, finding.steps)))
+
+
+def _delete_leftovers(volumes: _Volumes) -> Iterator[Step]:
+    for member, disk in volumes:
+        if disk.leftovers:
+            yield Step(
+                f"Delete {disk.leftover_names}, which a failed defragmentation of {member.name} has left. "
+                "etcd does not use it."
+            )
+
+
+def _copy(facts: Facts, disk: Disk) -> int:
+    """The least that a defragmentation writes after a compaction."""
+    live = facts.live_range.least if facts.live_range else facts.live or 0
+    return disk.copy_of(min(live, disk.status.db_size_in_use))
+
+
+def _copies(step: Step) -> bool:
+    return step.call is not None and step.call.verb in _COPYING
+
+
+def _once_there_is_room(step: Step) -> Step:
+    lead = "Wait until the volume has room. "
+    return replace(step, text=lead + step.text.removeprefix(lead)) if _copies(step) else step

@@ -1,0 +1,136 @@
+"""Measures the disk of a member that runs on this host, through Linux's /proc. It only reads.
+
+A path in a configuration proves nothing: it may be a stale copy, or another folder in a container. So a data
+directory counts only while a process has its files open, and those have the member's IDs and size.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path, PurePath
+
+from etcdmaint.etcd.snapshot.bolt import meta_pages
+from etcdmaint.etcd.snapshot.wal import read_ids
+from etcdmaint.etcd.types import MemberStatus
+
+# k3s runs etcd in its own process.
+_PROGRAMS = (b"etcd", b"k3s")
+_SEARCH_SECONDS = 30.0
+# The file may have grown since the member told its size.
+_SIZE_TOLERANCE = 0.1
+
+
+@dataclass(frozen=True, slots=True)
+class MeasuredDisk:
+    """Sizes are in bytes. `wal` is 0 if the write-ahead log is on another volume.
+
+    `leftovers` are the copies of defragmentations that have failed, by their paths as the member sees them.
+    """
+
+    free: int
+    wal: int = 0
+    leftovers: tuple[tuple[str, int], ...] = ()
+
+
+@dataclass(slots=True)
+class _Directory:
+    """The files of one running etcd. Its methods raise OSError."""
+
+    process: Path
+    database: PurePath
+    wal: PurePath
+    ids: tuple[int, int]
+    confirmed: bool = field(default=False, compare=False)
+
+    def belongs_to(self, status: MemberStatus) -> bool:
+        """Members with the same flags have the same IDs, so the size must have agreed once too."""
+        if self.ids != (status.header.cluster_id, status.header.member_id):
+            return False
+        with _inside(self.process, self.database).open("rb") as file:
+            self.confirmed = self.confirmed or any(
+                math.isclose(page.end * page.page_size, status.db_size, rel_tol=_SIZE_TOLERANCE)
+                for page in meta_pages(lambda size, at: os.pread(file.fileno(), size, at))
+            )
+        return self.confirmed
+
+    def measure(self) -> MeasuredDisk | None:
+        snap, wal = (_inside(self.process, each) for each in (self.database.parent, self.wal))
+        if not (volume := os.statvfs(snap)).f_blocks:
+            return None  # This file system tells no sizes.
+        # root may also write the blocks that are reserved.
+        free = volume.f_frsize * (volume.f_bavail if self.process.stat().st_uid else volume.f_bfree)
+        copies = {self.database.with_name(name): size for name, size in _sizes(snap, "db.tmp.*")}
+        if copies:  # A running defragmentation gives its room back.
+            free += sum(copies.pop(each, 0) for each in _open_files(self.process))
+        shared = wal.stat().st_dev == snap.stat().st_dev
+        return MeasuredDisk(
+            free,
+            wal=sum(size for _, size in _sizes(wal, "*")) if shared else 0,
+            leftovers=tuple(sorted((str(path), size) for path, size in copies.items())),
+        )
+
+
+class LocalDisks:
+    """Remembers which etcds run on this host."""
+
+    def __init__(self, proc: Path = Path("/proc")) -> None:
+        self._proc = proc
+        self._directories: dict[Path, _Directory] = {}
+        self._searched_at = -math.inf
+
+    def measure(self, status: MemberStatus) -> MeasuredDisk | None:
+        """Return the disk of the member that gave this status; None if it is elsewhere, or cannot be read."""
+        with suppress(OSError):
+            if time.monotonic() - self._searched_at < _SEARCH_SECONDS:
+                return self._measure(status)
+        # The member may have restarted.
+        with suppress(OSError):
+            self._searched_at = time.monotonic()
+            self._directories = {each.process: each for each in self._search()}
+            return self._measure(status)
+        return None
+
+    def _measure(self, status: MemberStatus) -> MeasuredDisk | None:
+        found = [each for each in self._directories.values() if each.belongs_to(status)]
+        return found[0].measure() if len(found) == 1 else None
+
+    def _search(self) -> Iterator[_Directory]:
+        for process in self._proc.glob("[0-9]*"):
+            with suppress(OSError):
+                is_etcd = (process / "comm").read_bytes().startswith(_PROGRAMS)
+                if is_etcd and (found := _directory_of(process)):
+                    known = self._directories.get(process, found)
+                    yield known if known == found else found
+
+
+def _directory_of(process: Path) -> _Directory | None:
+    files = list(_open_files(process))
+    databases = {each for each in files if each.parts[-3:] == ("member", "snap", "db")}
+    segment = min((each for each in files if each.suffix == ".wal"), default=None)
+    if len(databases) == 1 and segment and (ids := read_ids(_inside(process, segment))):
+        return _Directory(process, databases.pop(), segment.parent, ids)
+    return None
+
+
+def _open_files(process: Path) -> Iterator[PurePath]:
+    for link in (process / "fd").iterdir():
+        with suppress(FileNotFoundError):
+            if (path := link.readlink()).is_absolute():
+                yield path
+
+
+def _inside(process: Path, path: PurePath) -> Path:
+    """Return where a path of that process is here, also if it runs in a container."""
+    return process / "root" / path.relative_to("/")
+
+
+def _sizes(folder: Path, pattern: str) -> Iterator[tuple[str, int]]:
+    """Yield names, and what each file takes of the disk: bbolt's end in a hole."""
+    for path in folder.glob(pattern):
+        with suppress(FileNotFoundError):
+            yield path.name, 512 * path.stat().st_blocks

@@ -1,0 +1,115 @@
+"""How much room a member's disk has: one answer for checks, forecasts, advice, runs and protection.
+
+A stated size comes first, and what is free of it is an estimate. Without one, a command on the member's host
+measures. All sizes are in bytes.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Protocol
+
+from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.health.room import disk_need, wal_size
+from etcdmaint.quantities import format_size
+
+# A file at its quota still grows by a commit or two.
+_OVERRUN = 2 << 20
+
+
+class Volumes(Protocol):
+    """What a `Target` knows of the members' volumes."""
+
+    @property
+    def volume_size(self) -> int | None:
+        """The stated size of each."""
+
+    @property
+    def measure_disk(self) -> Callable[[MemberStatus], MeasuredDisk | None] | None:
+        """Measures that of a member on this host."""
+
+
+@dataclass(frozen=True, slots=True)
+class Disk:
+    """A member's volume. `wal` and `leftovers` are as in `MeasuredDisk`."""
+
+    status: MemberStatus
+    metrics: MemberMetrics | None
+    free: int
+    wal: int
+    measured: bool = False
+    leftovers: tuple[tuple[str, int], ...] = ()
+
+    @property
+    def size(self) -> int:
+        """What etcd can have of the volume. Other programs' files do not count."""
+        return self.status.db_size + self.wal + self.free
+
+    @property
+    def usage(self) -> float:
+        """The share of `size` that is taken."""
+        return 1 - self.free / max(self.size, 1)
+
+    def free_after(self, growth: int, writes: int) -> int:
+        """Return what is free once so many bytes of `writes` have enlarged the file by `growth`."""
+        now, then = (wal_size(self.status, self.metrics, more) for more in (0, max(0, writes)))
+        # After a restart, a measured log can be larger than any estimate.
+        logged = max(0, then - max(now, self.wal)) if self.wal else 0
+        return self.free - max(0, growth) - logged
+
+    @property
+    def largest_file(self) -> int:
+        """The size of the file at which the volume is full, if the log grows with it."""
+        room = bisect_left(range(self.free), True, key=lambda n: self.free_after(n, n) <= 0)
+        return self.status.db_size + room
+
+    def ends_before(self, quota: int | None) -> bool:
+        """Whether the volume is full before NOSPACE stops the writes, or may be. A negative quota is none."""
+        if not quota or quota < 0:
+            return True
+        left = quota - self.status.db_size
+        return self.free_after(max(left, _OVERRUN), left) < 0
+
+    def limit(self, quota: int | None) -> int | None:
+        """Return `largest_file` if the volume is known to end before the quota."""
+        return self.largest_file if quota and self.ends_before(quota) else None
+
+    def is_nearly_full(self, quota: int | None) -> bool:
+        """Whether a person should make room."""
+        return self.usage > NEARLY_FULL and self.ends_before(quota)
+
+    def copy_of(self, in_use: int) -> int:
+        """Return what a defragmentation writes for so many bytes in use."""
+        return disk_need(self.status.db_size, in_use, self.size).copy
+
+    @property
+    def leftover_names(self) -> str:
+        """The `leftovers` with their sizes, or ""."""
+        return " and ".join(f"{path} ({format_size(size)})" for path, size in self.leftovers)
+
+    def __str__(self) -> str:
+        free = format_size(max(self.free, 0))
+        if self.measured:
+            return f"{free} free on its volume"
+        log = f", if its write-ahead log takes {format_size(self.wal)}" if self.wal else ""
+        return f"about {free} free on its volume of {format_size(self.size)}{log}"
+
+
+def disk_of(
+    volumes: Volumes, status: MemberStatus | None, metrics: MemberMetrics | None = None
+) -> Disk | None:
+    """Return a member's disk as it is now; None if that is not known, or the file exceeds the stated size."""
+    if status is None:
+        return None
+    if size := volumes.volume_size:
+        wal = disk_need(status.db_size, 0, size, wal_size(status, metrics)).wal
+        free = size - status.db_size - wal
+        return Disk(status, metrics, free, wal) if free >= 0 else None
+    if volumes.measure_disk and (found := volumes.measure_disk(status)):
+        return Disk(status, metrics, found.free, found.wal, True, found.leftovers)
+    return None

@@ -1,0 +1,81 @@
+"""What `diagnose` says where a volume ends before the quota, or has no room for a copy."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdmaint.cli.source._failed_copies import failed_copies
+from etcdmaint.diagnosis._pace import Kept, Pace
+from etcdmaint.diagnosis.findings import State
+from etcdmaint.health._disk import disk_of
+from tests.unit.health.observations import status
+from tests.unit.health.test_disk import LEFTOVER, volume
+
+from .test_conclusions import FULL, MIB, commands, diagnosed, member
+
+
+def on(target, size, in_use, quota=2048):
+    disk = disk_of(target, status(1, db_size=size * MIB, db_size_in_use=in_use * MIB))
+    return replace(member(size=size, in_use=in_use, quota=quota), disk=disk)
+
+
+def steps(diagnosis):
+    return " ".join(step.text for finding in diagnosis.findings for step in finding.steps)
+
+
+def pace(rate):
+    return Pace(100 * MIB, rate, 0, 0, Kept(600, 600, ""))
+
+
+@pytest.mark.parametrize(("free", "by_volume"), [(10, True), (500, True), (9000, False)])
+def test_the_advice_enlarges_whichever_ends_first(free, by_volume):
+    growing = on(volume(free=free), 110, 110)
+    found = diagnosed(growing, live=105 * MIB, pace=pace(MIB), full_in=100)
+    assert growing.limit == min(110 + free, 2048) * MIB
+    assert found.findings[0].state is State.AT_RISK
+    assert ("free on its volume" in found.findings[0].summary) is by_volume
+    assert steps(found).count("nlarge the volume of m0") == by_volume
+    assert ("--quota-backend-bytes" in steps(found)) is not by_volume
+
+
+@pytest.mark.parametrize(("size", "state"), [(20, State.WORKS), (800, State.AT_RISK)])
+def test_a_steady_etcd_is_at_risk_only_on_a_nearly_full_volume(size, state):
+    found = diagnosed(on(volume(1024), size, size), live=size * MIB, pace=pace(0))
+    assert [each.state for each in found.findings] == [state]
+
+
+def test_a_copy_that_has_filled_the_volume_is_named_and_not_advised_again():
+    full = on(volume(free=0, leftovers=LEFTOVER), 48, 38, 48)
+    found = diagnosed(full, alarms=FULL, live=37 * MIB)
+    assert steps(found).startswith("Delete /data/member/snap/db.tmp.7 (20Mi)")
+    assert commands(found) == []
+
+
+@pytest.mark.parametrize(("live", "fits"), [(1, True), (37, False)])
+def test_a_rescue_waits_for_a_larger_volume_only_if_the_live_data_does_not_fit(live, fits):
+    found = diagnosed(on(volume(free=20), 48, 48, 48), alarms=FULL, live=live * MIB)
+    assert ("Wait until the volume has room. Make etcd" in steps(found)) is not fits
+    assert steps(found).startswith("Enlarge the volume") is not fits
+
+
+@pytest.mark.parametrize(("free", "named"), [(None, True), (900, False)])
+def test_a_failed_run_of_the_operator_counts_unless_the_disk_is_measured(free, named):
+    found = diagnosed(on(volume(free=free), 48, 38, 48), alarms=FULL, failed_copies={1})
+    assert ("db.tmp.*" in steps(found)) is ("Wait until the volume" in steps(found)) is named
+
+
+def test_a_failed_copy_counts_until_the_member_is_defragmented():
+    def run(day, outcome, reason=""):
+        row = {"name": "m0", "memberID": "a1", "outcome": outcome, "reason": reason}
+        return {"status": {"members": [row | {"finishedAt": f"2026-01-0{day}T00:00:00Z"}]}}
+
+    failed, skipped = run(2, "Failed", "NoDiskSpace"), run(3, "Skipped", "NoDiskSpace")
+    assert failed_copies([failed, skipped, run(1, "Defragmented"), {}]) == {0xA1}
+    assert failed_copies([run(4, "Defragmented"), failed]) == failed_copies([skipped]) == set()
+
+
+def test_a_file_over_its_quota_is_not_called_calm():
+    found = diagnosed(member(size=101, in_use=50, quota=100), live=45 * MIB, pace=pace(0))
+    assert found.findings[0].summary == (
+        "etcd has reached its quota. m0 has 101Mi of its quota of 100Mi. The next write can arm NOSPACE."
+    )

@@ -1,0 +1,96 @@
+"""The room on a member's disk, stated or measured, and the check and the forecast that follow from it."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from etcdmaint.defrag._copy_room import unknown_disks, why_copy_does_not_fit
+from etcdmaint.defrag.rule import MemberSizes
+from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.health import availability
+from etcdmaint.health._disk import disk_of
+from etcdmaint.health.measurement import measurement_of
+from etcdmaint.health.survey import Scrape, Survey
+from etcdmaint.target import Target
+
+from .observations import MIB, member, observation, status
+
+SEGMENT = 64_000_000
+LEFTOVER = (("/data/member/snap/db.tmp.7", 20 * MIB),)
+
+
+def volume(stated=None, free=None, wal=0, leftovers=()):
+    """A target with a fake measurement of member 1. Sizes are in MiB."""
+    found = {} if free is None else {1: MeasuredDisk(free * MIB, wal * MIB, leftovers)}
+    size = stated and stated * MIB
+    return Target(seeds=(), volume_size=size, measure_disk=lambda s: found.get(s.header.member_id))
+
+
+def surveyed(target, file, quota=2048, logged=0):
+    told = status(1, db_size=file * MIB, db_size_in_use=file * MIB, db_size_quota=quota * MIB)
+    seen = observation(members=(member(1),), statuses={1: told})
+    latest = Scrape(0, {1: MemberMetrics(wal_bytes=logged * MIB)})
+    return Survey(cluster_id=1, observation=seen, latest=latest).with_disks(target)
+
+
+@pytest.mark.parametrize(
+    ("survey", "fails"),
+    [
+        pytest.param(surveyed(volume(320), 110, logged=100), True, id="with its log"),
+        pytest.param(surveyed(volume(320), 110, -1, 100), True, id="no quota"),
+        pytest.param(surveyed(volume(320), 110, 0, 100), True, id="unknown quota"),
+        pytest.param(surveyed(volume(free=30, wal=183), 110), True, id="measured"),
+        pytest.param(surveyed(volume(1024), 20, logged=90_000), False, id="small and steady"),
+        pytest.param(surveyed(volume(480), 40, 64, 900), False, id="the quota ends first"),
+        pytest.param(surveyed(volume(100), 110), False, id="stated wrongly"),
+        pytest.param(surveyed(volume(8192, free=0), 110), False, id="stated goes first"),
+        pytest.param(surveyed(volume(), 110), False, id="not known"),
+    ],
+)
+def test_space_fails_for_a_nearly_full_volume_and_the_cluster_stays_healthy(survey, fails):
+    check, found = availability.space(survey), measurement_of(survey)
+    assert check.has_failed is check.urgent is ("free on its volume" in check.message) is fails
+    assert ("volume" in found.checks_passed.message) is fails
+    assert found.healthy.status is True
+
+
+def test_the_log_grows_with_the_file_only_on_the_same_volume():
+    assert disk_of(volume(free=1000), status(1)).largest_file == 1300 * MIB
+    assert disk_of(volume(free=1000, wal=366), status(1)).largest_file == 1300 * MIB
+    assert disk_of(volume(1500), status(1)).largest_file == 1500 * MIB - 5 * SEGMENT
+
+
+@pytest.mark.parametrize(
+    ("size", "quota", "told"),
+    [
+        (1005, 2048, "volume full in 4 h"),
+        (1005, -1, "volume full in 4 h"),
+        (8192, 2048, "full in 31 h"),
+    ],
+)
+def test_the_forecast_names_the_limit_that_comes_first(size, quota, told):
+    obj = {"metadata": {"generation": 1}, "spec": {}}
+    for hour in range(7):
+        found = measurement_of(surveyed(volume(size), 200 + 50 * hour, quota, 900))
+        now = datetime(2026, 1, 1, tzinfo=UTC) + timedelta(hours=hour)
+        obj["status"] = wanted_status(obj, found, now)
+    forecast = obj["status"]["forecast"]
+    assert forecast["inUse"] == forecast["file"] == f"{told} at this pace"
+
+
+def test_measured_room_is_compared_with_the_copy_alone():
+    def why(target, file=300):
+        sizes = MemberSizes(file * MIB, 100 * MIB, 2048 * MIB)
+        return why_copy_does_not_fit(target, status(1), None, sizes, urgent=False)
+
+    assert why(volume(free=115, wal=366)) is why(volume()) is why(volume(8192, free=0)) is None
+    assert why(volume(free=105)) == "its copy needs 110Mi, and it has 105Mi free on its volume"
+    assert why(volume(free=115), file=400).endswith("or about 15Mi at its quota")
+    assert "Delete /data/member/snap/db.tmp.7 (20Mi)" in why(volume(free=0, leftovers=LEFTOVER))
+
+
+def test_one_measurement_says_nothing_of_other_members():
+    assert unknown_disks(volume(free=0), observation()) == ["m2", "m3"]
+    assert unknown_disks(volume(8192), observation()) == []
