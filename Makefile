@@ -14,7 +14,8 @@ WORKERS ?= 6
 # For the tests' random draws, and the order of their sets.
 SEED = 0
 # Tests start hundreds of Python processes, which need byte code.
-PYTEST = PYTHONDONTWRITEBYTECODE= ETCDMAINT_SEED=$(SEED) PYTHONHASHSEED=$(SEED) $(BIN)/python -m pytest
+TEST_PYTHON = PYTHONDONTWRITEBYTECODE= ETCDMAINT_SEED=$(SEED) PYTHONHASHSEED=$(SEED) $(BIN)/python
+PYTEST = $(TEST_PYTHON) -m pytest
 # A worker that dies ends the run and names its test: xdist may wait for ever for one that replaces it.
 IN_PARALLEL = -n $(WORKERS) --max-worker-restart=0 --dist loadfile --no-loadscope-reorder --costs=$(COSTS)
 COSTS = 40
@@ -28,7 +29,7 @@ DOCTOR = $(NEEDS_PYTHON) -m scripts.doctor
 WITH_NODE := $(if $(filter 1,$(NODE)),node)
 LEFT_OUT := $(if $(WITH_NODE),,and not node)
 
-.PHONY: help install doctor programs node test test-all test-rest test-node test-kind soak unit unit-shipped unit-newest check format demo bundle image deploy release publish publish-files bench fuzz docs pins clean
+.PHONY: help install doctor programs node test test-all test-rest test-node test-kind soak coverage unit unit-shipped unit-newest check format demo bundle image deploy release publish publish-files bench fuzz docs pins clean
 
 help: ## Show what can be made
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -93,6 +94,14 @@ test-kind: ## Follow docs/getting-started.md on a new kind cluster; it needs Doc
 soak: programs $(WITH_NODE) ## Run the long sweeps over faults, seeds and releases that `make test-all` takes samples of
 	@$(PYTEST) $(IN_PARALLEL) -m "soak $(LEFT_OUT)" tests; sweeps=$$?; \
 	ETCDMAINT_EXAMPLES=$${ETCDMAINT_EXAMPLES:-2000} $(PYTEST) -n auto -m "" --timeout=3600 $(MODELS) && exit $$sweeps
+
+coverage: TESTS = --tier=core tests
+coverage: export COVERAGE_RCFILE = $(CURDIR)/tests/coverage.ini
+coverage: programs-core ## List the lines and branches that `make test` does not reach; TESTS=… runs others
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --require-hashes -r requirements/coverage.txt
+	@rm -rf build/coverage
+	@$(TEST_PYTHON) -m coverage run -m pytest $(IN_PARALLEL) $(TESTS); tests=$$?; \
+	$(BIN)/python -m coverage combine --quiet && $(BIN)/python -m coverage report && $(BIN)/python -m coverage html && exit $$tests
 
 # What pytest makes of the assertions is kept: making it anew takes an eighth of a run.
 unit: install ## Run only the quick tests that need no server

@@ -270,6 +270,8 @@ class OperatorProcess(Startable):
 
     def stop(self) -> None:
         """End it."""
+        if "COVERAGE_RUN" in os.environ:
+            self.server.stop()  # A process that is killed writes no data.
         self.server.kill()
         self._ports.close()
 
