@@ -23,6 +23,7 @@ from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.kubeapi import ApiError
+from tests.controlplane.programs import PROGRAMS
 from tests.unit.api.compression_cases import many
 
 pytestmark = [pytest.mark.cluster, pytest.mark.etcd]
@@ -161,14 +162,17 @@ def test_what_a_person_sees_below_1_38(
     assert policies.says("Valid") == ("True", "Valid")
     assert policies.says("Published") == ("False", "MinCompatibilityTooLow")
     told = policies.message("Published")
-    assert "v1.34.3, minimum compatibility version 1.33; it would not start with this file" in told
+    pinned = f"v{PROGRAMS['kube-apiserver-1.34'].version}"
+    assert (
+        f"{pinned}, minimum compatibility version 1.33; it would not start with this file" in told
+    )
     assert policies.says("Damaged") == ("False", "NoneFound")
     assert policies.map() is None
     found = policies.get()
     assert "finalizers" not in found["metadata"]
     assert "annotations" not in found["metadata"]
     status = found["status"]
-    version = {"version": "v1.34.3", "emulation": "1.34", "minCompatibility": "1.33"}
+    version = {"version": pinned, "emulation": "1.34", "minCompatibility": "1.33"}
     assert status["apiServer"] == version
     assert "hash" not in status
     roles = next(

@@ -13,6 +13,7 @@ import pytest
 from . import build, cache, conda, golang
 from .programs import PROGRAMS
 
+_PINNED = PROGRAMS["etcdctl"].version
 _INSTALLS = """
 while [ "$1" != --prefix ]; do shift; done
 mkdir -p "$2/bin" && echo prebuilt > "$2/bin/kube-apiserver"
@@ -22,11 +23,11 @@ mkdir -p "$2/bin" && echo prebuilt > "$2/bin/kube-apiserver"
 def test_another_version_among_the_given_assets_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    _program(tmp_path / "etcdctl", says="etcdctl version: 3.7.51")
+    _program(tmp_path / "etcdctl", says=f"etcdctl version: {_PINNED}1")
     monkeypatch.setenv("ETCDMAINT_TEST_ASSETS", str(tmp_path))
 
     with pytest.raises(
-        build.ProgramUnavailable, match=r"is not etcdctl 3\.7\.5 but says.*3\.7\.51"
+        build.ProgramUnavailable, match=f"is not etcdctl {_PINNED} but says.*{_PINNED}1"
     ):
         build.program("etcdctl")
 
@@ -34,7 +35,7 @@ def test_another_version_among_the_given_assets_is_refused(
 def test_the_pinned_version_among_the_given_assets_is_taken(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    _program(tmp_path / "etcdctl", says="etcdctl version: 3.7.5\\nAPI version: 3.7")
+    _program(tmp_path / "etcdctl", says=f"etcdctl version: {_PINNED}\\nAPI version: 3.7")
     monkeypatch.setenv("ETCDMAINT_TEST_ASSETS", str(tmp_path))
 
     assert build.program("etcdctl") == tmp_path / "etcdctl"

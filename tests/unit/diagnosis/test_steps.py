@@ -26,7 +26,7 @@ def makes_a_step(node):
 def test_every_step_of_diagnose_is_followed_or_has_a_reason():
     found = {
         f"{path.stem}.{name}": number
-        for path in Path(space.__file__).parent.glob("*.py")
+        for path in Path(space.__file__).parent.rglob("*.py")
         for name, number in counted(path, makes_a_step)
     }
     assert found == {name: len(listed) for name, listed in STEPS.items()}

@@ -34,6 +34,9 @@ OF_A_RUN = {
 
 
 def words(pattern, *places):
+    assert [place for place in places if not any(SOURCE.glob(place))] == [], (
+        "These files have moved."
+    )
     files = [file for place in places for file in SOURCE.glob(place)]
     return {word for file in files for word in re.findall(pattern, file.read_text())}
 
@@ -61,12 +64,12 @@ def test_the_runbook_has_one_row_for_each_reason_and_no_other():
     refused = words(
         r'(?:yield |ClusterNot(?:Ready|Healthy)\(\s*)"([A-Z]\w+)",',
         "health/observation.py",
-        "kube/targets/*.py",
-        "etcd/*.py",
+        "kube/targets/**/*.py",
+        "etcd/**/*.py",
         "defrag/**/*.py",
     )
     differing = {"MembersDiffer", "SplitCluster"}
     assert OF_A_RUN | differing <= words(
-        r"\w+", "defrag/**/*.py", "protection/**/*.py", "health/*.py"
+        r"\w+", "defrag/**/*.py", "protection/**/*.py", "health/**/*.py"
     )
     assert sorted(rows()) == sorted({*NotProtected, *raised, *refused, *OF_A_RUN, *differing})
