@@ -138,7 +138,7 @@ class PolicyController(Controller[PolicyState]):
         return any(_when(it) is not None and self._cluster_of(it.obj) == cluster.key for it in self)
 
     def awaits_free_space(self, cluster: ObjectRef) -> bool:
-        """Whether a policy has no run, and would make a real one if this full cluster had more room."""
+        """Whether a policy has no run at work, and would make a real one if this full cluster had more room."""
         for it in self:
             if it.cluster == cluster.key:
                 with suppress(InvalidInput):
@@ -147,9 +147,18 @@ class PolicyController(Controller[PolicyState]):
                         EtcdDefragPolicyStatus.of(it.obj),
                     )
                     when = None if policy.suspended or policy.dry_run else policy.spec.when
-                    if when and when.no_space and status.awaits_free_space and not status.active:
+                    if (
+                        when
+                        and when.no_space
+                        and status.awaits_free_space
+                        and not self._has_working_run(it)
+                    ):
                         return True
         return False
+
+    def _has_working_run(self, it: PolicyState) -> bool:
+        own = self._runs.own.get(it.ref.uid, {}).keys() & self._runs.unfinished.keys()
+        return bool(own - self._runs.paused - it.abandoned)
 
     def on_measured(self, cluster: ObjectRef, found: Measurement, *, compacted: bool) -> None:
         """A cluster was measured: the policies that name it judge their conditions anew."""
@@ -303,9 +312,14 @@ class PolicyController(Controller[PolicyState]):
         )
         coming += (namespace for namespace, _, _ in self._claims.values())
         own = self._runs.own.get(it.ref.uid, {})
-        unfinished = (
-            each for uid, each in self._runs.unfinished.items() if uid not in it.abandoned
-        )
+        unfinished = {
+            uid
+            for uid, other in (self._runs.unfinished | self._claims).items()
+            if other == key
+            or (cluster_id is not None and self._cluster_ids.get(other) == cluster_id)
+            # Two etcds can have the same ID.
+            if other[0] == it.ref.namespace and uid not in it.abandoned
+        }
         return Situation(
             policy=policy,
             generation=it.generation,
@@ -316,13 +330,8 @@ class PolicyController(Controller[PolicyState]):
             ),
             # A cluster that is gone, or cannot be found, is measured no more.
             samples=it.samples if _is_fresh(it.samples, self._deps.clock.now()) else (),
-            busy=any(
-                other == key
-                or (cluster_id is not None and self._cluster_ids.get(other) == cluster_id)
-                for other in (*unfinished, *self._claims.values())
-                # Two etcds can have the same ID.
-                if other[0] == it.ref.namespace
-            ),
+            busy=bool(unfinished),
+            only_paused=unfinished <= self._runs.paused and not self._has_working_run(it),
             room=self._deps.queue.has_room(it.ref.namespace, coming),
             refusal=refusal,
             attempt=attempt,

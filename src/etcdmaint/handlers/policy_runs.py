@@ -10,15 +10,22 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS
-from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefragSpec, EtcdDefragStatus
+from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragSpec, EtcdDefragStatus
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import CLUSTER_LABEL, POLICY_LABEL
 from etcdmaint.api.objects import ClusterKey, cluster_of, part_of
 from etcdmaint.api.policy import DEFRAG_POLICIES, EtcdDefragPolicy
 from etcdmaint.api.schema import parse
-from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer, Phase, PolicyResult
+from etcdmaint.api.vocabulary import (
+    ClusterKind,
+    LeaderTransfer,
+    Phase,
+    PolicyResult,
+)
+from etcdmaint.defrag._cluster.view import PAUSED
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun
 from etcdmaint.errors import InvalidInput
 from etcdmaint.handlers.runtime.dependencies import Dependencies
@@ -40,6 +47,8 @@ class RunIndex:
     unfinished: dict[str, ClusterKey] = field(default_factory=dict)
     fresh: set[str] = field(default_factory=set)
     """Those that nobody has looked at yet: they may begin at any moment."""
+    paused: set[str] = field(default_factory=set)
+    """Those whose status says that they have stopped for a pause."""
 
     def put(self, obj: Json, cluster: ClusterKey | None = None) -> None:
         """The EtcdDefrag exists, as it is. `cluster` is what its clusterRef means."""
@@ -50,6 +59,8 @@ class RunIndex:
         else:
             self.unfinished[uid] = cluster or cluster_of(obj)
         (self.fresh.discard if phase else self.fresh.add)(uid)
+        waits = find_condition(status.conditions, DefragCondition.PROGRESSING) or {}
+        (self.paused.add if waits.get("reason") == PAUSED else self.paused.discard)(uid)
         if policy := controller_of(obj):
             ended = format_time(status.completed_at) if status.completed_at else ""
             run = OwnRun(obj["metadata"]["name"], phase, ended, obj)
@@ -63,6 +74,7 @@ class RunIndex:
         uid, policy = obj["metadata"]["uid"], controller_of(obj)
         self.unfinished.pop(uid, None)
         self.fresh.discard(uid)
+        self.paused.discard(uid)
         runs = self.own.get(policy, {})
         if uid in runs and (counted or not runs[uid].phase.terminal):
             del runs[uid]

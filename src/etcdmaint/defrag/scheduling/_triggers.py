@@ -19,13 +19,14 @@ def cause_of(it: Situation, status: EtcdDefragPolicyStatus) -> Cause | None:
     """Why a run is to be made now, None for no reason."""
     when = it.policy.spec.when
     unfinished = it.busy or any(not own.phase.terminal for own in it.runs)
-    if when is None or unfinished or not it.samples or not it.samples[-1].healthy:
+    if when is None or not it.samples or not it.samples[-1].healthy:
         return None
     last = status.last_run.completed_at if status.last_run else None
     samples = [sample for sample in it.samples if not was_before(sample, last)]
     if when.no_space and samples and samples[-1].no_space:
-        return Cause.NO_SPACE
-    if len(samples) < 2:
+        return Cause.NO_SPACE if not unfinished or _passes_paused_runs(it, status) else None
+    # A new run for a share would undo a pause at once.
+    if unfinished or len(samples) < 2:
         return None
     for cause in (Cause.QUOTA_USAGE, Cause.FRAGMENTATION):
         rule = _rule(it, cause)
@@ -44,6 +45,13 @@ def cause_of(it: Situation, status: EtcdDefragPolicyStatus) -> Cause | None:
         if set.intersection(*over) - recent - skipped:
             return cause
     return None
+
+
+def _passes_paused_runs(it: Situation, status: EtcdDefragPolicyStatus) -> bool:
+    """Whether only paused runs are unfinished. One that was made for NOSPACE is not replaced."""
+    last = status.last_run
+    made = last is not None and (last.cause, last.phase) == (Cause.NO_SPACE, Phase.PENDING)
+    return it.only_paused and not made
 
 
 def awaits_free_space(it: Situation) -> bool:

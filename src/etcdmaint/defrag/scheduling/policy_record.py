@@ -92,6 +92,8 @@ class Situation:
     """The last two, the newest at the end; none where the cluster is not measured."""
     busy: bool = False
     """Whether any EtcdDefrag for the cluster is not over (P23)."""
+    only_paused: bool = False
+    """Whether all of those are paused. They then have no lock, and no member in flight."""
     room: bool = True
     """Whether a run would begin at once, and no other policy has waited for longer (P13)."""
     refusal: Condition | None = None
