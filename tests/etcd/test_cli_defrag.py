@@ -173,6 +173,7 @@ def test_a_member_that_defragments_is_not_accepted_as_down(cluster, etcdmaint):
         assert counts(cluster) == [0, 0, 0]
     assert refused.code == 3, refused.everything
     assert f"member {busy.name} is being defragmented" in refused.err
+    assert "is down" not in refused.err
 
 
 def test_waiting_outlasts_a_member_that_comes_back(

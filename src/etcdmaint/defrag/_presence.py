@@ -45,7 +45,8 @@ class Presence:
     `seen` has the last status of each member that has answered. `restarts` has the last turn of each that
     restarted in it, which a full etcd cannot store. `changed_at` is when a member last went or came back.
     `disarmed_without` has the silent members without which NOSPACE was disarmed, and when. `cut_off` has those
-    that have armed it again: they run, and only this client does not reach them.
+    that have armed it again: they run, and only this client does not reach them. `behind_backup` has those
+    that have never answered because a backup holds up their defragmentation, which can last for ever.
     """
 
     def __init__(self, clock: Clock, patience: float) -> None:
@@ -53,6 +54,7 @@ class Presence:
         self.restarts: dict[int, Turn] = {}
         self.disarmed_without: dict[int, float] = {}
         self.cut_off: set[int] = set()
+        self.behind_backup: set[int] = set()
         self.changed_at = -math.inf
         self.largest_file = 0
         self._patience = patience
@@ -90,6 +92,14 @@ class Presence:
             del self.disarmed_without[member_id]
         if removed or self.seen.keys() & (before.keys() ^ self._silent_since.keys()):
             self.changed_at, self._first_missed = now, min(now, self._first_missed)
+
+    def note_backups(self, observation: Observation) -> None:
+        """Take in the metrics of the members whose answers were just noted."""
+        self.behind_backup = {
+            member_id
+            for member_id, page in observation.metrics.items()
+            if page and page.snapshot_streams and member_id not in self.seen
+        }
 
     def note_writes(self) -> None:
         """Take in that etcd accepts writes. Once that has lasted, the next alarm is a new outage."""

@@ -32,6 +32,7 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health._defragmenting import with_backup
 from etcdmaint.health.observation import Observation, activity
 from etcdmaint.quantities import format_size
 
@@ -282,7 +283,7 @@ async def investigate(
             if error is not None:
                 raise error
             if metrics is not None and metrics.defrag_inflight:
-                raise StillAtWork("", STILL_AT_WORK)
+                raise StillAtWork("", with_backup(STILL_AT_WORK, metrics))
     except (EtcdError, ClusterNotHealthy) as error:
         told = f"member {row.name} may still be defragmenting: {error}"
         kind = StillAtWork if isinstance(error, StillAtWork) else ClusterNotHealthy

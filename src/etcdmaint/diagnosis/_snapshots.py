@@ -91,8 +91,9 @@ def outlook(facts: Facts, member: MemberReport) -> str:
 def ending(facts: Facts, member: MemberReport) -> tuple[Step, ...]:
     """The steps that release the pages."""
     full = AlarmKind.NOSPACE in facts.alarms
+    when = "at once" if full or member.defragmenting else "in time"
     stop = Step(
-        f"Unless it ends {'at once' if full else 'in time'}, stop the backup that reads from {member.name}, "
+        f"Unless it ends {when}, stop the backup that reads from {member.name}, "
         "and repeat it later to a local disk. On that host, `ss -tn` shows the connections. If another member "
         "reads the snapshot to catch up, let it finish. Do not compact or defragment meanwhile."
     )

@@ -161,7 +161,7 @@ def _with_config_file(finding: Finding) -> Finding:
     """Say once, at the first step that sets a flag of etcd, where that has no effect."""
     steps = list(finding.steps)
     for at, step in enumerate(steps):
-        if _ETCD_FLAG.search(step.text) and not step.command:
+        if _ETCD_FLAG.search(step.text) and not (step.command or "`etcd " in step.text):
             steps[at] = replace(step, text=f"{step.text} {_cures.CONFIG_FILE}")
             break
     return replace(finding, steps=tuple(steps))

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from etcdmaint.diagnosis._calls import Verb
 from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, sparing_leases
+from etcdmaint.diagnosis._snapshots import ending
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.diagnosis.fragmentation import (
     defrag_duration,
@@ -19,6 +20,7 @@ from etcdmaint.errors import EtcdError, EtcdmaintError, RPCTimeout
 from etcdmaint.etcd.discovery import endpoint_faults
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health._defragmenting import BEHIND_BACKUP
 from etcdmaint.health.consistency import MIXED_CLUSTERS
 from etcdmaint.quantities import format_part
 
@@ -159,10 +161,14 @@ def silent(facts: Facts) -> Iterator[Finding]:
         yield Finding(State.NO_MAJORITY, summary, steps=(Step(CHECK_PEERS), again))
     for member in facts.members:
         if member.defragmenting:
+            wait = Step("Wait for it, and do not restart it:", facts.command("status"))
+            if member.sends_backup:
+                wait = replace(wait, text=f"Wait for {member.name}, and do not restart it:")
             yield Finding(
                 State.BUSY,
                 f"{member.name} is being defragmented, and does not answer until that has ended.",
-                steps=(Step("Wait for it, and do not restart it:", facts.command("status")),),
+                f"{BEHIND_BACKUP}." if member.sends_backup else "",
+                steps=(ending(facts, member)[0], wait) if member.sends_backup else (wait,),
             )
         elif member.error and member.role == "learner":
             unstarted = member.unreachable is Unreachable.NOT_STARTED

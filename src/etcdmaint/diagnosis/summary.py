@@ -20,6 +20,7 @@ from etcdmaint.errors import AuthenticationRequired, EtcdError, PermissionDenied
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import AlarmKind, Member
+from etcdmaint.health._defragmenting import with_backup
 from etcdmaint.health._disk import Disk, Volumes
 from etcdmaint.health.availability import ArmedAlarm, armed_alarms
 from etcdmaint.health.checks import run_checks
@@ -59,6 +60,7 @@ class MemberReport:
     reclaimable_percent: float | None = None
     quota_source: str | None = None
     peer_urls: tuple[str, ...] = ()
+    sends_backup: bool = field(default=False, metadata={"shown": False})
     disk: Disk | None = field(default=None, repr=False, metadata={"shown": False})
 
     @property
@@ -257,6 +259,7 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
         }
     elif inflight:
         error = f"{name} does not answer because it is being defragmented ({endpoint})"
+        error = with_backup(error, metrics)
     else:
         error = f"{name} gives no status: {answer}"
     if member.is_learner or not member.started:
@@ -274,6 +277,7 @@ def _member(member: Member, survey: Survey, endpoint: str | None) -> MemberRepor
         alarms=tuple(sorted(a.kind for a in observation.alarms if a.member_id == member.id)),
         defragmenting=None if inflight is None else inflight > 0,
         error=error,
+        sends_backup=bool(metrics and metrics.snapshot_streams),
         **figures,
     )
 

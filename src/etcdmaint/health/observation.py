@@ -18,11 +18,11 @@ from etcdmaint.errors import (
     EtcdError,
     LearnerRefused,
     PermissionDenied,
-    RPCTimeout,
 )
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Alarm, AlarmKind, DesiredMember, Member, MemberStatus, format_id
+from etcdmaint.health._defragmenting import DEFRAGMENTING, find_defragmenting, with_backup
 from etcdmaint.quantities import format_count, format_part
 
 START_LAG = 1000
@@ -121,18 +121,15 @@ async def observe(
     accept_down = {*accept_down, *(also_down(first) if also_down else ())}
     down = tuple(m for m in cluster.members if m.id in silent and m.is_among(accept_down))
     members = tuple(member for member in cluster.members if member not in down)
-    if any(member.id in silent for member in members):
-        return Observation(members=members, statuses=first, names=names, down=down)
+    incomplete = any(member.id in silent for member in members)
+    metrics: dict[int, MemberMetrics | None] = {}
+    if incomplete or metrics_timeout is not None:
+        metrics.update(await find_defragmenting(cluster, first, metrics_timeout))
+    if incomplete:
+        return Observation(members=members, statuses=first, metrics=metrics, names=names, down=down)
     # Sampled in the first round: what a member has applied by the second one can only be compared in its
     # favour if it really has it. Not "the leader's": in an election nobody might be it.
     committed = [s.raft_index for s in first.values() if isinstance(s, MemberStatus)]
-    metrics: dict[int, MemberMetrics | None] = {}
-    for member in down:
-        # A member that is being defragmented keeps its connections, but answers no Status.
-        if metrics_timeout is not None and isinstance(first[member.id], RPCTimeout):
-            page = await cluster.metrics(member.id, timeout=metrics_timeout)
-            if page and page.defrag_inflight:
-                metrics[member.id] = page
     statuses = await cluster.statuses(timeout)
     busy: dict[int, EtcdError] = {}
     if metrics_timeout is not None:
@@ -200,7 +197,17 @@ def judge(
             raise ClusterNotHealthy(reason, why)
 
 
+def _defragmentation(seen: Observation, member_id: int) -> Objections:
+    if (metrics := seen.metrics.get(member_id)) and metrics.defrag_inflight:
+        told = f"member {seen.name(member_id)} is being defragmented"
+        yield DEFRAGMENTING, with_backup(told, metrics)
+
+
 def _presence(seen: Observation) -> Objections:
+    # It comes first, because no run can go on without such a member.
+    for member in (*seen.members, *seen.down):
+        if seen.status(member.id) is None:
+            yield from _defragmentation(seen, member.id)
     for member in seen.members:
         name, status = seen.name(member.id), seen.statuses.get(member.id)
         if not member.started:
@@ -268,8 +275,7 @@ def _activities(seen: Observation) -> Objections:
             yield "MemberBusy", f"member {name} does not answer a read of its backend: {fault}"
         if metrics is None:
             continue
-        if metrics.defrag_inflight:
-            yield "DefragmentationInFlight", f"member {name} is being defragmented"
+        yield from _defragmentation(seen, member.id)
         if metrics.snapshot_streams:
             yield "SnapshotInProgress", f"member {name} is streaming a snapshot"
         if metrics.raft_snapshots_in_flight:

@@ -18,6 +18,7 @@ from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import DURATION, FILE, SIZE, grouped, output_option
 from etcdmaint.cli.progress import working
 from etcdmaint.cli.signals import run
+from etcdmaint.cli.source._unnamed import nothing_listens
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import (
     FileReading,
@@ -40,6 +41,7 @@ __getattr__ = moved_names(__name__)
 COUNTING_SECONDS = 10.0
 WATCHING_SECONDS = 5.0
 _STANDARD_OUTPUT = Path("-")
+_OF_API = ("--kubeconfig=", "--context=")
 
 
 @click.command("diagnose")
@@ -126,6 +128,7 @@ def diagnose(
 
     async def work() -> int:
         from etcdmaint.cli.reports.conclusions import conclude, without_connection
+        from etcdmaint.diagnosis._no_etcd import none_found
         from etcdmaint.diagnosis.file_findings import cannot_start
         from etcdmaint.diagnosis.findings import Facts
         from etcdmaint.diagnosis.majority import has_no_leader
@@ -148,6 +151,9 @@ def diagnose(
             found = without_connection(
                 error, seconds, leaderless=leaderless, login=bool(access.login)
             )
+            if connection.unnamed and nothing_listens(error):
+                flags = [each for each in shlex.split(connection.flags) if each.startswith(_OF_API)]
+                found = replace(found, findings=(none_found(f"{error}.", flags),))
             show(found, Facts(members=()))
             raise
         given = {"--quota-backend-bytes": quota, "--metrics-port": metrics_port}
@@ -203,7 +209,7 @@ async def examine_cluster(
     flags = shlex.split(connection.flags)
     if connection.object_name is None:
         # Other commands take these only with --connection.
-        flags = [each for each in flags if not each.startswith(("--kubeconfig=", "--context="))]
+        flags = [each for each in flags if not each.startswith(_OF_API)]
         if not any(each.startswith(("--endpoints=", "--profile=")) for each in flags):
             flags.append(f"--endpoints={','.join(each.url for each in target.seeds)}")
     if target.access.login and timeout > ConnectionOptions(target).command_timeout:

@@ -25,13 +25,16 @@ _ELECTION = (
 _BUSY = "run this again when that has finished"
 
 NEXT_STEPS = {
-    **dict.fromkeys(("MemberUnreachable", "RPCTimeout", "ConnectionLost"), _SILENT),
+    **dict.fromkeys(("MemberUnreachable", "ConnectionLost"), _SILENT),
+    "RPCTimeout": "read the member's log. If it is being defragmented, wait for that, and end a backup of it "
+    f"that is stuck. Otherwise, {_SILENT}",
     **dict.fromkeys(("WrongMember", "NotEtcd"), _ADDRESSES),
     **dict.fromkeys(
         ("NoLeader", "LeaderDisagreement", "TermDisagreement", "LeaderUnknown"), _ELECTION
     ),
     **dict.fromkeys(("SnapshotInProgress", "RaftSnapshotInProgress"), _BUSY),
-    "DefragmentationInFlight": f"{_BUSY}. If a backup of that member is stuck, end the backup first",
+    "DefragmentationInFlight": f"{_BUSY}. If a backup of that member is stuck, end the backup "
+    "first. Do not restart the member",
     "TLSFailed": "check --cacert, --cert and --key, and the member's own certificate; --accept-down MEMBER "
     "goes on without that member",
     "NoQuorum": f"start the members that are down; {_ADDRESSES}",

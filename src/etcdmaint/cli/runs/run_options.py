@@ -62,6 +62,7 @@ class RunOptions:
         from etcdmaint.defrag._member.turns import read_turns
         from etcdmaint.etcd.cluster import ask_any
         from etcdmaint.etcd.types import MemberStatus
+        from etcdmaint.health._defragmenting import find_defragmenting
 
         if not (self.accept_down or self.rule.members):
             return ""
@@ -78,8 +79,9 @@ class RunOptions:
                     raise InvalidInput(which, fault)
             statuses = await cluster.statuses(timeout)
             up = {n: status for n, status in statuses.items() if isinstance(status, MemberStatus)}
+            running = {*up, *await find_defragmenting(cluster, statuses)}
             down = sorted(
-                str(m) for m in members if m.is_among(self.accept_down) and m.id not in up
+                str(m) for m in members if m.is_among(self.accept_down) and m.id not in running
             )
             if not down:
                 return ""

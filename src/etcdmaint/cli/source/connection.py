@@ -10,6 +10,7 @@ import functools
 import os
 import shlex
 from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -31,6 +32,7 @@ from etcdmaint.cli.options import (
     grouped,
     option,
 )
+from etcdmaint.cli.source._unnamed import explained
 from etcdmaint.cli.source.file_input import FILE_OPTIONS, checking_file
 from etcdmaint.errors import AuthNotEnabled, InvalidInput
 from etcdmaint.host.known_places import DEFAULT_ENDPOINT as DEFAULT_ENDPOINT
@@ -164,6 +166,8 @@ class ConnectionOptions:
     flags: str = ""
     place: KnownPlace | None = None
     """What was read on this host, with a profile."""
+    unnamed: bool = False
+    """Whether etcdctl's default address is tried, because neither an option nor this host names an etcd."""
     _auth_is_off: bool = field(default=False, init=False)
 
     def __post_init__(self) -> None:
@@ -255,7 +259,8 @@ def with_connection(
             if keyspace.root == keywords["keyspace"].root and not keywords.get("from_apiserver"):
                 keyspace = detected(keyspace, connection.file, connection.open)
             keywords["keyspace"] = keyspace
-        return command(*arguments, connection=connection, **keywords)
+        with explained() if connection.unnamed else nullcontext():
+            return command(*arguments, connection=connection, **keywords)
 
     options = [option for option in CONNECTION_OPTIONS if option.name not in without.split()]
     if files:
@@ -288,7 +293,7 @@ def _chosen(
         )
         target = _described(ref, kube, values["etcd_address_map"])
         return ConnectionOptions(target, *timeouts, kube, ref)
-    place, flags = None, ""
+    place, flags, unnamed = None, "", False
     if profile:
         _refuse(typed & _TLS, beside="--profile")
         # etcdctl's variables are about another way to etcd.
@@ -301,6 +306,7 @@ def _chosen(
                 "say which etcd is meant, by --profile, --connection or --endpoints: this command changes it"
             )
         place = only_place(Path(root or "/"))
+        unnamed = place is None
         flags = f"--profile={place.profile}" if place else f"--endpoints={DEFAULT_ENDPOINT}"
         if place is not None:
             print_note(f"using what {place.profile} has installed on this host")
@@ -313,7 +319,7 @@ def _chosen(
         print_note(f"warning: {problem}; going on without it")
     if place is not None and place.kubeconfig.is_file():
         kube = replace(kube, otherwise=str(place.kubeconfig))
-    return ConnectionOptions(target, *timeouts, kube, flags=flags, place=place)
+    return ConnectionOptions(target, *timeouts, kube, flags=flags, place=place, unnamed=unnamed)
 
 
 def _flags(typed: set[str]) -> str:

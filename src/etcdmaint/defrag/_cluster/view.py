@@ -214,6 +214,7 @@ class ClusterView(ClusterConnection):
         )
         if presence := self._deps.presence:
             presence.note(observation.statuses)
+            presence.note_backups(observation)
         self.down = frozenset(member.id for member in observation.down)
         self.observed = observation
         return observation

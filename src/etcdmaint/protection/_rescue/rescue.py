@@ -49,6 +49,7 @@ from etcdmaint.errors import (
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
+from etcdmaint.health._defragmenting import DEFRAGMENTING
 from etcdmaint.health.availability import ArmedAlarm
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.observation import Observation
@@ -261,7 +262,7 @@ class Rescue:
                 return await attempt()
             except (RunOver, EtcdError) as failure:
                 lasting = isinstance(failure, RunOver) and failure.ending not in _PASSING
-                lasting |= failure.reason == PAUSED
+                lasting |= failure.reason == PAUSED or bool(presence.behind_backup)
                 full = any("NOSPACE" in "".join(each.errors) for each in presence.seen.values())
                 if lasting or self.harms or not (full or _disarmed(self._sweeps)):
                     raise
@@ -277,7 +278,8 @@ class Rescue:
                     raise
                 if failure.reason != told:
                     told = failure.reason
-                    self.reporter.say(f"waiting, since a member may be restarting: {failure}")
+                    guess = "" if told == DEFRAGMENTING else ", since a member may be restarting"
+                    self.reporter.say(f"waiting{guess}: {failure}")
             if await wait_for_event(clock, 2 * timing.queue_interval, self.deps.stop):
                 raise RunOver(
                     Ending.STOPPED, StopRequested.reason, "stopped while a member is away"

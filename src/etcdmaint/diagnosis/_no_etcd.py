@@ -1,0 +1,33 @@
+"""The finding for a person who has named no etcd, on a host that has none. Pure."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+
+from etcdmaint.diagnosis.findings import Finding, State, Step
+
+
+def none_found(cause: str, kubernetes_flags: Sequence[str]) -> Finding:
+    """Name each way to an etcd, and the way without one."""
+    scan = shlex.join(("etcdmaint", "storage", "scan", "--from-apiserver", *kubernetes_flags))
+    steps = (
+        Step(
+            "If you have access to etcd, run this on a control-plane host, or give --endpoints or --connection."
+        ),
+        Step(
+            "If you have only a kubeconfig, as on EKS, AKS or GKE, ask the API server what it stores:",
+            scan,
+        ),
+        Step(
+            "If that cluster's etcd is full, stop the client that creates the objects, and delete those that "
+            "you do not need with `kubectl delete`. Only the provider can defragment etcd and disarm its "
+            "alarm. If writes or deletions still fail, ask the provider to do that."
+        ),
+        Step(
+            "If a member should run on this host, start it. If it does not stay up, give its data directory "
+            "to `diagnose --file`."
+        ),
+    )
+    summary = "no etcd was named, and none was found on this host."
+    return Finding(State.UNKNOWN, summary, cause, steps=steps)

@@ -1,0 +1,38 @@
+"""Tells a member that is being defragmented from one that is down.
+
+It keeps its connections and may answer no Status, but it serves /metrics.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+
+from etcdmaint.errors import EtcdError, RPCTimeout
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.types import MemberStatus
+
+DEFRAGMENTING = "DefragmentationInFlight"
+BEHIND_BACKUP = (
+    "A backup is reading a snapshot from that member, and a defragmentation cannot end before a backup "
+    "that began earlier"
+)
+_METRICS_SECONDS = 2.0
+
+
+async def find_defragmenting(
+    cluster: ClusterClient,
+    statuses: Mapping[int, MemberStatus | EtcdError],
+    timeout: float | None = None,
+) -> dict[int, MemberMetrics]:
+    """Return the metrics of the members that gave no status because they are being defragmented."""
+    blocked = [each for each, answer in statuses.items() if isinstance(answer, RPCTimeout)]
+    asked = (cluster.metrics(each, timeout=timeout or _METRICS_SECONDS) for each in blocked)
+    pages = zip(blocked, await asyncio.gather(*asked), strict=True)
+    return {each: page for each, page in pages if page and page.defrag_inflight}
+
+
+def with_backup(sentence: str, metrics: MemberMetrics | None) -> str:
+    """Add to a sentence on a defragmentation that a backup may hold it up."""
+    return f"{sentence}. {BEHIND_BACKUP}" if metrics and metrics.snapshot_streams else sentence
