@@ -6,7 +6,7 @@ D4: A run fails when it exceeds a deadline that counts from its creation and gro
 D5: The operator deletes a finished run once `ttlSecondsAfterFinished` has passed.
 D6: A run waits for a cluster that is starting or changing, and fails after a grace period if the cluster does not exist.
 D7: Deleting a run lets the current member finish and starts no other.
-D8: A dry run reports what it would do without changing etcd or taking the lock.
+D8: A dry run reports what it would do, and what would stop it, without changing etcd or taking the lock.
 D9: The annotation `etcdmaint.io/paused` holds a run before its next member.
 D10: The health check asks etcd itself, because Pods are not ready under NOSPACE.
 D11: Every expected member must be listed, started and reachable.
@@ -63,7 +63,7 @@ P15: The oldest finished runs are deleted when there are more than `historyLimit
 P20: The triggers in `when` are evaluated on the operator's regular measurements, without extra requests to etcd.
 P21: NOSPACE triggers a run at once, and a percentage when two consecutive measurements exceed it.
 P22: The threshold that triggered a run is added to its rule, so the run selects the member that caused it.
-P23: A trigger creates no run while the cluster has an unfinished one or a fault other than NOSPACE.
+P23: A trigger creates no run while the cluster has an unfinished one or a fault other than NOSPACE. NOSPACE does not wait for a paused run.
 P24: A percentage does not trigger again for a member within `minIntervalSeconds` of its defragmentation.
 P25: A policy backs off exponentially after runs that failed or did not clear their trigger.
 P30: A policy creates no run while its cluster is missing or paused.

@@ -21,8 +21,9 @@ from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.compaction.manual import ManualCompaction
+from etcdmaint.defrag._dry_run import NOT_ROOT
 from etcdmaint.defrag._locking.lock import ClusterLockObserver
-from etcdmaint.defrag._locking.tickets import TicketLock
+from etcdmaint.defrag._root import is_root
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer, RunRequest
@@ -30,12 +31,15 @@ from etcdmaint.defrag.sweep import Sweep
 from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.findings import Facts
-from etcdmaint.errors import EtcdmaintError, KubeError, LockHeld
+from etcdmaint.errors import EtcdmaintError, KubeError, LockHeld, PermissionDenied
 from etcdmaint.etcd._absences import Absences
 from etcdmaint.etcd.cluster import ask_any
 
 _AS_ASKED = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
-_REMEDIES = NEXT_STEPS | {LockHeld.reason: f"wait for it. {BREAK_LOCK}"}
+_REMEDIES = NEXT_STEPS | {
+    LockHeld.reason: f"wait for it. {BREAK_LOCK}",
+    PermissionDenied.reason: "give it another --user",
+}
 
 
 async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
@@ -91,13 +95,9 @@ async def _defrag(connection: ConnectionOptions, call: Call) -> str:
     trial = await Sweep(deps, connect=connection.connect).run()
     if trial.ending is not Ending.DONE:
         raise RunOver(trial.ending, trial.state.reason, trial.state.failure or trial.state.message)
-    # A dry run needs no lock, so it does not look at it.
-    async with await connection.open() as cluster:
-        tickets = TicketLock(deps.clock, deps.timing)
-        _, found = await ask_any(cluster, tickets.read)
-        holder = await ClusterLockObserver(cluster).holder() or tickets.holder(found)
-    if holder:
-        raise LockHeld(f"the cluster is held by {holder}")
+    for reason, why in trial.state.obstacles.items():
+        if all(row.reason != reason for row in trial.state.rows):
+            raise RunOver(Ending.FAILED, reason, why)
     if not (skipped := [row for row in trial.state.rows if row.reason not in _AS_ASKED]):
         return ""
     names, first = ", ".join(row.name for row in skipped), skipped[0]
@@ -116,6 +116,10 @@ async def _rescue(connection: ConnectionOptions, call: Call) -> str:
         reporter=terminal,
         connect=connection.connect,
     ).look()
+    async with await connection.open() as cluster:
+        _, root = await ask_any(cluster, lambda member: is_root(member, timeout))
+    if not root:
+        return f"Give the next command another --user: {NOT_ROOT}."
     return await _brake(connection, call)
 
 

@@ -69,8 +69,9 @@ class RunState:
 
     `reason` and `message` say why the run stands where it stands: what it waits for while it is Pending
     or Running, how it ended when it is over. `notes` are sentences worth keeping with the result: an
-    alarm that stays armed and why (D41), a release to be wary of (D17). The last four fields are not stored.
+    alarm that stays armed and why (D41), a release to be wary of (D17). The last five fields are not stored.
     `failure` is the message of a failed run for a caller that may have touched the cluster itself.
+    `obstacles` is what a dry run has found against the real one, by reason. The notes say it too.
     """
 
     phase: Phase = Phase.NEW
@@ -84,6 +85,7 @@ class RunState:
     failure: str = field(default="", compare=False, metadata=_IN_MEMORY)
     member_at_work: bool = field(default=False, compare=False, metadata=_IN_MEMORY)
     dry_run: bool = field(default=False, compare=False, metadata=_IN_MEMORY)
+    obstacles: dict[str, str] = field(default_factory=dict, compare=False, metadata=_IN_MEMORY)
 
     @property
     def begun(self) -> bool:

@@ -100,7 +100,8 @@ class RecordWriter:
         state = self.durable
         if state.phase.terminal:
             if state.phase is Phase.COMPLETE:
-                self._deps.recorder.event(Severity.NORMAL, "Complete", state.message)
+                severity = Severity.WARNING if state.obstacles else Severity.NORMAL
+                self._deps.recorder.event(severity, "Complete", state.message)
             else:
                 told = f"{state.reason}: {state.message}"
                 self._deps.recorder.event(Severity.WARNING, "DefragFailed", told)

@@ -17,6 +17,7 @@ from etcdmaint.defrag._checks import checklist
 from etcdmaint.defrag._checks.context import Candidate, Intent, run_checks
 from etcdmaint.defrag._checks.member import warn_of_transfer
 from etcdmaint.defrag._checks.result import NoRoom, Result, Verdict
+from etcdmaint.defrag._dry_run import foresee
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.admission import Admission
@@ -129,7 +130,7 @@ class Steps:
         await self._members.defragment(it.seen, row, it.expected)
 
     async def _dry_run(self) -> None:
-        """A dry run: every member's decision, and nothing else (D8)."""
+        """A dry run: every member's decision, and what would stop the run (D8)."""
         it, rows = self._candidate, []
         it.compactions.forget()  # It has not waited for those that an earlier attempt saw.
         for member in (await it.require(checklist.BEFORE_RUN)).members:
@@ -137,6 +138,7 @@ class Steps:
             if (await checklist.check_member(it, row)).verdict is Verdict.GO:
                 it.row = replace(it.row, outcome=Outcome.SKIPPED, reason="WouldDefragment")
             rows.append(it.row)
+        await foresee(it, rows, _failure(rows))
         due = sum(row.reason == "WouldDefragment" for row in rows)
         summary = f"dry run: {format_part(due, len(rows), 'member')} would be defragmented"
         self._ending, now = Ending.DONE, self._deps.clock.now()

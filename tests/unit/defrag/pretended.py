@@ -26,6 +26,7 @@ from etcdmaint.defrag.run import MemberTurn, RunDependencies, RunRequest
 from etcdmaint.defrag.sweep import Sweep
 from etcdmaint.errors import (
     ConnectionLost,
+    FutureRevision,
     KubeError,
     LeadershipLost,
     LeaseNotFound,
@@ -715,6 +716,10 @@ class PretendedClient:
             return lease, ttl
 
         return await self._process.at("grant", grant, sent=True)
+
+    async def hash_kv(self, revision: int, *, timeout: float) -> None:
+        """Only the question whether the user is root."""
+        raise FutureRevision("future")
 
     async def lease_ids(self, *, timeout: float) -> list[int]:
         """Other clients' leases are in tests/life and tests/etcd."""

@@ -41,6 +41,7 @@ volume = scene("a_failed_copy_is_deleted_and_the_volume_enlarged")
 large = scene("a_large_value_is_made_smaller")
 unreadable = scene("objects_that_cannot_be_read_are_made_readable")
 flood = scene("a_flood_is_braked_and_a_full_etcd_is_rescued_with_a_brake")
+plain = scene("the_only_member_is_rescued_by_a_plain_etcd[3.7]")
 
 API_SERVER = Followed("test_the_cures_for_kubernetes_are_followed_and_not_advised_again")
 EXPIRED = Followed("test_an_expired_certificate_is_not_called_down")
@@ -134,6 +135,18 @@ STEPS = {
         address("Make every member reachable"),
         filling("etcdmaint rescue"),
         learner("Then: etcdmaint rescue", True),
+        plain("stop it"),
+    ],
+    "_rescue_steps._plain_etcd": [
+        "It says when the next step applies, so there is nothing to carry out.",
+        Followed("test_several_members_are_started_with_their_own_settings", "each member's host"),
+        plain("--data-dir=DIR"),
+    ],
+    "_no_etcd.none_found": [
+        AGAIN,
+        Followed("test_where_etcd_is_out_of_reach_the_api_server_tells_what_it_knows"),
+        "It needs the provider of a managed cluster.",
+        STOPPED,
     ],
     "space._reclaim": [learner("etcdmaint defrag"), HISTORY, leak("etcdmaint top")],
     "space.compact_now": [AGAIN, HISTORY],
@@ -171,8 +184,8 @@ TABLES = {
     MACHINE: "RaftLag WalFsync BackendCommit Proposals LeaderChanges CertificateNotYetValid",
     MOMENT: "NoLeader LeaderDisagreement TermDisagreement LeaderUnknown RaftSnapshotInProgress",
     "It is the step of MemberUnreachable, which is followed.": "RPCTimeout ConnectionLost",
-    "It is the step of SnapshotInProgress, which is followed.": "DefragmentationInFlight MemberBusy "
-    "ForeignDefragmentation",
+    "It is the step of SnapshotInProgress, which is followed.": "MemberBusy ForeignDefragmentation",
+    Followed("test_a_member_that_hangs_behind_a_backup_is_freed_and_rescued"): "DefragmentationInFlight",
     flags("https://.*signed.*--cert and.*names.*without --cacert.*root"): "TLSRequired "
     "CertificateUntrusted ClientCertificateRefused CertificateNameMismatch TLSNotServed AccessDenied",
     address("Another program.*Another member.*Correct the"): "NotEtcd OtherMember WrongMember BadAddress",

@@ -103,7 +103,8 @@ def defrag(
     async def warnings() -> tuple[str, ...]:
         quietly = TerminalRun(connection, options.limits, quiet=True)
         trial = quietly.dependencies(replace(request, dry_run=True, patience=0.0))
-        return (await Sweep(trial, connect=connect).run()).state.notes
+        sweep = Sweep(trial, break_lock=options.break_lock, connect=connect)
+        return (await sweep.run()).state.notes
 
     with asyncio.Runner() as runner:
         if risk := run(options.risk(connection), runner, doing="checking the cluster"):

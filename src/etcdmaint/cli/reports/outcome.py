@@ -15,6 +15,8 @@ from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
 from etcdmaint.cli.runs.terminal import took
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Phase, Role, RunResult
 from etcdmaint.defrag.rule import Rule
+from etcdmaint.errors import LockHeld
+from etcdmaint.health._defragmenting import DEFRAGMENTING
 from etcdmaint.health.consistency import DIFFERENCES
 from etcdmaint.quantities import format_part, format_size
 
@@ -139,19 +141,26 @@ def advise(result: RunResult, rule: Rule, *, full: bool = False) -> None:
 def _trouble(result: RunResult) -> str:
     state, ending = result.state, result.ending
     if ending is Ending.DONE:
-        return ""
+        return "; ".join(filter(None, map(_before_real_run, state.obstacles)))
     text = state.message or state.reason or ending.value
     if ending is Ending.STOPPED:
         text = "stopped as asked"
     elif ending is Ending.ALARM_LEFT:
         text = state.alarm_notes or text
     advice = _ADVICE.get(ending) or advice_for(state.reason) or NEXT_STEPS.get(state.reason)
-    if ending is Ending.DEFERRED and state.reason in UNREACHABLE:
+    if ending is Ending.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
         advice = f"{advice}; {NEXT_STEPS[state.reason]}"
     elif state.reason in DIFFERENCES or (state.reason in _LASTING and ending is Ending.DEFERRED):
         advice = NEXT_STEPS.get(state.reason, "")
     text, advice = for_wrong_name(text, advice or "")
     return f"{text.rstrip('.')}; {advice}" if advice else text
+
+
+def _before_real_run(reason: str) -> str:
+    """Say what removes an obstacle that a dry run has found."""
+    if reason == LockHeld.reason:
+        return _ADVICE[Ending.HELD]
+    return advice_for(reason) or NEXT_STEPS.get(reason, "")
 
 
 def _not_due(result: RunResult, rule: Rule) -> str:

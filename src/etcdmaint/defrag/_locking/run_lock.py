@@ -133,12 +133,9 @@ class RunLock:
         ):
             other = held.value
         self.behind_sibling = other is not None and other.holder == self._mine.holder
-        now = self.deps.clock.now()
         if held is not None and other is not None:
             if not break_lock:
-                run = f" for {other.run}" if other.run else ""
-                told = f"the cluster is held by {shown(other.holder)}{run}{age(other.since, now)}"
-                raise LockHeld(told)
+                raise self._held_by(other)
             # Not overwritten: under NOSPACE etcd takes no put, but a delete.
             if not await self._delete(client, held.mod_revision):
                 raise _taken(LockHeld)
@@ -181,10 +178,29 @@ class RunLock:
         # The lease that the key hung on is not ours to revoke; it expires, and the key stays.
         self.locked, self._ttl = True, ttl
 
+    async def require_free(self, client: MemberClient, *, full: bool) -> None:
+        """Raise LockHeld if `take` would now. Nothing is written. `full`: NOSPACE is armed."""
+        held = await read_lock(client, timeout=self._timeout)
+        tickets = await self.tickets.read(client)
+        if not self._break_lock:
+            if other := blocked_by(held, self._mine.holder, self._mine.uid):
+                raise self._held_by(other)
+            if holder := self.tickets.holder(tickets):
+                raise LockHeld(f"the cluster is held by {holder}")
+        if full and not self.tickets.suffice(tickets):
+            self._leave_last_tickets(tickets)
+
+    def _held_by(self, other: LockValue) -> LockHeld:
+        run, now = f" for {other.run}" if other.run else "", self.deps.clock.now()
+        return LockHeld(f"the cluster is held by {shown(other.holder)}{run}{age(other.since, now)}")
+
+    def _leave_last_tickets(self, found: Tickets) -> None:
+        if self.tickets.automatic or (self.tickets.unattended and found.count):
+            raise LockHeld("etcd is full, and its last tickets are left for `etcdmaint rescue`")
+
     async def _take_ticket(self, client: MemberClient, found: Tickets, lock_revision: int) -> None:
         if not self.tickets.suffice(found):
-            if self.tickets.automatic or (self.tickets.unattended and found.count):
-                raise LockHeld("etcd is full, and its last tickets are left for `etcdmaint rescue`")
+            self._leave_last_tickets(found)
             return
         # A run whose record lies in this etcd fails here, and leaves the tickets to the rescue.
         await self.record.save(message=f"etcd is full: taking ticket {found.lowest}")

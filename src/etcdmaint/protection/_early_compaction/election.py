@@ -19,6 +19,7 @@ from etcdmaint.compaction.election import (
     read_key,
     run_round,
 )
+from etcdmaint.defrag._root import is_root
 from etcdmaint.errors import (
     AuthenticationRequired,
     EtcdError,
@@ -31,7 +32,6 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Compare, DeleteOp
 from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_same_data
 from etcdmaint.moved import moved_names, with_moved_methods
-from etcdmaint.protection._root import is_root
 
 __getattr__ = moved_names(__name__)
 

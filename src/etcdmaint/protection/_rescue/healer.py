@@ -23,6 +23,7 @@ from etcdmaint.defrag._locking.lock import blocked_by, read_lock, shown
 from etcdmaint.defrag._locking.tickets import TicketLock, read_tickets, refill
 from etcdmaint.defrag._member.turns import read_turns
 from etcdmaint.defrag._presence import CUT_OFF_CURE, Presence, is_running
+from etcdmaint.defrag._root import require_root
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import RunDependencies
@@ -41,7 +42,6 @@ from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.live_data import LiveData, too_large
 from etcdmaint.protection._rescue.obstacles import LiveSize
 from etcdmaint.protection._rescue.rescue import Rescue, Rescued
-from etcdmaint.protection._root import require_root
 from etcdmaint.protection.incidents import RESCUED
 from etcdmaint.quantities import format_size
 

@@ -1,0 +1,104 @@
+"""D8: a dry run names what stops the real run, and still succeeds. etcd is a fake."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.cli.reports.outcome import advise
+from etcdmaint.defrag.record import Ending, RunState
+from etcdmaint.defrag.rule import Rule
+from etcdmaint.errors import AuthenticationRequired, PermissionDenied, RPCTimeout
+from tests.unit.protection.test_rescue import FakeHistory, full, rescuing
+
+from .interference import Scene
+from .pretended import MIB, PretendedClient, timeless
+from .test_checklist import member, target
+
+
+def locked(scene):
+    async def lock():
+        scene.lose_lock()
+
+    timeless(lock())
+
+
+def ticket_held(scene):
+    scene.fill()
+    scene.move_tickets(1)
+
+
+def few_tickets(scene):
+    scene.fill()
+    scene.move_tickets(240)
+
+
+def dry_and_real(scene, **request):
+    dry = scene.run(dry_run=True, **request)
+    assert (dry.ending, scene.writes) == (Ending.DONE, [])
+    scene.world.state = RunState()
+    return dry.state, scene.run(**request)
+
+
+@pytest.mark.parametrize(
+    ("prepare", "asked", "words"),
+    [
+        (locked, {}, "could not begin now: the cluster is held by ann@far"),
+        (ticket_held, {}, "could not begin now: the cluster is held by a rescue"),
+        (few_tickets, {"unattended": True}, "last tickets are left"),
+        (target(volume_size=650 * MIB), {}, "and then fail: member m1"),
+        (target(max_turn=1.0), {}, "and then fail: member m1"),
+    ],
+)
+def test_it_names_the_reason_for_which_the_run_fails(prepare, asked, words):
+    prepare(scene := Scene())
+    dry, real = dry_and_real(scene, **asked)
+    assert list(dry.obstacles) == [real.state.reason]
+    assert words in dry.message
+
+
+@pytest.mark.parametrize(
+    ("prepare", "asked"),
+    [(locked, {"break_lock": True}), (ticket_held, {"break_lock": True}), (Scene.fill, {})],
+)
+def test_it_names_nothing_if_the_run_succeeds(prepare, asked):
+    prepare(scene := Scene())
+    dry, real = dry_and_real(scene, **asked)
+    assert (dry.obstacles, real.ending) == ({}, Ending.DONE)
+    assert "NOSPACE" not in dry.message
+
+
+@pytest.mark.parametrize(("in_use", "stays"), [(100, False), (1990, True)])
+def test_it_says_whether_the_alarm_stays(in_use, stays):
+    (scene := Scene()).fill()
+    member(db_size=2048 * MIB, in_use=in_use * MIB)(scene)
+    dry, real = dry_and_real(scene, rule=Rule(all=True))
+    assert ("would stay armed" in dry.message, real.ending is Ending.ALARM_LEFT) == (stays, stays)
+
+
+@pytest.mark.parametrize(
+    ("answer", "rule", "words", "advice"),
+    [
+        (PermissionDenied, Rule(), "The run would fail: only an etcd user", "give another --user"),
+        (AuthenticationRequired, Rule(), "The run would fail: only an etcd user", "give --user"),
+        (PermissionDenied, Rule(free_space_above=900 * MIB), "once a member is due", "--user"),
+        (RPCTimeout, Rule(), "could not be checked", ""),
+    ],
+)
+def test_it_asks_for_the_role_root(answer, rule, words, advice, monkeypatch, capsys):
+    monkeypatch.setattr(PretendedClient, "hash_kv", AsyncMock(side_effect=answer("no")))
+    scene, events = Scene(), []
+    scene.event = lambda *told: events.append(told)
+    advise(result := scene.run(dry_run=True, rule=rule), rule)
+    assert (result.ending, words in result.state.message) == (Ending.DONE, True)
+    assert events == [("Warning" if advice else "Normal", "Complete", result.state.message)]
+    assert advice in capsys.readouterr().err
+
+
+def test_the_plan_of_a_rescue_warns_and_does_not_refuse(monkeypatch):
+    monkeypatch.setattr(PretendedClient, "hash_kv", AsyncMock(side_effect=PermissionDenied("no")))
+    world = full(live=True)
+    rescue = replace(rescuing(world, FakeHistory(world), max_turn=1.0), warns=True)
+    told = " ".join(timeless(rescue.look()).warnings)
+    assert "The rescue would fail to defragment: only an etcd user with the role root" in told
+    assert "Unless dropping history makes it small enough, the rescue skips a member" in told

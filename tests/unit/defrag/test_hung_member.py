@@ -1,0 +1,71 @@
+"""D16: another client's defragmentation blocks a member, perhaps behind a backup. etcd is a fake."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from etcdmaint.cli.reports.outcome import advise
+from etcdmaint.defrag.record import RunOver
+from etcdmaint.defrag.rule import Rule
+from etcdmaint.protection._rescue.rescue import Rescue
+from tests.unit.diagnosis.test_conclusions import diagnosed, down, member
+from tests.unit.protection.test_rescue import FakeHistory, full
+
+from .interference import Scene
+from .pretended import now, timeless
+
+
+def block(scene, backup):
+    scene.world.members[3].busy = asyncio.Event()
+    scene.shown["snapshot_streams"] = int(backup)
+
+
+@pytest.mark.parametrize("backup", [False, True])
+@pytest.mark.parametrize("done", [0, 1])
+def test_a_refusal_names_the_defragmentation_and_not_accept_down(backup, done, capsys):
+    scene = Scene()
+    scene.before(
+        "refresh", lambda: block(scene, backup), when=lambda: scene.state.defragmented == done
+    )
+    advise(result := scene.run(), Rule())
+    told = capsys.readouterr().err
+    assert (result.state.reason, result.state.defragmented) == ("DefragmentationInFlight", done)
+    assert ("A backup is reading" in told, "--accept-down" in told) == (backup, False)
+    assert "end the backup" in told
+
+
+def rescue_beside(backup):
+    block(scene := Scene(full()), backup)
+    seen = FakeHistory(scene.world)
+    scene.record = lambda state: asyncio.sleep(0)
+    deps = scene.dependencies(patience=60.0)
+    return Rescue(deps, history=seen, reporter=seen, connect=scene.connect), seen
+
+
+def test_a_rescue_names_the_backup_after_one_timeout():
+    async def main():
+        rescue, _ = rescue_beside(backup=True)
+        with pytest.raises(RunOver, match="A backup is reading"):
+            await rescue.look()
+        assert now() < 2 * rescue.deps.timing.rpc_timeout
+
+    timeless(main())
+
+
+def test_a_rescue_waits_for_a_defragmentation_without_a_backup():
+    async def main():
+        rescue, seen = rescue_beside(backup=False)
+        asyncio.get_running_loop().call_later(30, seen.world.restart, seen.world.members[3])
+        assert (await rescue.look()).full
+        assert seen.said == ["waiting: member m3 is being defragmented"]
+
+    timeless(main())
+
+
+@pytest.mark.parametrize("backup", [False, True])
+def test_diagnose_says_to_stop_the_backup_before_it_says_to_wait(backup):
+    hung = replace(down("m2"), defragmenting=True, sends_backup=backup)
+    (finding,) = diagnosed(member("m0"), member("m1"), hung).findings
+    assert ("stop the backup that reads from m2" in finding.steps[0].text) == backup
+    assert "do not restart" in finding.steps[-1].text
