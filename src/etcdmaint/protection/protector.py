@@ -34,6 +34,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, Member, MemberStatus
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
+from etcdmaint.protection._credentials import CredentialCheck
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._early_compaction.prevention import Prevention
 from etcdmaint.protection._floods.late_brake import LateBrake
@@ -157,6 +158,7 @@ class Protector:
         self._find_brake = find_brake
         self._brake: LateBrake | None = None
         self._dialler = RescueDialler(connect)
+        self._credentials = CredentialCheck(deps.clock, self._dialler, deps.timing.rpc_timeout)
         self._deps = replace(deps, environment=_BelievedEnvironment(deps.environment, self.sampler))
         self._healer = Healer(self._deps, self._dialler.connect)
         self._obstacles = Obstacles(self._deps, self.sampler)
@@ -294,6 +296,9 @@ class Protector:
             return Condition(
                 False, NotProtected.QUOTA_UNKNOWN, f"{why}: set {target.fields.quota}."
             )
+        spare = 0.0 if self.urgent else self.pause
+        if refused := await self._credentials.obstacle(cluster, target, self.sampler.sizes, spare):
+            return refused
         if allowed.rescue:
             contents, time_left = self._prevention.contents, self._prevention.growth.time_left
             estimate = partial(contents.live_bytes, cluster, target, sizes, time_left)

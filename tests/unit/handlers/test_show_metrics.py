@@ -27,6 +27,7 @@ from etcdmaint.observability.metrics import StateCollector
 from tests.unit.clock import FakeClock
 
 from .etcds import World
+from .runtime.test_controller import House
 
 LABELS = {"namespace": "team-a", "name": "etcd", "kind": "EtcdConnection"}
 MEMBER = LABELS | {"member_id": "0000000000000abc"}
@@ -334,3 +335,20 @@ def test_a_success_counts_for_a_skipped_member_only_if_that_was_not_due():
         members = (LABELS | {"namespace": "a", "member_id": f"{n:016x}"} for n in (1, 2, 3, 4))
         found = [value("member_last_success_timestamp_seconds", **each) for each in members]
     assert found == [unix(second), unix(first), 0, unix(second)]
+
+
+@pytest.mark.parametrize(("reason", "stays"), [("MemberFailed", False), ("ClusterNotFound", True)])
+async def test_the_failure_of_a_run_goes_with_its_connection(reason, stays):
+    conditions = [{"type": "Failed", "status": "True", "reason": reason}]
+    failed = runs(
+        {"phase": "Failed", "completedAt": "2026-01-01T00:00:00Z", "conditions": conditions}
+    )
+    house, labels = House(), LABELS | {"namespace": "a", "operation": "defragment"}
+    house.put(namespace="a")
+    failed.clusters = [house.connections]
+    with shown(failed.show_metrics) as value:
+        assert value("last_failure_timestamp_seconds", **labels), "nothing is listed yet"
+        async with house.running():
+            assert value("last_failure_timestamp_seconds", **labels)
+            house.connections.on_delete("uid-etcd")
+            assert bool(value("last_failure_timestamp_seconds", **labels)) == stays

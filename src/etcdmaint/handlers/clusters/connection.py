@@ -25,7 +25,7 @@ from etcdmaint.api.objects import part_of
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.forecast import forecast_file, forecast_in_use, with_sample
 from etcdmaint.errors import EtcdError, InvalidInput
-from etcdmaint.etcd.access import Tls
+from etcdmaint.etcd._certificates import certificate_expiry as certificate_expiry
 from etcdmaint.handlers.clusters._compaction_interval import interval_of
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObjectController
 from etcdmaint.handlers.clusters.compaction import TOO_SHORT
@@ -88,20 +88,6 @@ class ConnectionController(ClusterObjectController):
                 last_won_at=progress.last_won_at,
                 last_seen_at=progress.last_seen_at,
             )
-
-
-def certificate_expiry(tls: Tls | None) -> datetime | None:
-    """When etcd ceases to take the client certificate; of a chain, the first to expire counts."""
-    if tls is None or not tls.certificate:
-        return None
-    # Loaded only where there is a certificate: it costs 8 MiB.
-    from cryptography import x509
-
-    try:
-        chain = x509.load_pem_x509_certificates(tls.certificate)
-    except ValueError:  # OpenSSL, which presents it, is less strict
-        return None
-    return min(each.not_valid_after_utc for each in chain)
 
 
 def _certificate(expires: datetime, secret: str, now: datetime) -> Condition:

@@ -15,11 +15,12 @@ from functools import partial
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnection, EtcdConnectionStatus
 from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL
+from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.objects import ClusterKey, part_of
 from etcdmaint.api.protection import Incident, QuotaProtectionSpec, annotated_protection
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.latest_writer import latest_writer
-from etcdmaint.errors import InvalidInput
+from etcdmaint.errors import AuthenticationFailed, InvalidInput, TLSFailed
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.clusters._compaction_interval import interval_of
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
@@ -39,6 +40,8 @@ from etcdmaint.protection._rescue.progress import LoggedProgress
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
 
 _PAUSE_OF_BURST = 60.0  # seconds
+_OF_SECRETS = (TLSFailed.reason, AuthenticationFailed.reason)
+_UNPROVEN = Condition(None, "Starting", "Quota protection has yet to sample the cluster again.")
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -53,11 +56,22 @@ class ProtectedCluster(Tracked):
     """What the last version that was parsed allows. It holds until the next one is `parsed`."""
     parsed: bool = False
     condition: Condition | None = None
+    condition_generation: int = 0
     off: bool = False
     """Whether it is known to ask for no protection."""
     reread_at: float = -math.inf
     burst_at: float = -math.inf
     """When only early compaction last kept etcd from filling up."""
+
+    @property
+    def proven(self) -> Condition | None:
+        """The condition, which is True only while the step that found it still describes the present."""
+        if self.condition is None or not self.condition.status:
+            return self.condition
+        if self.failures.count or self.condition_generation != generation_of(self.obj):
+            return _UNPROVEN
+        # The step that is under way may know better. A rescue can take minutes.
+        return self.protector.condition
 
 
 class ProtectionController(Controller[ProtectedCluster]):
@@ -140,7 +154,7 @@ class ProtectionController(Controller[ProtectedCluster]):
     def condition_of(self, uid: str) -> Condition | None:
         """The condition Protected; None for an object that asks for no protection."""
         it = self._tracked.get(uid)
-        return it.condition if it else None
+        return it.proven if it else None
 
     def protected(self, uid: str) -> ProtectedCluster | None:
         """Return the state of an object that asks for protection, unless it is paused."""
@@ -198,7 +212,10 @@ class ProtectionController(Controller[ProtectedCluster]):
         silent = answering < len(cluster.members) and pause >= self._intervals.rpc_timeout
         # Without the leader's measurements, the member list can be minutes old, and be the only obstacle.
         refused = it.protector.sampler.alarms and it.protector.condition.status is False
-        if (silent or not answering) and now >= it.reread_at:
+        renewable = (
+            it.protector.condition.reason in _OF_SECRETS and pause >= self._intervals.rpc_timeout
+        )
+        if (silent or renewable or not answering) and now >= it.reread_at:
             it.reread_at = now + self._intervals.retry
             etcd.distrust()
         elif refused and now >= it.reread_at:
@@ -208,7 +225,9 @@ class ProtectionController(Controller[ProtectedCluster]):
 
     def _set_condition(self, it: ProtectedCluster, condition: Condition | None) -> None:
         before, it.condition = it.condition, condition
-        if (before and before.reason) != (condition and condition.reason):
+        edited = condition is not None and it.condition_generation != it.generation
+        it.condition_generation = it.generation
+        if edited or (before and before.reason) != (condition and condition.reason):
             self.on_condition(it.ref.uid)
 
     async def release(self, it: ProtectedCluster) -> None:
@@ -219,8 +238,8 @@ class ProtectionController(Controller[ProtectedCluster]):
     def show_metrics(self) -> None:
         """The state of each protection, and without a leader the sizes and alarms."""
         for it in self:
-            if it.condition is not None:
-                show_protection(it.protector, it.condition, *it.ref.key)
+            if (condition := it.proven) is not None:
+                show_protection(it.protector, condition, *it.ref.key)
                 show_last_rescue(_incidents(it), self._deps.clock.now(), *it.ref.key)
             elif it.off:
                 metrics.PROTECTION_ENABLED.show(False, *it.ref.key)

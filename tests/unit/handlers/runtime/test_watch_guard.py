@@ -45,3 +45,10 @@ async def test_after_an_outage_all_is_listed_although_etcd_has_passed_the_old_re
     await send("limit=100")
     await send("limit=100&continue=x")
     assert (await send(WATCH), gaps) == ("500", ["etcdconnections"])
+
+
+async def test_a_kind_is_listed_once_when_its_permissions_go_and_once_when_they_return():
+    send, gaps, _ = guarded(900)
+    for status, lists in (200, 0), (403, 1), (403, 1), (200, 2), (200, 2):
+        await send(WATCH, status)
+        assert gaps == ["etcdconnections"] * lists

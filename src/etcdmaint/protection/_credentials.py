@@ -1,0 +1,72 @@
+"""Finds out whether etcd would accept a new connection, which a rescue needs.
+
+Certificates are checked only in the handshake. So the connection that samples a cluster goes on working
+after one has expired, and proves nothing.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection
+from datetime import datetime
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.fields import format_time
+from etcdmaint.clock import Clock
+from etcdmaint.errors import EtcdmaintError, TLSFailed
+from etcdmaint.etcd._certificates import certificate_expiry
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.protection._rescue.dialler import RescueDialler
+from etcdmaint.target import Target
+
+# Seconds between two new connections, and the same after one has failed.
+_INTERVAL, _RETRY = 600.0, 30.0
+
+
+class CredentialCheck:
+    """Reads the client certificate's date, and now and then connects as a rescue does."""
+
+    def __init__(self, clock: Clock, dialler: RescueDialler, timeout: float) -> None:
+        self._clock = clock
+        self._dialler = dialler
+        self._timeout = timeout
+        self._route: object = None
+        self._expires: datetime | None = None
+        self._fault: EtcdmaintError | None = None
+        self._due = math.inf
+
+    async def obstacle(
+        self, cluster: ClusterClient, target: Target, answering: Collection[int], spare: float
+    ) -> Condition | None:
+        """Return why a new connection fails, or None. It connects only with enough `spare` seconds."""
+        access, now = target.access, self._clock.monotonic()
+        if (route := (target.seeds, access.tls, access.login)) != self._route:
+            # The caller has just connected with these.
+            self._route, self._fault, self._expires = route, None, certificate_expiry(access.tls)
+            self._due = now + _INTERVAL if access.tls or access.login else math.inf
+        if self._expires is not None and self._clock.now() >= self._expires:
+            why = (
+                f"The client certificate expired on {format_time(self._expires)}. "
+                "A rescue or any other new connection needs a valid one."
+            )
+            return Condition(False, TLSFailed.reason, why)
+        if now >= self._due and spare >= self._timeout:
+            self._dialler.remember(cluster, target, answering)
+            self._fault = await self._connect(target)
+            self._due = self._clock.monotonic() + (_RETRY if self._fault else _INTERVAL)
+        if self._fault is None:
+            return None
+        why = f"A new connection to etcd, which a rescue needs, fails: {self._fault}"
+        return Condition(False, self._fault.reason, why)
+
+    async def _connect(self, target: Target) -> EtcdmaintError | None:
+        try:
+            fresh = await self._dialler.connect(target.seeds, target.access, timeout=self._timeout)
+        except EtcdmaintError as error:
+            return error
+        try:
+            statuses = await fresh.statuses()
+        finally:
+            await fresh.close()
+        # The samples show a member that is down, and allow it the time for a restart.
+        return next((each for each in statuses.values() if isinstance(each, TLSFailed)), None)

@@ -1,0 +1,80 @@
+"""What the operator shows of a fake protector whose last step is no longer the whole truth."""
+
+from datetime import timedelta
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.protection import Incident
+from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
+from etcdmaint.handlers.clusters.protection import ConnectionProtection
+from tests.unit.handlers.etcds import World
+from tests.unit.handlers.test_show_metrics import LABELS, shown
+
+
+class Protecting(World):
+    async def edit(self, generation):
+        await self.connect(generation, quotaProtection={"rescue": True})
+        self.it = self.controller.on_update(await self.api.get(ETCD_CONNECTIONS, "ns", "etcd"))
+
+    async def step(self):
+        await self.controller._attempt(self.it)
+        return self.status
+
+    @property
+    def status(self):
+        return self.controller.condition_of(self.it.ref.uid).status
+
+
+@pytest.fixture
+async def world():
+    world = Protecting()
+    world.controller = ConnectionProtection(world.deps, ConnectionIntervals())
+    await world.edit(1)
+    protector = world.it.protector
+    protector.step, protector.sampler.sizes = AsyncMock(return_value=15.0), dict.fromkeys(range(3))
+    protector.condition = Condition(True, "Protected", "")
+    assert await world.step() is True
+    return world
+
+
+async def test_a_new_spec_is_not_protected_by_a_sample_of_the_old_one(world):
+    await world.edit(2)
+    assert world.status is None
+    world.api.outages = 1
+    assert await world.step() is None
+    world.controller.on_condition = Mock()
+    assert await world.step() is True
+    world.controller.on_condition.assert_called_once()
+
+
+async def test_a_step_that_crashes_leaves_no_promise(world):
+    world.it.protector.step.side_effect = [KeyError("a bug"), 15.0]
+    assert [await world.step(), await world.step()] == [None, True]
+
+
+async def test_a_rescue_shows_before_its_step_has_ended(world):
+    world.it.protector.condition = Condition(None, "Rescuing", "")
+    assert world.status is None
+
+
+@pytest.mark.parametrize(("reason", "reads"), [("TLSFailed", True), ("Learner", False)])
+async def test_a_refused_certificate_is_read_again_at_once(world, reason, reads):
+    world.it.protector.condition = Condition(False, reason, "")
+    world.find = AsyncMock(wraps=world.find)
+    assert [await world.step(), await world.step()] == [False, False]
+    assert world.find.called == reads
+
+
+async def test_a_rescue_by_a_replica_that_is_gone_shows_from_the_status(world):
+    def incident(minutes, action):
+        at = world.clock.now() + timedelta(minutes=minutes)
+        return Incident(type="NoSpace", first_seen_at=at, last_seen_at=at, action=action).to_wire()
+
+    incidents = [incident(-5, "Rescued."), incident(-1, "Not rescued."), incident(999, "Rescued.")]
+    world.it.obj["status"] = {"incidents": incidents}
+    with shown(world.controller.show_metrics) as value:
+        at = value("quota_protection_last_rescue_timestamp_seconds", **LABELS | {"namespace": "ns"})
+    assert at == world.clock.now().timestamp() - 300

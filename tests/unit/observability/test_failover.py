@@ -1,0 +1,96 @@
+"""Alerts through a change of the leading replica, as promtool evaluates them minute by minute."""
+
+import re
+import subprocess
+
+import pytest
+import yaml
+
+from tests.unit.observability.promtool import promtool
+from tests.unit.observability.test_alerts import RULES
+
+ETCD = 'namespace="a", name="etcd", kind="EtcdConnection"'
+ALARM = f'etcdmaint_cluster_alarm{{{ETCD}, alarm="NOSPACE"}}'
+# The leader is lost in minute 61, and the next one leads from minute 65.
+FAILOVER = {
+    'leader_election_master_status{instance="1"}': "1x60 stale",
+    'etcdmaint_build_info{instance="1"}': "1x60 stale",
+    'leader_election_master_status{instance="2"}': "0+0x64 1x60",
+    'etcdmaint_build_info{instance="2"}': "1x120",
+}
+ABOUT_ABSENCE = {"EtcdmaintAbsent", "EtcdmaintDoesNotLead", "EtcdCompressedValuesUnwatched"}
+WITH_A_WINDOW = {
+    "EtcdNoSpace",
+    "EtcdWasRescued",
+    "EtcdEndedBrakesPileUp",
+    "EtcdGatewayValueDamaged",
+}
+
+
+def test_every_alert_outlasts_the_gap_and_names_no_replica():
+    for rule in RULES:
+        assert not re.search(r"\bby \([^)]*\b(instance|pod)\b", rule["expr"]), rule["alert"]
+        if rule["alert"] not in ABOUT_ABSENCE | WITH_A_WINDOW:
+            assert int(rule.get("keep_firing_for", "0m").removesuffix("m")) >= 10, rule["alert"]
+
+
+def check(folder, alert, series, firing, end=120, step=1):
+    """Assert that the alert fires at exactly these steps, each of so many minutes."""
+    rules = [each for each in RULES if each["alert"] == alert]
+    (folder / "rules").write_text(yaml.safe_dump({"groups": [{"name": "one", "rules": rules}]}))
+    asked = [
+        {
+            "expr": 'count(ALERTS{alertstate="firing"})',
+            "eval_time": f"{at * step}m",
+            "exp_samples": [{"labels": "{}", "value": 1}] * (at in firing),
+        }
+        for at in range(end)
+    ]
+    given = [{"series": name, "values": values} for name, values in series.items()]
+    test = {"interval": f"{step}m", "input_series": given, "promql_expr_test": asked}
+    cases = {"rule_files": ["rules"], "evaluation_interval": f"{step}m", "tests": [test]}
+    (folder / "cases").write_text(yaml.safe_dump(cases))
+    command = [promtool(), "test", "rules", folder / "cases"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("alert", "series", "value", "delay", "kept"),
+    [
+        ("EtcdNoSpace", ALARM, 1, 0, 2),
+        ("EtcdUnreachable", f"etcdmaint_cluster_reachable{{{ETCD}}}", 0, 10, 10),
+    ],
+)
+def test_an_alert_fires_once_whether_its_cause_lasts_or_is_deleted(
+    tmp_path, alert, series, value, delay, kept
+):
+    lasts = {series: f"{value}+0x60 stale _x4 {value}+0x60"}
+    check(tmp_path, alert, FAILOVER | lasts, range(delay, 120))
+    check(tmp_path, alert, FAILOVER | {series: f"{value}+0x19 stale"}, range(delay, 20 + kept))
+
+
+@pytest.mark.slow
+def test_a_full_etcd_pages_on_after_the_last_replica_is_gone(tmp_path):
+    leader = {name: values for name, values in FAILOVER.items() if '"1"' in name}
+    check(tmp_path, "EtcdNoSpace", leader | {ALARM: "0+0x59 1 stale"}, range(60, 120))
+
+
+@pytest.mark.slow
+def test_each_rescue_fires_once(tmp_path):
+    name = "etcdmaint_quota_protection_last_rescue_timestamp_seconds"
+    series = {
+        f'{name}{{{ETCD}, instance="1"}}': "_x30 1790x29 3590 stale",
+        f'{name}{{{ETCD}, instance="2"}}': "_x66 3590x60",
+    }
+    check(tmp_path, "EtcdWasRescued", series, {*range(30, 45), *range(60, 75)})
+
+
+@pytest.mark.slow
+def test_the_free_space_of_a_deleted_connection_is_forgotten(tmp_path):
+    series = {
+        f"etcdmaint_member_db_size_bytes{{{ETCD}}}": "1000000000x149 stale",
+        f"etcdmaint_member_db_size_in_use_bytes{{{ETCD}}}": "1000x149 stale",
+    }
+    check(tmp_path, "EtcdNotDefragmented", series, range(130, 151), end=170, step=10)
