@@ -15,7 +15,7 @@ from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.quota import NEARLY_FULL
-from etcdmaint.health.room import disk_need, wal_size
+from etcdmaint.health.room import disk_need, disk_when_full, wal_size
 from etcdmaint.quantities import format_size
 
 # A file at its quota still grows by a commit or two.
@@ -61,6 +61,12 @@ class Disk:
         # After a restart, a measured log can be larger than any estimate.
         logged = max(0, then - max(now, self.wal)) if self.wal else 0
         return self.free - max(0, growth) - logged
+
+    def taken_when_full(self, quota: int, writes: int) -> int:
+        """Return what the member needs of `size` once so many bytes of `writes` have filled its quota."""
+        if self.measured:
+            return self.size - self.free_after(quota - self.status.db_size, writes)
+        return disk_when_full(self.status, self.metrics, quota, writes)
 
     @property
     def largest_file(self) -> int:

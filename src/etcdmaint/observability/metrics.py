@@ -304,8 +304,8 @@ CLUSTER_REVISION = StateGauge(
 )
 CLUSTER_FULL = StateGauge(
     "etcdmaint_cluster_full_timestamp_seconds",
-    "When that size reaches the quota at the recent growth rate, as Unix time: `in_use` or `file`; absent "
-    "where that is not known, or more than two weeks away.",
+    "When that size reaches the quota, or fills a smaller volume, at the recent growth rate, as Unix time: "
+    "`in_use` or `file`; absent where that is not known, or more than two weeks away.",
     [*_CLUSTER, "size"],
 )
 MEMBER_REACHABLE = StateGauge(
@@ -321,6 +321,12 @@ MEMBER_DB_SIZE = StateGauge(
 MEMBER_DB_SIZE_IN_USE = StateGauge(
     "etcdmaint_member_db_size_in_use_bytes",
     "Bytes of the database file that hold data; defragmentation gives the rest back.",
+    _MEMBER,
+)
+MEMBER_VOLUME_USAGE = StateGauge(
+    "etcdmaint_member_volume_usage_ratio",
+    "Share of its volume that the member's file and write-ahead log take, estimated for a stated size; absent "
+    "where the volume is not known, or the quota is reached first.",
     _MEMBER,
 )
 MEMBER_QUOTA = StateGauge(

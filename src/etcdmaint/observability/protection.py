@@ -11,6 +11,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import Incident, IncidentCause
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, format_id
+from etcdmaint.health._disk import Volumes, disk_of
 from etcdmaint.observability import metrics
 from etcdmaint.protection._floods.flood import Flood
 from etcdmaint.protection.protector import Protector
@@ -60,6 +61,15 @@ def show_flood(flood: Flood | None, now: datetime, *labels: str) -> None:
 def mark_brake(scope: BrakeScope, now: datetime, *labels: str) -> None:
     """Note that a brake was set, in place of the one before. It may be gone before the next scrape."""
     _last_brakes[labels] = scope, now
+
+
+def show_volumes(sampler: Sampler, volumes: Volumes, *labels: str) -> None:
+    """Show how full the volumes are that end before the quota."""
+    seen = sampler.observation
+    for member_id, sizes in sampler.sizes.items():
+        disk = disk_of(volumes, seen.status(member_id), seen.metrics.get(member_id))
+        if disk and disk.ends_before(sizes.quota):
+            metrics.MEMBER_VOLUME_USAGE.show(disk.usage, *labels, format_id(member_id))
 
 
 def show_sizes(sampler: Sampler, cluster: ClusterClient | None, *labels: str) -> None:

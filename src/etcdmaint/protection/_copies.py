@@ -16,8 +16,9 @@ from etcdmaint.compaction.manual import read_compacted
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.health._disk import disk_of
 from etcdmaint.health.observation import Observation
-from etcdmaint.health.room import ValueSizes, copied_by_compaction, disk_need, wal_size
+from etcdmaint.health.room import ValueSizes, copied_by_compaction
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
@@ -42,20 +43,17 @@ async def lacking_for_copies(target: Target, seen: Observation, *counts: Values)
 def _shortages(target: Target, seen: Observation, values: ValueSizes | None) -> Iterator[str]:
     for member in seen.members:
         status, metrics = seen.status(member.id), seen.metrics.get(member.id)
-        volume = target.volume_size
-        # A volume that is smaller than the file is stated wrongly.
-        if status is None or not volume or volume < status.db_size:
+        if (disk := disk_of(target, status, metrics)) is None:
             continue
-        copied = status.db_size_in_use
+        copied = disk.status.db_size_in_use
         if values is not None:
             snapshot = metrics is None or metrics.has_snapshot
             copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
-        need = disk_need(status.db_size, copied, volume, wal_size(status, metrics))
-        if need.copy > (free := volume - need.file - need.wal):
+        if (need := disk.copy_of(copied)) > disk.free:
             yield (
-                f"a compaction can need up to {format_size(need.copy)} for the pages that it copies, and the "
-                f"disk of member {member} has about {format_size(free)} free. A full disk stops the member. "
-                "Enlarge the volume, or delete large objects"
+                f"a compaction can need up to {format_size(need)} for the pages that it copies, and the "
+                f"disk of member {member} has about {format_size(disk.free)} free. "
+                "A full disk stops the member. Enlarge the volume, or delete large objects"
             )
 
 
@@ -81,10 +79,13 @@ class RoundCheck:
         self, cluster: ClusterClient, target: Target, member: MemberClient, revision: int
     ) -> None:
         """Raise NoDiskSpace if a compaction to this revision could fill a disk, or another EtcdError."""
-        if not target.volume_size or await read_compacted(member) >= revision:
+        if (
+            not (target.volume_size or target.measure_disk)
+            or await read_compacted(member) >= revision
+        ):
             return
         seen = await read_members(cluster, self._timeout)
-        if not any(seen.voices()):
+        if target.volume_size and not any(seen.voices()):
             raise RPCTimeout("etcd is full, and is not compacted: no member has told its size")
         count = partial(self._live.count_values, member, revision)
         if lacking := await lacking_for_copies(target, seen, count):

@@ -35,6 +35,26 @@ tests:
         runbook: docs/runbooks/NoSpaceAlarm.md
   - {alertname: EtcdNoSpace, eval_time: 45m, exp_alerts: [*own]}
 
+- name: One volume fills, is enlarged, and stays almost full later. Another is steady
+  interval: 1m
+  input_series:
+  - series: etcdmaint_member_volume_usage_ratio{namespace="a", name="etcd", kind="EtcdConnection", member_id="1"}
+    values: 0.55+0.015x20 0.4x29 0.92x30
+  - series: etcdmaint_member_volume_usage_ratio{namespace="a", name="steady", kind="EtcdConnection", member_id="1"}
+    values: 0.85x80
+  alert_rule_test:
+  - {alertname: EtcdVolumeNearlyFull, eval_time: 10m}
+  - alertname: EtcdVolumeNearlyFull
+    eval_time: 20m
+    exp_alerts: &volume
+    - exp_labels: {severity: critical, namespace: a, name: etcd, kind: EtcdConnection}
+      exp_annotations:
+        summary: A volume of etcd a/etcd is nearly full.
+        description: A member whose volume is full exits. Check the free space, and enlarge the volume.
+        runbook: docs/runbooks/VolumeFull.md
+  - {alertname: EtcdVolumeNearlyFull, eval_time: 50m}
+  - {alertname: EtcdVolumeNearlyFull, eval_time: 80m, exp_alerts: *volume}
+
 - name: A disk stays slow, a member is away for a short time, and later the members differ
   interval: 1m
   input_series:
@@ -98,7 +118,7 @@ tests:
       exp_annotations:
         summary: etcd a/soon is full in 20h 0m 0s at this pace.
         description: >-
-          Data in use reaches the quota; defragmentation does not help. Run `etcdmaint storage scan --connection
+          Data in use reaches the quota or fills the volume; defragmentation does not help. Run `etcdmaint storage scan --connection
           a/soon` to see what fills it.
         runbook: docs/runbooks/FullSoon.md
 

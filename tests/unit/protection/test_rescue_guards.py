@@ -15,6 +15,7 @@ from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.protector import Protection
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, PretendedCluster, timeless
+from tests.unit.health.test_disk import volume as with_disk
 
 from .protected import Protected
 
@@ -62,6 +63,14 @@ def test_nothing_is_written_beside_an_obstacle(scene, reason):
     OBSTACLES[reason](scene)
     assert (timeless(scene.step(RESCUE)), scene.writes) == (reason, [])
     assert not scene.protector.acted_at
+
+
+@pytest.mark.parametrize(
+    ("free", "reason"), [(0, "NoDiskSpace"), (9000, "Rescued"), (None, "Rescued")]
+)
+def test_the_measured_disk_of_one_member_counts(scene, free, reason):
+    state(scene, measure_disk=with_disk(free=free).measure_disk)
+    assert (timeless(scene.step(RESCUE)), bool(scene.writes)) == (reason, reason == "Rescued")
 
 
 def test_nothing_is_written_if_the_rescue_is_off(scene):

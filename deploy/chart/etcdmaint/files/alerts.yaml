@@ -61,6 +61,20 @@ groups:
       summary: etcd {{ $labels.namespace }}/{{ $labels.name }} reaches its quota within minutes at this pace.
       description: Run `etcdmaint diagnose` to see who writes.
       runbook: docs/runbooks/QuotaProtection.md
+  - alert: EtcdVolumeNearlyFull
+    # A volume that stays between 80 and 90 % gets EtcdCheckFailing.
+    expr: |-
+      max by (cluster, namespace, name, kind) (
+        etcdmaint_member_volume_usage_ratio > 0.9
+        or etcdmaint_member_volume_usage_ratio > 0.8 and predict_linear(etcdmaint_member_volume_usage_ratio[10m], 3600) > 1
+      )
+    keep_firing_for: 10m
+    labels:
+      severity: critical
+    annotations:
+      summary: A volume of etcd {{ $labels.namespace }}/{{ $labels.name }} is nearly full.
+      description: A member whose volume is full exits. Check the free space, and enlarge the volume.
+      runbook: docs/runbooks/VolumeFull.md
   - alert: EtcdLiveDataGrows
     expr: |-
       clamp_min(min by (cluster, namespace, name, kind, resource, object_namespace, writer) (
@@ -213,7 +227,7 @@ groups:
       summary: >-
         etcd {{ $labels.namespace }}/{{ $labels.name }} is full in {{ $value | humanizeDuration }} at this pace.
       description: >-
-        Data in use reaches the quota; defragmentation does not help. Run `etcdmaint storage scan --connection
+        Data in use reaches the quota or fills the volume; defragmentation does not help. Run `etcdmaint storage scan --connection
         {{ $labels.namespace }}/{{ $labels.name }}` to see what fills it.
       runbook: docs/runbooks/FullSoon.md
   - alert: EtcdNotDefragmented

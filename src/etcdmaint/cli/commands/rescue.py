@@ -145,10 +145,9 @@ def rescue(
 
     async def warn_of_disk() -> str:
         target = await TerminalRun(connection, options.limits).look()
-        if target.volume_size:
-            with contextlib.suppress(EtcdmaintError):
-                async with await connection.open() as cluster:
-                    return await disk_warning(cluster, target, connection.command_timeout)
+        with contextlib.suppress(EtcdmaintError):
+            async with await connection.open() as cluster:
+                return await disk_warning(cluster, target, connection.command_timeout)
         return ""
 
     async def heal() -> Rescued | None:

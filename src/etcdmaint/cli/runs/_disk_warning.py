@@ -17,13 +17,13 @@ from etcdmaint.target import Target
 
 # Counting adds to the outage. After this long, the warning goes by the bytes in use.
 _COUNTING_SECONDS = 10.0
+# Without a stated size, only a member on this host matters. One that is down is not waited for.
+_LOCAL_SECONDS = 1.0
 
 
 async def disk_warning(cluster: ClusterClient, target: Target, timeout: float) -> str:
     """Return why a compaction could fill a known volume of a full etcd, or ""."""
-    if not target.volume_size:
-        return ""
-    seen = await read_members(cluster, timeout)
+    seen = await read_members(cluster, timeout if target.volume_size else _LOCAL_SECONDS)
     if not any(alarm.kind is AlarmKind.NOSPACE for alarm in seen.alarms):
         return ""
 

@@ -14,6 +14,7 @@ from etcdmaint.diagnosis.latest_writer import latest_writer
 from etcdmaint.protection._rescue.progress import LoggedProgress, log
 from etcdmaint.protection.protector import Protection, rescue_dependencies
 from etcdmaint.protection.service import ProtectionService
+from etcdmaint.target import Target
 
 KIND = "Standalone"
 """The label `kind` of a cluster that no Kubernetes object describes."""
@@ -49,7 +50,7 @@ async def serve(
 
     async with AsyncExitStack() as stack:
         if listen_address is not None:
-            port = await _serve_metrics(stack, service, listen_address, name)
+            port = await _serve_metrics(stack, service, await host.look(), listen_address, name)
             log.info("serving probes and metrics", extra={"port": port})
         return bool(await signals.finish(run(), stop.set, lambda: None))
 
@@ -63,7 +64,11 @@ def _counter(listen_address: str | None) -> Count:
 
 
 async def _serve_metrics(
-    stack: AsyncExitStack, service: ProtectionService, listen_address: str, name: str
+    stack: AsyncExitStack,
+    service: ProtectionService,
+    target: Target,
+    listen_address: str,
+    name: str,
 ) -> int:
     # Only /metrics needs aiohttp and the Prometheus client, which take long to load.
     from etcdmaint.observability.http import application, serving
@@ -73,12 +78,14 @@ async def _serve_metrics(
         show_last_rescue,
         show_protection,
         show_sizes,
+        show_volumes,
     )
 
     def show() -> None:
         show_protection(service.protector, service.protector.condition, "", name, KIND)
         show_last_rescue(service.protector.incidents, SystemClock().now(), "", name, KIND)
         show_flood(service.watch.flood, SystemClock().now(), "", name, KIND)
+        show_volumes(service.protector.sampler, target, "", name, KIND)
         show_sizes(service.protector.sampler, service.cluster, "", name, KIND)
 
     StateCollector(show)

@@ -125,4 +125,6 @@ class ClusterObjectController(Controller[ClusterObject]):
                 metrics.MEMBER_REACHABLE.show(member.role is not None, *of_member)
                 metrics.MEMBER_DB_SIZE.show(member.db_size, *of_member)
                 metrics.MEMBER_DB_SIZE_IN_USE.show(member.db_size_in_use, *of_member)
+                usage = found.volume_usage.get(member.member_id)
+                metrics.MEMBER_VOLUME_USAGE.show(usage, *of_member)
                 metrics.MEMBER_QUOTA.show(member.quota, *of_member)

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 
 from etcdmaint.api.conditions import Condition
+from etcdmaint.defrag._copy_room import why_copy_does_not_fit
 from etcdmaint.defrag._duration.turn_limit import (
     RESERVE,
     Probes,
@@ -27,16 +28,16 @@ from etcdmaint.defrag._duration.turn_limit import (
 )
 from etcdmaint.defrag._member.turns import read_turns
 from etcdmaint.defrag.members import RESTARTS_LIMIT, desired_member
-from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, lacking_room
+from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, NoDiskSpace, UnsafeEtcdVersion
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, Member
+from etcdmaint.health._disk import disk_of
 from etcdmaint.health.observation import judge
 from etcdmaint.health.quota import HEADROOM_LIMIT
-from etcdmaint.health.room import disk_when_full, wal_size
 from etcdmaint.health.versions import refused_releases
 from etcdmaint.protection._copies import Values, lacking_for_copies
 from etcdmaint.protection._reasons import NotProtected
@@ -126,12 +127,10 @@ class Obstacles:
         obstacle = self._of_cluster(target, full) or await self._of_rescue(
             cluster, member, target, live, share, counts
         )
-        if again and not obstacle and target.volume_size:
-            obstacle = self._of_next_fill(full, target.volume_size, 0)
+        if again and not obstacle:
+            obstacle = self._of_next_fill(full, target, 0)
             for measure in live:
-                obstacle = obstacle and self._of_next_fill(
-                    full, target.volume_size, await measure()
-                )
+                obstacle = obstacle and self._of_next_fill(full, target, await measure())
         return obstacle and replace(obstacle, message=f"Not rescued: {obstacle.message}.")
 
     async def remaining(
@@ -172,18 +171,20 @@ class Obstacles:
         lacking = await lacking_for_copies(target, seen, *counts) if counts else ""
         return Condition(False, NoDiskSpace.reason, lacking) if lacking else None
 
-    def _of_next_fill(self, members: Sequence[Member], volume: int, live: int) -> Condition | None:
+    def _of_next_fill(
+        self, members: Sequence[Member], target: Target, live: int
+    ) -> Condition | None:
         """Return an obstacle if the writes that a rescue lets in would fill a disk, and stop its member."""
         for member in members:
             status = self._sampler.observation.status(member.id)
             quota, metrics = self._sampler.sizes[member.id].quota, self._limits[member.id].metrics
-            if not (status and quota):
+            if not (quota and (disk := disk_of(target, status, metrics))):
                 continue
-            now, need = (disk_when_full(status, metrics, quota, n) for n in (0, quota - live))
-            if now <= volume < need:
+            now, need = (disk.taken_when_full(quota, n) for n in (0, quota - live))
+            if now <= disk.size < need:
                 why = (
                     f"etcd has filled up again. Once more would take member {member} to about "
-                    f"{format_size(need)} with its write-ahead log, on a volume of {format_size(volume)}. "
+                    f"{format_size(need)} with its write-ahead log, on a volume of {format_size(disk.size)}. "
                     "Stop the writer or enlarge the volume, and run `etcdmaint rescue`"
                 )
                 return Condition(False, NoDiskSpace.reason, why)
@@ -249,11 +250,9 @@ class Obstacles:
         if quota and in_use > doubt * share * quota:
             return too_large(in_use, quota, sampled=not self._sampler.alarms)
         status = self._sampler.observation.status(member.id)
-        if target.volume_size and status is not None:
-            full = MemberSizes(max(now.db_size, quota), in_use, quota)
-            wal = wal_size(status, limits.metrics, more=full.db_size - now.db_size)
-            if lacking := lacking_room(full, target.volume_size, urgent=True, wal=wal):
-                return Condition(False, NoDiskSpace.reason, f"member {member}: {lacking}")
+        full = MemberSizes(max(now.db_size, quota), in_use, quota)
+        if lacking := why_copy_does_not_fit(target, status, limits.metrics, full, urgent=True):
+            return Condition(False, NoDiskSpace.reason, f"member {member}: {lacking}")
         field, probes = target.fields.max_turn, limits.probes
         turns = [
             each for each in limits.turns if counts_when_full(each, probes, target.controllers)
@@ -290,7 +289,7 @@ class Obstacles:
             if RESERVE * predict(member.id, in_use, (), turns).seconds > _SHORTEST_PROBE:
                 probes = await self._deps.environment.probes(target, cluster, member)
                 limits = replace(limits, probes=probes)
-            if target.volume_size:
+            if disk_of(target, self._sampler.observation.status(member.id)):
                 metrics = await cluster.metrics(member.id, timeout=timing.metrics_timeout)
                 limits = replace(limits, metrics=metrics)
             return limits

@@ -424,7 +424,7 @@ spec:
                       type: string
                       format: date-time
                 forecast:
-                  description: When the database reaches its quota if it keeps growing as in the last two days.
+                  description: When the database fills its quota, or a smaller volume, if it keeps growing as in the last two days.
                   type: object
                   properties:
                     inUse:
