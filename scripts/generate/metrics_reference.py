@@ -26,6 +26,7 @@ has.
 - `namespace`, `name` and `kind` name the object by which an etcd cluster is reached
   (`EtcdCluster` or `EtcdConnection`), or the run itself. Scrape with `honorLabels: true`, or they
   become `exported_namespace` and so on. One etcd that two objects lead to is shown under both.
+- In `etcdmaint_controller_*` and `etcdmaint_kind_*`, `kind` is any kind that the operator watches.
 - `member_id` and the `cluster` of the compaction metrics are etcd's IDs as 16 hex digits.
 - Gauges of clusters, members and runs are made at each scrape from what the leading replica
   knows; those of a deleted object are gone at once. On a replica that stands by they are absent,

@@ -234,6 +234,12 @@ def test_the_dashboard_shows_an_early_compaction_a_rescue_and_a_brake(tmp_path):
         assert is_marked("What the operator did", "rescued", filled)
         assert is_marked("What the operator did", "compacted early", began)
         sees("Actions in the last hour", {"rescues": 1, "early compactions": 1})
+        for query in (
+            'ALERTS{alertname="EtcdWasRescued", alertstate="firing"}',
+            "etcdmaint_quota_protection_last_rescue_timestamp_seconds",
+            'etcdmaint_kind_objects{kind="EtcdConnection"} == 1',
+        ):
+            until(lambda query=query: prometheus.answer({"expr": query}), query)
 
         flooded, scope = time.time(), f"{REPORTS} scanner scanner"
         scene.fill_quickly(0.45)

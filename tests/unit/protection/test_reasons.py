@@ -25,6 +25,7 @@ WITH_OWN_WORDS = (errors.EtcdmaintError, errors.ClusterNotReady, errors.ClusterN
 OF_A_RUN = {
     "AlarmArmed",
     "DeadlineExceeded",
+    "DefragmentationInFlight",
     "MemberFailed",
     "MemberRestarted",
     "OutcomeUnknown",
