@@ -241,6 +241,9 @@ def _listening(listener: Listener) -> socket.socket:
             mask = os.umask(0o177)
             try:
                 sock.bind(str(address))
+            except OSError:
+                sock.close()
+                raise
             finally:
                 os.umask(mask)
             sock.listen(1024)
