@@ -194,7 +194,11 @@ def test_the_way_in_and_back_by_the_commands_of_the_guide(behind: Behind) -> Non
     said = behind.etcdmaint("gateway", "status")
     assert "Compressed when written: configmaps" in said
     assert "1 of 1 API server reads these resources through gateways" in said
+    member = behind.etcd.leader().gateway
+    with_frames = {"key": text(b"/any"), "revision": member.put(b"/any", b"")}
     said = behind.etcdmaint("gateway", "disable", "configmaps", "--yes", "--history=1s")
+    with pytest.raises(GatewayError, match="has been compacted"):
+        member.post("/v3/kv/range", with_frames)
     assert "No value in etcd is compressed" in said
     assert not is_framed(behind.stored(7))
     assert behind.read(7) == f"{TEXT}7"

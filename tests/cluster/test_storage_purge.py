@@ -17,6 +17,7 @@ import yaml
 from etcdmaint.cli import console
 from etcdmaint.cli.commands import diagnose
 from etcdmaint.cli.runs import purging
+from etcdmaint.kube.client import KubeApi
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -103,21 +104,35 @@ def test_age_and_writer_are_read_from_the_objects(
     wait_until(lambda: matched("--older-than=1s", "-l", "!app") >= 3, "they are a second old", 20.0)
 
 
+@pytest.mark.core
 def test_what_has_finalizers_or_has_changed_stays(
-    control_plane: ControlPlane, namespace: str, etcdmaint: PatientCommandLine
+    control_plane: ControlPlane,
+    namespace: str,
+    etcdmaint: PatientCommandLine,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     create(control_plane, namespace, 2, finalizers=["example.com/keep"])
+    create(control_plane, namespace, 1, prefix="changed")
+
+    async def delete(api, ref, real=KubeApi.delete, **options):
+        if ref.name == "changed-0":
+            await api.merge(ref, {"metadata": {"labels": {"needed": "yes"}}})
+        return await real(api, ref, **options)
+
+    monkeypatch.setattr(KubeApi, "delete", delete)
     said = purge(etcdmaint, control_plane, "cm", "-n", namespace, "-l", "!app", "--yes")
     assert said.code == 0, said.everything
     assert "2 are being deleted, waiting for finalizers" in said.out
     assert "No space comes back until they are removed." in said.out
     assert "finalizers: example.com/keep (2)" in said.out
-    assert names(control_plane, namespace) == {"c-0", "c-1"}
-    for name in names(control_plane, namespace):
+    assert "1 was changed meanwhile, and not deleted." in said.out
+    assert names(control_plane, namespace) == {"c-0", "c-1", "changed-0"}
+    for name in ("c-0", "c-1"):
         patch = '{"metadata":{"finalizers":null}}'
         control_plane.kubectl("patch", "cm", name, "-n", namespace, "--type=merge", "-p", patch)
 
 
+@pytest.mark.core
 def test_what_is_written_after_the_count_stays(
     control_plane: ControlPlane,
     namespace: str,

@@ -10,12 +10,14 @@ import pytest
 
 from etcdmaint.api.compression import GatewaysStatus, StorageCompressionSpec
 from etcdmaint.api.conditions import Condition
-from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, encode
+from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES, decode, encode
 from etcdmaint.compression.gateway_policy import (
     GatewayPolicy,
     GatewayRecord,
+    framed,
     policy_key,
     records_prefix,
+    transformers,
 )
 from etcdmaint.compression.policy_file import REQUEST_HEADROOM_BYTES
 from etcdmaint.errors import LeaseNotFound, PermissionDenied, RPCTimeout
@@ -388,7 +390,12 @@ async def test_no_value_is_compressed_that_etcd_would_not_take_uncompressed(
     async def largest() -> int:
         async with await connect(etcd) as cluster:
             await publisher.publish(cluster, "configmaps")
-        return GatewayPolicy.parse(publisher.stored(etcd) or b"").largest_value
+        policy = GatewayPolicy.parse(publisher.stored(etcd) or b"")
+        key, value = f"{publisher.prefix}/configmaps/a/b".encode(), b"x" * policy.largest_value
+        transformer = transformers(policy.policy, publisher.prefix.encode()).for_key(key)
+        assert framed(transformer, value + b"x", key) is None
+        etcd.leader().gateway.put(key, decode(framed(transformer, value, key)))
+        return policy.largest_value
 
     assert limit // 2 - REQUEST_HEADROOM_BYTES <= await largest() <= limit - REQUEST_HEADROOM_BYTES
     (member,) = etcd.members

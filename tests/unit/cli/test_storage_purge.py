@@ -117,13 +117,15 @@ def test_pods_and_objects_with_finalizers_are_written_once_to_be_deleted(
 
 
 class Answering:
-    """An API server that answers each deletion with what `answer` makes of the name and the attempt."""
+    """A fake API server that answers each deletion with what `answer` makes of the name and the attempt."""
 
     def __init__(self, answer: Callable[[str, int], dict[str, Any] | KubeError]) -> None:
         self.asked: list[str] = []
         self._answer = answer
 
-    async def delete(self, ref: ObjectRef, **_: object) -> dict[str, Any]:
+    async def delete(self, ref: ObjectRef, **options: str) -> dict[str, Any]:
+        # With another propagation, the API server adds a finalizer, and so writes the object.
+        assert options == {"resource_version": "7", "propagation": "Background"}
         self.asked.append(ref.name)
         answer = self._answer(ref.name, self.asked.count(ref.name))
         if isinstance(answer, KubeError):

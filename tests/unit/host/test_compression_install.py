@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 from datetime import UTC, datetime
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -92,6 +94,7 @@ def test_a_copy_that_the_kubelet_would_start_is_found(path):
     old = manifest(path)
     for name in ("kube-apiserver.yaml.bak", ".kube-apiserver.yaml.swp"):
         shutil.copy(path, path.with_name(name))
+    path.with_name("second.yaml").write_text(dump(old.pod | {"metadata": {"name": "second"}}))
     assert [each.name for each in old.copies()] == ["kube-apiserver.yaml.bak"]
 
 
@@ -107,3 +110,67 @@ def test_another_file_is_refused_by_name(path, data):
 def test_one_installation_runs_on_a_host_at_a_time(path):
     with exclusively(path), pytest.raises(LockHeld), exclusively(path):
         pass
+
+
+def installation(path):
+    old = manifest(path)
+    return Installation.prepare(
+        old, old.with_compression(file_beside(path)), b"x", datetime.now(UTC)
+    )
+
+
+def test_the_kubelet_sees_no_file_before_it_is_whole_on_the_disk(path, monkeypatch):
+    change, synced = installation(path), []
+
+    def fsync(descriptor):
+        assert (list(path.parent.glob("[!.]*")), path.read_bytes()) == (
+            [path],
+            change.manifest.data,
+        )
+        synced.append(os.fstat(descriptor).st_size)
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    change.apply()
+    assert synced == [change.file.stat().st_size, path.stat().st_size]
+
+
+def test_a_full_disk_leaves_the_old_manifest(path, monkeypatch):
+    change = installation(path)
+    monkeypatch.setattr(os, "fsync", Mock(side_effect=[None, OSError("no space")]))
+    with pytest.raises(OSError, match="no space"):
+        change.apply()
+    assert (list(path.parent.iterdir()), path.read_bytes()) == ([path], change.manifest.data)
+
+
+@pytest.mark.parametrize("umask", [0o077, 0])
+def test_any_user_can_read_the_policy_and_only_the_owner_the_copies(path, umask):
+    change, before = installation(path), os.umask(umask)
+    try:
+        change.save()
+        change.apply()
+    finally:
+        os.umask(before)
+    paths = change.file.parent, change.file, change.backup, change.backup / path.name
+    assert [each.stat().st_mode & 0o777 for each in paths] == [0o755, 0o644, 0o700, 0o600]
+
+
+def test_a_manifest_that_is_a_link_stays_one(path, tmp_path):
+    path.symlink_to(tmp_path / "kept-in-git.yaml")
+    installation(path).apply()
+    assert path.is_symlink()
+
+
+def test_only_a_gateway_is_passed_and_only_by_an_api_server_that_compresses(path):
+    old = manifest(path, f"--etcd-servers={THROUGH}", f"--etcd-servers-overrides=/events#{THROUGH}")
+    proxy = {"command": ["proxy", f"--listen={THROUGH}", f"--endpoints={ETCD}"]}
+    path.with_name("proxy.yaml").write_text(dump(old.pod | {"spec": {"containers": [proxy]}}))
+    assert flags_of(old.with_compression(file_beside(path))).items() > old.flags.items()
+    shutil.copy(GATEWAY, path.parent)
+    assert old.with_compression(None) == old.pod
+
+
+def test_the_way_back_removes_the_file_flag_and_keeps_the_compatibility_version(path):
+    old = manifest(path, "--min-compatibility-version=1.38", "--storage-compression-config=/a")
+    assert old.flags.keys() - flags_of(old.with_compression(None)) == {
+        "--storage-compression-config"
+    }

@@ -1,0 +1,201 @@
+"""When `etcdmaint compression install` writes a host's files, and when it puts the old ones back.
+
+The files are real. The API servers, the kubelet, the Lease and etcd are fakes.
+"""
+
+import shutil
+from dataclasses import replace
+from pathlib import Path
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.cli.compression import installer, plan
+from etcdmaint.cli.compression.object import CompressionObject
+from etcdmaint.compression.frame import encode
+from etcdmaint.compression.policy import file_hash
+from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG, dump
+from etcdmaint.host.compression_install import Installation, exclusively, file_beside
+from etcdmaint.kube.client import KubeError
+from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
+from tests.unit.cli.fake_plane import FakePlane, key_of
+from tests.unit.compression.objects import protobuf
+from tests.unit.compression.policies import FILE, SPEC
+
+ADDRESS, VERSION = "192.0.2.1:6443", {"gitVersion": "v1.38.0"}
+COMMAND = ["kube-apiserver", "--advertise-address=192.0.2.1"]
+MANIFEST = dump({"metadata": {"name": "a"}, "spec": {"containers": [{"command": COMMAND}]}})
+
+
+class Host(FakePlane):
+    """Its API server restarts with the files whenever it is asked for its state."""
+
+    def __init__(self, etcdmaint, monkeypatch, path):
+        super().__init__(etcdmaint, monkeypatch)
+        path.parent.mkdir()
+        path.write_text(MANIFEST)
+        self.path, self.file, self.obj = path, file_beside(path), {"spec": SPEC}
+        self.server = FleetServer(ADDRESS, VERSION, LoadedPolicy("", "0"))
+        self.other = replace(self.server, address="192.0.2.2:6443")
+        self.lease, self.migrations = Mock(acquire=AsyncMock(), release=AsyncMock()), []
+        monkeypatch.setattr(installer, "Elector", lambda *_, **__: self.lease)
+        monkeypatch.setattr(installer, "read_server", self._restart)
+        monkeypatch.setattr(CompressionObject, "require", AsyncMock(return_value=self.obj))
+        for module in (installer, plan):
+            monkeypatch.setattr(module, "read_fleet", self._fleet)
+
+    def install(self, *flags):
+        return self.run(
+            "compression", "install", f"--manifest={self.path}", "--timeout=1ms", *flags
+        )
+
+    def change(self, which, **fields):
+        setattr(self, which, replace(getattr(self, which), **fields))
+
+    def is_untouched(self):
+        return self.path.read_text().startswith(MANIFEST) and not self.file.exists()
+
+    async def list(self, resource, *_, labels="", **__):
+        return self.migrations if resource.kind == "StorageVersionMigration" and not labels else []
+
+    async def _fleet(self, *_, **__):
+        return Fleet((self.other, self.server))
+
+    async def _restart(self, *_):
+        digest = file_hash(self.file.read_bytes()) if FILE_FLAG in self.path.read_text() else ""
+        self.change("server", loaded=LoadedPolicy(digest, f"{self.server.loaded.started}0"))
+        return self.server
+
+
+@pytest.fixture
+def host(etcdmaint, monkeypatch, tmp_path):
+    return Host(etcdmaint, monkeypatch, tmp_path / "manifests" / "kube-apiserver.yaml")
+
+
+def test_the_files_are_saved_and_written_once(host, tmp_path):
+    assert host.install("--yes").code == 0
+    assert (host.file.read_bytes(), host.server.loaded.hash) == (FILE, file_hash(FILE))
+    assert [copy.read_text() for copy in tmp_path.glob("etcdmaint-backup/*/*")] == [MANIFEST]
+    assert "has loaded this policy already" in host.install().out
+    assert (host.questions, host.lease.release.await_count) == (0, 2)
+
+
+@pytest.mark.parametrize(
+    "scene",
+    [
+        lambda host: host.file.unlink(),
+        lambda host: host.path.write_text(MANIFEST),
+        lambda host: host.change("server", loaded=LoadedPolicy()),
+    ],
+)
+def test_an_installation_that_is_partly_undone_is_made_again(host, scene):
+    host.install()
+    scene(host)
+    assert "is ready with the policy" in host.install().out
+
+
+def test_a_policy_that_compresses_nothing_rules_out_no_rollback(host):
+    host.obj["spec"] = {"resources": []}
+    assert host.install().code == 0
+    assert not any(flag in host.path.read_text() for flag in (FILE_FLAG, VERSION_FLAG))
+    host.obj["spec"] = SPEC
+    assert "rules out a rollback" in host.install().out
+    assert f"{VERSION_FLAG}=1.38" in host.path.read_text()
+
+
+@pytest.mark.parametrize("flags", [(), ("--dry-run", "--yes")])
+def test_nothing_is_written_without_consent(host, flags):
+    host.agrees = False
+    assert host.install(*flags).code == 0
+    assert host.is_untouched()
+
+
+AT_ANY_TIME = {
+    "is not ready": lambda host: host.change("other", loaded=None, fault="is not ready"),
+    "needs Kubernetes 1.38": lambda host: host.change("other", version={"gitVersion": "v1.37.0"}),
+    "is not one of this cluster's": lambda host: host.change("server", address="192.0.2.3:6443"),
+    "another API server's etcd": Host.become_another_cluster,
+    "could not be acquired": lambda host: host.lease.acquire.configure_mock(
+        side_effect=TimeoutError
+    ),
+}
+AT_FIRST = AT_ANY_TIME | {
+    "describes the same Pod": lambda host: shutil.copy(host.path, f"{host.path}.bak"),
+    "would rewrite objects": lambda host: host.migrations.append({"metadata": {"name": "m"}}),
+    "cannot be used": lambda host: host.obj.update(spec={"resources": SPEC["resources"] * 2}),
+}
+MEANWHILE = AT_ANY_TIME | {
+    "the policy or": lambda host: host.obj.update(spec={"resources": []}),
+    "manifest has just changed": lambda host: host.path.write_text(MANIFEST + "# edited\n"),
+    "cannot write": lambda host: Path(host.path.parents[1], "etcdmaint-backup").touch(),
+}
+
+
+@pytest.mark.parametrize("why", AT_FIRST)
+def test_an_unsafe_restart_is_not_offered(host, why):
+    AT_FIRST[why](host)
+    assert why in host.install().err
+    assert host.is_untouched()
+    assert not host.questions
+
+
+@pytest.mark.parametrize("why", MEANWHILE)
+def test_the_checks_are_repeated_after_the_answer(host, why):
+    host.while_asking = lambda: MEANWHILE[why](host)
+    assert why in host.install().err
+    assert host.is_untouched()
+
+
+def test_a_second_command_on_the_host_is_refused(host):
+    with exclusively(host.path):
+        assert "is running on this host" in host.install().err
+    assert host.is_untouched()
+
+
+@pytest.mark.parametrize(("used", "down"), [(0.89, ()), (0.1, {3})])
+def test_values_that_may_not_fit_uncompressed_need_a_flag(host, used, down):
+    host.etcd.write(key_of("jobs/shop/a"), encode(protobuf(size=300_000)))
+    assert "the current objects fit" in host.install("--dry-run").out
+    host.etcd.fill(used)
+    host.etcd.down = down
+    assert "--accept-growth goes on anyway" in host.install().err
+    assert host.is_untouched()
+    assert host.install("--accept-growth").code == 0
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        pytest.param(FleetServer(ADDRESS, fault="is not ready"), id="stays down"),
+        pytest.param(FleetServer(ADDRESS, loaded=LoadedPolicy("other", "1")), id="another file"),
+        pytest.param(
+            FleetServer(ADDRESS, loaded=LoadedPolicy(file_hash(FILE), "0")), id="no restart"
+        ),
+        pytest.param(KubeError("interrupted"), id="interrupted"),
+    ],
+)
+def test_a_failed_restart_puts_the_old_files_back(host, monkeypatch, tmp_path, answer):
+    host.file.parent.mkdir()
+    host.file.write_text("old")
+    monkeypatch.setattr(installer, "read_server", AsyncMock(side_effect=[answer] * 9))
+    assert host.install().code == 1
+    assert (host.path.read_text(), host.file.read_text()) == (MANIFEST, "old")
+    assert {copy.read_text() for copy in tmp_path.glob("etcdmaint-backup/*/*")} == {MANIFEST, "old"}
+    host.lease.release.assert_awaited_once()
+
+
+def test_a_failed_write_puts_the_old_manifest_back(host, monkeypatch):
+    def apply(change, real=Installation.apply):
+        real(change)
+        raise OSError(5, "Input/output error")
+
+    monkeypatch.setattr(Installation, "apply", apply)
+    assert "Input/output error" in host.install().err
+    assert (host.path.read_text(), host.file.read_bytes()) == (MANIFEST, FILE)
+
+
+def test_the_lease_is_held_until_the_api_server_is_listed_again(host, monkeypatch):
+    fleets = AsyncMock(side_effect=[Fleet(missing="1 of 2 is up"), Fleet()])
+    monkeypatch.setattr(installer, "read_fleet", fleets)
+    monkeypatch.setattr(installer, "_POLL_SECONDS", 0)
+    assert (host.install().code, fleets.await_count) == (0, 2)

@@ -1,0 +1,123 @@
+"""Runs whole commands against a fake API server and a fake etcd, on the virtual clock. Nothing is dialled.
+
+The guards of a command are tested here, because each needs a change at an exact moment. tests/cluster runs
+the same commands against real servers.
+"""
+
+import json
+from contextlib import nullcontext
+
+from etcdmaint.api.names import Resource
+from etcdmaint.cli import console
+from etcdmaint.cli.options import Kubernetes
+from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.clock import SystemClock
+from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.kube.client import Conflict, NotFound
+from tests.unit.clock import FakeClock
+from tests.unit.storage.fake_etcd import FakeEtcd
+
+SERVED = {
+    each.plural: each
+    for each in (
+        Resource("", "v1", "configmaps", "ConfigMap"),
+        Resource("", "v1", "events", "Event"),
+        Resource("", "v1", "namespaces", "Namespace", namespaced=False),
+        Resource("", "v1", "persistentvolumes", "PersistentVolume", namespaced=False),
+        Resource("", "v1", "pods", "Pod"),
+        Resource("", "v1", "replicationcontrollers", "ReplicationController"),
+        Resource("batch", "v1", "jobs", "Job"),
+    )
+}
+ENCRYPTED = b"k8s:enc:aesgcm:v1:k:"
+
+
+def key_of(path):
+    """`path` is PLURAL/NAMESPACE/NAME."""
+    plural, namespace, name = path.split("/")
+    return Keyspace().key(Location(SERVED[plural].group, plural, namespace, name))
+
+
+class FakePlane:
+    """The API server, its `etcd`, and the person who answers questions. Finalizers are removed at once."""
+
+    def __init__(self, etcdmaint, monkeypatch):
+        self.etcd, self.clock, self._etcdmaint = FakeEtcd(), FakeClock(), etcdmaint
+        self.objects, self.deleted = {}, []
+        self.agrees, self.questions = True, 0
+        self.while_asking = lambda: None
+        self.before_delete = lambda path: None
+        self.create("namespaces//kube-system")
+        monkeypatch.setattr(ConnectionOptions, "open", self._open)
+        monkeypatch.setattr(Kubernetes, "api", lambda _: nullcontext(self))
+        monkeypatch.setattr(MemberClient, "put", FakeEtcd.put)
+        monkeypatch.setattr(console, "confirm", self._confirm)
+        for name in ("sleep", "monotonic"):
+            monkeypatch.setattr(SystemClock, name, getattr(self.clock, name))
+
+    def run(self, *arguments):
+        return self._etcdmaint(*arguments, "--endpoints=http://etcd.invalid:2379")
+
+    def create(self, path, *, size=0, encrypted=False, **metadata):
+        """Create an object, or write it again."""
+        plural, _, name = path.split("/")
+        metadata |= {"name": name, "uid": name}
+        obj = {"apiVersion": "v1", "kind": SERVED[plural].kind, "metadata": metadata}
+        value = (
+            ENCRYPTED + bytes(size + 8)
+            if encrypted
+            else json.dumps(obj | {"text": "x" * size}).encode()
+        )
+        self.etcd.write(key_of(path), value)
+        metadata["resourceVersion"] = str(self.etcd.revision)
+        self.objects[path] = obj
+
+    def become_another_cluster(self):
+        """The kubeconfig leads to a cluster whose objects have the same names."""
+        for obj in self.objects.values():
+            obj["metadata"] |= {"uid": "another", "resourceVersion": "999"}
+
+    async def _open(self):
+        return self.etcd
+
+    def _confirm(self, *_):
+        self.questions += 1
+        self.while_asking()
+        return self.agrees
+
+    def server_now(self):
+        return self.clock.now()
+
+    async def document(self, path, _accept=""):
+        if "/namespaces/" in path:
+            *_, namespace, plural, name = path.split("/")
+            return await self.get(SERVED[plural], namespace, name)
+        resources = [
+            {
+                "name": each.plural,
+                "kind": each.kind,
+                "namespaced": each.namespaced,
+                "verbs": ["list"],
+            }
+            for each in SERVED.values()
+        ]
+        return {"preferredVersion": {"version": "v1"}, "versions": [], "resources": resources}
+
+    async def get(self, resource, namespace, name):
+        if (obj := self.objects.get(f"{resource.plural}/{namespace}/{name}")) is None:
+            raise NotFound(name)
+        return obj
+
+    async def delete(self, ref, *, resource_version="", **_):
+        path = f"{ref.resource.plural}/{ref.namespace}/{ref.name}"
+        self.before_delete(path)
+        metadata = (await self.get(ref.resource, ref.namespace, ref.name))["metadata"]
+        if resource_version not in ("", metadata["resourceVersion"]):
+            raise Conflict(path)
+        if ref.resource.plural == "pods" or metadata.get("finalizers"):
+            self.etcd.write(key_of(path), self.etcd.value(key_of(path)))
+        self.etcd.write(key_of(path), None)
+        del self.objects[path]
+        self.deleted.append(ref.name)
+        return {"kind": "Status"}

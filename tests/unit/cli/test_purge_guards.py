@@ -1,0 +1,220 @@
+"""What `etcdmaint storage purge` leaves alone. The servers are fakes."""
+
+import asyncio
+import json
+from types import SimpleNamespace
+
+import pytest
+
+from etcdmaint.cli.runs import purging
+from tests.unit.cli.fake_plane import FakePlane, key_of
+from tests.unit.storage.fake_etcd import QUOTA
+
+PERCENT = QUOTA // 100
+
+
+@pytest.fixture
+def plane(etcdmaint, monkeypatch):
+    plane = FakePlane(etcdmaint, monkeypatch)
+    timeless = SimpleNamespace(sleep=plane.clock.sleep, to_thread=asyncio.to_thread)
+    monkeypatch.setattr(purging, "asyncio", timeless)
+    monkeypatch.setattr(purging, "compact_until_now", plane.etcd.compact_until_now)
+    plane.create("configmaps/shop/a")
+    return plane
+
+
+def purge(plane, words="cm"):
+    return plane.run("storage", "purge", *words.split())
+
+
+def create_jobs(plane, number, **pod):
+    """Each owns a Pod of 1 % of the quota."""
+    for name in map(str, range(number)):
+        plane.create(f"jobs/shop/{name}")
+        owners = [{"kind": "Job", "name": name, "uid": name}]
+        plane.create(f"pods/shop/pod-{name}", size=PERCENT, ownerReferences=owners, **pod)
+
+
+@pytest.mark.parametrize(("words", "deleted"), [("cm -n shop", "a"), ("cm", "abc"), ("pv", "e")])
+def test_it_keeps_to_its_resource_and_namespace(plane, words, deleted):
+    for path in (
+        "configmaps/shop-prod/b",
+        "configmaps/bank/c",
+        "pods/shop/d",
+        "persistentvolumes//e",
+    ):
+        plane.create(path)
+    said = purge(plane, f"{words} --yes -o json")
+    assert sorted(plane.deleted) == list(deleted)
+    assert (said.code, json.loads(said.out)["matched"], plane.questions) == (0, len(deleted), 0)
+
+
+@pytest.mark.parametrize("condition", ["-l app=scan,done", "--writer=scan", "--older-than=1h"])
+def test_each_condition_spares_the_other_objects(plane, condition):
+    for name, time, labels in (("scan", "22:00", {"done": ""}), ("shop", "23:30", {})):
+        plane.create(
+            f"configmaps/shop/{name}",
+            labels={"app": "scan"} | labels,
+            managedFields=[{"manager": name}],
+            creationTimestamp=f"2025-12-31T{time}:00Z",
+        )
+    assert purge(plane, f"cm {condition}").code == 0
+    assert plane.deleted == ["scan"]
+
+
+def test_what_cannot_be_read_matches_no_condition(plane):
+    plane.create("configmaps/shop/b", encrypted=True, labels={"keep": ""})
+    said = purge(plane, "cm -l !keep")
+    assert (said.code, plane.deleted) == (13, ["a"])
+    assert "1 object is encrypted" in said.err
+
+
+@pytest.mark.parametrize(
+    ("words", "why"),
+    [
+        ("namespaces", "cannot be purged"),
+        ("nodes", "cannot be purged"),
+        ("crd", "cannot be purged"),
+        ("secrets", "is not served"),
+        ("cm --writer=", "--writer"),
+        ("cm --namespace=", "--namespace"),
+        ("cm --selector=", "--selector"),
+        ("cm -o json", "--yes"),
+        ("pv -n shop", "are in no namespace"),
+    ],
+)
+def test_a_command_that_may_delete_more_than_is_meant_is_refused(plane, words, why):
+    said = purge(plane, words)
+    assert (said.code, plane.deleted) == (2, [])
+    assert why in said.err
+
+
+@pytest.mark.parametrize(
+    ("flags", "code"), [("", 1), ("--dry-run --yes", 0), ("--dry-run -o json", 0)]
+)
+def test_nothing_is_deleted_without_consent(plane, flags, code):
+    plane.agrees = False
+    assert (purge(plane, f"cm {flags}").code, plane.deleted) == (code, [])
+
+
+def test_nothing_is_deleted_in_another_cluster(plane):
+    plane.become_another_cluster()
+    plane.before_delete = pytest.fail
+    assert "another API server's etcd" in purge(plane).err
+
+
+def test_an_etcd_for_one_resource_is_recognized_by_an_object(plane):
+    plane.etcd.write(key_of("namespaces//kube-system"), None)
+    assert (purge(plane).code, plane.deleted) == (0, ["a"])
+
+
+def test_what_is_written_after_the_count_stays(plane):
+    plane.create("configmaps/shop/changed")
+    plane.create("configmaps/shop/last")
+    plane.while_asking = lambda: [plane.create(f"configmaps/shop/{n}") for n in ("new", "changed")]
+    assert "1 was changed meanwhile" in purge(plane).out
+    assert plane.deleted == ["a", "last"]
+
+
+@pytest.mark.parametrize("kind", [{}, {"encrypted": True}, {"finalizers": ["f"]}])
+def test_what_changes_just_before_its_deletion_stays(plane, kind):
+    plane.create("configmaps/shop/a", **kind)
+    plane.before_delete = plane.create
+    assert "1 was changed meanwhile" in purge(plane).out
+    assert not plane.deleted
+
+
+@pytest.mark.parametrize("encrypted", [False, True])
+@pytest.mark.parametrize(
+    ("state", "why"),
+    [
+        ({"nospace": True}, "NOSPACE is armed"),
+        ({"file": 96 * PERCENT}, "--history=75s"),
+        ({"quota": 0}, "it is not known whether etcd has room"),
+    ],
+)
+def test_without_room_only_what_is_not_written_again_is_deleted(plane, state, why, encrypted):
+    plane.create("configmaps/shop/a", encrypted=encrypted)
+    plane.create("configmaps/shop/b", encrypted=encrypted, finalizers=["f"])
+    vars(plane.etcd).update(state)
+    said = purge(plane)
+    assert (said.code, plane.deleted, plane.etcd.compactions) == (1, ["a"], [])
+    assert why in said.out
+
+
+def test_nothing_is_asked_if_nospace_blocks_every_deletion(plane):
+    plane.create("pods/shop/b")
+    plane.etcd.nospace = True
+    assert (purge(plane, "pods").code, plane.deleted, plane.questions) == (1, [], 0)
+
+
+@pytest.mark.parametrize(("down", "deleted"), [({3}, ["a", "b"]), ({1, 2, 3}, ["a"])])
+def test_room_is_known_only_while_a_member_answers(plane, down, deleted):
+    plane.create("configmaps/shop/b", finalizers=["f"])
+    plane.before_delete = lambda _: plane.etcd.down.update(down)
+    purge(plane)
+    assert plane.deleted == deleted
+
+
+@pytest.mark.parametrize(("nospace", "deleted"), [(False, 0), (True, 21)])
+def test_even_the_records_of_deletions_need_room_unless_etcd_is_full(plane, nospace, deleted):
+    for number in range(20):
+        plane.create(f"configmaps/shop/{number}")
+    plane.etcd.fill(0.98995)
+    plane.etcd.nospace = nospace
+    purge(plane)
+    assert len(plane.deleted) == deleted
+
+
+def test_the_oldest_objects_go_first_where_a_compaction_may_lack_room(plane):
+    plane.create("configmaps/bank/newer")
+    plane.etcd.fill(0.7)
+    purge(plane)
+    assert plane.deleted == ["a", "newer"]
+
+
+def test_with_history_pods_are_deleted_between_compactions(plane):
+    create_jobs(plane, 20)
+    plane.etcd.fill(0.85)
+    assert (purge(plane, "pods --history=75s").code, len(plane.deleted)) == (0, 20)
+    assert {seconds for _, seconds in plane.etcd.compactions} == {75}
+    assert plane.etcd.file <= 95 * PERCENT
+
+
+@pytest.mark.parametrize("state", [{"file": 90 * PERCENT}, {"nospace": True}])
+def test_owners_stay_if_their_dependents_have_no_room(plane, state):
+    create_jobs(plane, 5)
+    plane.create("jobs/shop/alone")
+    vars(plane.etcd).update(state)
+    assert "Owners are held back" in purge(plane, "jobs").out
+    assert plane.deleted == ["alone"]
+
+
+def test_a_slow_garbage_collector_is_waited_for_and_keeps_its_room(plane):
+    create_jobs(plane, 20)
+    plane.etcd.fill(0.8)
+    said = purge(plane, "jobs --history=75s")
+    assert "waiting for the garbage collector" in said.err
+    assert "The garbage collector has still to delete" in said.out
+    assert 0 < len(plane.deleted) <= 15
+
+
+def test_owners_are_deleted_as_the_garbage_collector_follows(plane):
+    create_jobs(plane, 20)
+    plane.etcd.fill(0.8)
+    plane.before_delete = lambda job: plane.etcd.write(
+        key_of(job.replace("jobs/shop/", "pods/shop/pod-")), None
+    )
+    assert (purge(plane, "jobs --history=75s").code, len(plane.deleted)) == (0, 20)
+
+
+@pytest.mark.parametrize(
+    ("resource", "used", "deleted"),
+    [("jobs", 0.89, 0), ("rc", 0.89, 0), ("cm", 0.89, 1), ("jobs", 0.6, 3)],
+)
+def test_workloads_stay_if_unreadable_pods_may_not_fit(plane, resource, used, deleted):
+    create_jobs(plane, 3, encrypted=True)
+    plane.create("replicationcontrollers/shop/r")
+    plane.etcd.fill(used)
+    assert "could not be read" in purge(plane, resource).err
+    assert len(plane.deleted) == deleted

@@ -1,0 +1,173 @@
+"""What `etcdmaint storage rewrite` and `gateway disable` check before they write. The servers are fakes."""
+
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.cli.commands import gateway_disable
+from etcdmaint.cli.compression import rewriting
+from etcdmaint.cli.compression.gateway_object import GatewayObject
+from etcdmaint.compression.frame import encode
+from etcdmaint.compression.gateway_policy import GatewayPolicy, markers_prefix, policy_key
+from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane, key_of
+from tests.unit.compression.objects import DAMAGED_CHECKSUM, protobuf
+from tests.unit.compression.policies import gateway_policy
+from tests.unit.storage.fake_etcd import QUOTA
+
+KEY, OTHER, POD = map(key_of, ("configmaps/shop/a", "configmaps/shop/b", "pods/shop/a"))
+POLICY, MARKER = policy_key("/registry"), markers_prefix("/registry") + b"configmaps"
+BARE = protobuf(size=QUOTA // 100)
+FRAME = encode(BARE)
+TO_BARE, TO_FRAMED = (("storage", "rewrite", f"--to={form}") for form in ("bare", "framed"))
+DISABLE = "gateway", "disable", "configmaps"
+MAY_REMOVE = "remove the gateways"
+
+
+@pytest.fixture
+def plane(etcdmaint, monkeypatch):
+    plane = FakePlane(etcdmaint, monkeypatch)
+    for module in (rewriting, gateway_disable):
+        monkeypatch.setattr(module, "compact_until_now", plane.etcd.compact_until_now)
+    monkeypatch.setattr(GatewayObject, "find", AsyncMock(return_value=None))
+    return plane
+
+
+@pytest.fixture
+def etcd(plane):
+    plane.etcd.write(MARKER, b"")
+    plane.etcd.write(KEY, FRAME, lease=7)
+    return plane.etcd
+
+
+def compress(etcd, *resources):
+    etcd.write(POLICY, gateway_policy(*resources).render())
+
+
+@pytest.mark.parametrize("command", [TO_BARE, DISABLE])
+def test_a_value_is_written_only_with_consent_and_keeps_its_lease(plane, etcd, command):
+    plane.agrees, before = False, etcd.revision
+    assert (plane.run(*command).code, etcd.revision) == (0, before)
+    assert plane.run(*command, "--yes").code == 0
+    assert (etcd.value(KEY), etcd.entries[KEY].lease) == (BARE, 7)
+
+
+@pytest.mark.parametrize("newer", [protobuf("newer"), None])
+def test_a_write_or_deletion_by_another_client_is_not_undone(plane, etcd, newer):
+    etcd.before_txn = lambda _: etcd.write(KEY, newer)
+    assert "0 values were written" in plane.run(*TO_BARE).out
+    assert etcd.value(KEY) == newer
+
+
+def test_keys_outside_of_the_prefix_or_the_resource_stay(plane, etcd):
+    tenant = b"/registry-2/configmaps/shop/a"
+    for key in (POD, tenant):
+        etcd.write(key, FRAME)
+    compress(etcd, "configmaps", "pods")
+    plane.run(*TO_BARE, "--resource=/registry/configmaps/shop/")
+    assert (etcd.value(KEY), etcd.value(POD)) == (BARE, FRAME)
+    assert GatewayPolicy.parse(etcd.value(POLICY)).compress == ("pods",)
+    plane.run(*TO_BARE)
+    assert (etcd.value(POD), etcd.value(tenant), etcd.value(POLICY)) == (BARE, FRAME, None)
+
+
+def test_only_what_gateways_compress_is_compressed(plane, etcd):
+    for key in (KEY, POD, b"/registry/unknown"):
+        etcd.write(key, BARE)
+    assert "needs gateways that compress" in plane.run(*TO_FRAMED).err
+    compress(etcd, "configmaps")
+    assert "1 value was compressed." in plane.run(*TO_FRAMED).out
+    assert (etcd.value(KEY), etcd.value(POD)) == (FRAME, BARE)
+
+
+def test_nothing_is_compressed_once_the_policy_has_changed(plane, etcd):
+    etcd.write(KEY, BARE)
+    compress(etcd, "configmaps")
+    etcd.before_txn = lambda _: compress(etcd, "pods")
+    assert (plane.run(*TO_FRAMED).code, etcd.value(KEY)) == (0, BARE)
+
+
+@pytest.mark.parametrize(
+    "value", [DAMAGED_CHECKSUM, ENCRYPTED + bytes(40)], ids=["damaged", "encrypted"]
+)
+def test_an_unreadable_value_stays_and_fails_the_command(plane, etcd, value):
+    etcd.write(OTHER, value)
+    assert (plane.run(*TO_BARE).code, etcd.value(KEY), etcd.value(OTHER)) == (1, BARE, value)
+
+
+@pytest.mark.parametrize(
+    ("state", "why", "compactions"),
+    [
+        ({"file": 0.96 * QUOTA}, "defragment the members first", 0),
+        ({"in_use": 0.895 * QUOTA}, "raise it first", 1),
+        ({"down": {3}}, "its free space is not known", 0),
+        ({"quota": 0}, "of the EtcdConnection\n", 0),
+    ],
+)
+def test_nothing_is_written_unless_every_member_has_room(plane, etcd, state, why, compactions):
+    vars(etcd).update(state)
+    assert why in plane.run(*TO_BARE).err
+    assert (etcd.value(KEY), len(etcd.compactions)) == (FRAME, compactions)
+
+
+def test_a_nearly_full_etcd_is_compacted_before_the_first_write(plane, etcd):
+    etcd.fill(0.75)
+    before = etcd.revision
+    assert plane.run(*TO_BARE).code == 0
+    assert etcd.compactions == [(before, 300)]
+
+
+def test_a_rewrite_stops_before_the_values_fill_etcd(plane, etcd):
+    for number in range(40):
+        etcd.write(KEY + b"%d" % number, FRAME)
+    etcd.fill(0.6)
+    assert "raise it first" in plane.run(*TO_BARE).err
+    assert 0.65 * QUOTA < etcd.peak <= 0.9 * QUOTA
+
+
+def test_gateways_may_go_once_no_revision_has_a_frame(plane, etcd):
+    assert MAY_REMOVE in plane.run(*DISABLE, "--history=9s").out
+    ((revision, seconds),) = etcd.compactions
+    assert revision >= etcd.entries[KEY].mod_revision
+    assert (seconds, etcd.value(KEY), etcd.value(MARKER)) == (9, BARE, None)
+
+
+@pytest.mark.parametrize(
+    ("scene", "why"),
+    [
+        (FakePlane.become_another_cluster, "another API server's etcd"),
+        (lambda plane: plane.etcd.fill(0.895), "would then use"),
+        (lambda plane: compress(plane.etcd, "configmaps"), "still compresses configmaps"),
+    ],
+)
+def test_the_way_back_does_not_begin_where_it_cannot_end(plane, etcd, scene, why):
+    scene(plane)
+    assert why in plane.run(*DISABLE).err
+    assert etcd.value(KEY) == FRAME
+
+
+@pytest.mark.parametrize("value", [DAMAGED_CHECKSUM, FRAME], ids=["damaged", "written again"])
+def test_gateways_stay_if_a_frame_is_left(plane, etcd, value):
+    etcd.before_txn = lambda _: etcd.write(KEY, value)
+    said = plane.run(*DISABLE)
+    assert (said.code, etcd.value(MARKER), etcd.compactions) == (1, b"", [])
+    assert MAY_REMOVE not in said.out
+
+
+@pytest.mark.parametrize(
+    ("change", "code"),
+    [
+        (lambda etcd: etcd.write(OTHER, FRAME), 1),
+        (lambda etcd: compress(etcd, "configmaps"), 1),
+        (lambda etcd: etcd.write(POD, FRAME), 0),
+        (lambda etcd: compress(etcd, "pods"), 0),
+    ],
+)
+def test_gateways_stay_if_compression_goes_on_meanwhile(plane, etcd, monkeypatch, change, code):
+    async def compact(*_):
+        etcd.lagging = dict(etcd.entries)
+        change(etcd)
+
+    monkeypatch.setattr(gateway_disable, "compact_until_now", compact)
+    said = plane.run(*DISABLE)
+    assert (said.code, MARKER in etcd.entries) == (code, bool(code))
+    assert MAY_REMOVE not in said.out

@@ -1,0 +1,119 @@
+"""A fake etcd for code that rewrites or deletes. A test sets its sizes, and writes between any two calls.
+
+It is both the cluster's client and each member's. tests/etcd shows what a real etcd answers.
+"""
+
+from contextlib import AbstractAsyncContextManager
+
+from etcdmaint.errors import MemberUnreachable
+from etcdmaint.etcd.types import (
+    Alarm,
+    AlarmKind,
+    Header,
+    KeyValue,
+    Member,
+    MemberStatus,
+    PutOp,
+    RangeResult,
+    TxnResult,
+)
+
+QUOTA = 10_000_000
+
+
+class FakeEtcd(AbstractAsyncContextManager):
+    """Each write adds to `in_use` and `file`. Only a compaction lowers `in_use`."""
+
+    cluster_id = 1
+    members = tuple(Member(number, f"etcd-{number}") for number in (1, 2, 3))
+
+    def __init__(self):
+        self.entries, self.revision, self.quota = {}, 1, QUOTA
+        self.in_use = self.file = self.peak = self._history = 0
+        self.nospace, self.down = False, set()
+        self.compactions, self.leases = [], set()
+        self.lagging = None
+        """The entries that a serializable read sees, if the member is behind."""
+        self.before_txn = lambda operation: None
+
+    def fill(self, in_use, file=0):
+        """Set the sizes, as shares of the quota."""
+        self.in_use, self.file = int(in_use * QUOTA), int(max(in_use, file) * QUOTA)
+
+    def write(self, key, value, lease=0):
+        """Write a key, or delete it with None."""
+        self.revision += 1
+        old = self.entries.pop(key, None)
+        if value is not None:
+            version, created = (old.version, old.create_revision) if old else (0, self.revision)
+            self.entries[key] = KeyValue(key, value, version + 1, created, self.revision, lease)
+        self._history += len(old.value) if old else 0
+        self.in_use += len(value or b"")
+        self.file, self.peak = max(self.file, self.in_use), max(self.peak, self.in_use)
+
+    def value(self, key):
+        return self.entries[key].value if key in self.entries else None
+
+    async def compact_until_now(self, _connection, seconds):
+        self.compactions.append((self.revision, seconds))
+        self.in_use, self._history = self.in_use - self._history, 0
+
+    async def __aexit__(self, *_):
+        pass
+
+    def client(self, _member_id):
+        return self
+
+    async def refresh(self):
+        pass
+
+    async def metrics(self, *_, **__):
+        return None
+
+    async def alarms(self, **_):
+        return [Alarm(1, AlarmKind.NOSPACE)] * self.nospace
+
+    async def statuses(self, *_):
+        status = MemberStatus(
+            self._header, "3.7.0", self.file, self.in_use, 1, 1, 1, 1, db_size_quota=self.quota
+        )
+        return {
+            m.id: MemberUnreachable("down") if m.id in self.down else status for m in self.members
+        }
+
+    async def range(self, key, end=b"", *, limit=0, keys_only=False, serializable=False, **_):
+        entries = self.lagging if serializable and self.lagging else self.entries
+        end = b"\xff" if end == b"\0" else end or key + b"\0"
+        found = [kv for kv in sorted(entries.values()) if key <= kv.key < end]
+        kvs = tuple(kv._replace(value=b"") if keys_only else kv for kv in found[: limit or None])
+        return RangeResult(self._header, kvs, len(kvs) < len(found), len(found))
+
+    async def range_stream(self, key, end, **flags):
+        if kvs := (await self.range(key, end, **flags)).kvs:
+            yield list(kvs)
+
+    async def put(self, key, value):
+        self.write(key, value)
+
+    async def txn(self, compare, success):
+        (change,) = success
+        self.before_txn(change)
+        holds = all(getattr(self.entries.get(c.key), c.target, 0) == c.operand for c in compare)
+        if holds and isinstance(change, PutOp):
+            self.write(change.key, change.value, change.lease)
+        elif holds:
+            self.write(change.key, None)
+        return TxnResult(self._header, holds)
+
+    async def lease_grant(self, seconds):
+        self.leases.add(lease := max(self.leases, default=0) + 1)
+        return lease, seconds
+
+    async def lease_revoke(self, lease):
+        self.leases.remove(lease)
+        for key in [kv.key for kv in self.entries.values() if kv.lease == lease]:
+            self.write(key, None)
+
+    @property
+    def _header(self):
+        return Header(1, 1, self.revision)
