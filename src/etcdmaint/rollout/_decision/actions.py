@@ -1,0 +1,101 @@
+"""Lists what the operator can do for a rollout, and says whose turn it is in a migration."""
+
+from __future__ import annotations
+
+from enum import Enum, StrEnum, auto
+from typing import Any, Final
+
+from etcdmaint.api.compression import (
+    OBJECTS_LEFT,
+    MigrationPhase,
+    MigrationStatus,
+)
+from etcdmaint.rollout.observation import (
+    Observation,
+)
+
+# Between the clocks of the process that audited last and of this one.
+CLOCK_SKEW_SECONDS: Final = 300.0
+
+
+class Action(StrEnum):
+    """What the operator does next. A costly read is an action too, so that it is made only when needed."""
+
+    PUBLISH_FILE = auto()  # Create or update the ConfigMap.
+    CORRECT_FILE = auto()  # Convert the published file, if it has the format of the KEP's draft.
+    WRITE_GATEWAY_POLICY = auto()
+    REMOVE_GATEWAY_POLICY = auto()
+    CHECK_CONVERGED = auto()  # Compare the loaded files, and probe for a gateway in the way.
+    DELETE_STALE_MIGRATIONS = auto()  # Ours that are not waited for. All while paused.
+    CHECK_FITS = auto()  # Measure the room for values that are no longer compressed.
+    CONFIRM = auto()  # Read the object again, and ask every API server again.
+    PLAN = auto()  # Scan etcd for resources whose stored form may disagree with the policy.
+    READ_PROGRESS = auto()  # Read the StorageVersionMigrations, or at the end the EtcdDefrag.
+    SCAN_RESOURCE = auto()  # Find out how many bytes the next resource would write.
+    MEASURE_ROOM = auto()
+    FIND_RISK = auto()  # Check the CRD, admission and the stored fields: see migrator_risks.py.
+    FIND_COMPANIONS = auto()  # Scan and check the small resources that follow the next one.
+    START_MIGRATION = auto()  # Create the StorageVersionMigrations. Kubernetes carries them out.
+    COUNT_WRITTEN = auto()
+    STOP_COMPANIONS = auto()
+    STOP_MIGRATION = auto()
+    CHECK_COMPACTED = auto()
+    START_DEFRAG = auto()  # Delete our StorageVersionMigrations, and create the EtcdDefrag.
+    START_AUDIT = auto()  # Count what is stored, in the background. It only informs the status.
+
+
+class Turn(Enum):
+    """Who moves a migration on."""
+
+    WAIT = auto()  # Nothing may be written: API servers differ, etcd is away, or it is paused.
+    OPERATOR = auto()
+    COMMAND = auto()  # `etcdmaint compression migrate` rewrites the next resource, in portions.
+    COMPACTOR = auto()  # Whoever compacts etcd. A command does not wait for that, and compacts.
+    ADMINISTRATOR = auto()  # The message says what to repair.
+    ENDED = auto()
+
+
+Step = tuple[MigrationStatus, Action | None]
+"""The status of a migration as it is now, and what to do for it."""
+
+
+def whose_turn(status: MigrationStatus, receipt: str | None) -> Turn:
+    """Say who acts next. With `receipt`, an annotation, the command line hands the turn back."""
+    if status.has_ended:
+        asked_again = status.reason == OBJECTS_LEFT and receipt == status.retry_request
+        return Turn.OPERATOR if asked_again else Turn.ENDED
+    match status.phase:
+        case MigrationPhase.MIGRATING | MigrationPhase.DEFRAGMENTING:
+            return Turn.OPERATOR
+        case MigrationPhase.COMPACTING:
+            return Turn.COMPACTOR
+        case MigrationPhase.BLOCKED | MigrationPhase.FAILED if status.pending:
+            return Turn.OPERATOR if is_handed_back(status, receipt) else Turn.COMMAND
+        case MigrationPhase.BLOCKED | MigrationPhase.FAILED:
+            return Turn.ADMINISTRATOR
+    return Turn.WAIT
+
+
+def is_handed_back(status: MigrationStatus, receipt: str | None) -> bool:
+    return receipt in (status.receipt, status.incomplete_receipt)
+
+
+def changed(
+    status: MigrationStatus, phase: MigrationPhase, reason: str, message: str, **fields: Any
+) -> MigrationStatus:
+    """Return the status in another phase."""
+    new = status.model_copy(update={"phase": phase, "reason": reason, "message": message, **fields})
+    progress = f"{len(new.migrated)}/{len(new.migrated) + len(new.incomplete) + len(new.pending)}"
+    return new.model_copy(update={"progress": progress if new.revision else None})
+
+
+def enter(
+    status: MigrationStatus, phase: MigrationPhase, reason: str, message: str, **fields: Any
+) -> Step:
+    """End this reconcile's work on the migration, in a phase."""
+    return changed(status, phase, reason, message, **fields), None
+
+
+def confirm(seen: Observation, status: MigrationStatus) -> Step:
+    """The observation may be minutes old. If it no longer holds, the next reconcile says why."""
+    return status, None if Action.CONFIRM in seen.done else Action.CONFIRM

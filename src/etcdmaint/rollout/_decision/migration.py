@@ -1,0 +1,141 @@
+"""Takes a migration from its plan to a smaller etcd, and decides when it starts over."""
+
+from __future__ import annotations
+
+from etcdmaint.api.compression import (
+    OBJECTS_LEFT,
+    MigrationPhase,
+    MigrationStatus,
+)
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.vocabulary import Phase
+from etcdmaint.compression.policy import Policy
+from etcdmaint.quantities import format_list
+from etcdmaint.rollout._advice import (
+    is_for_gateways,
+)
+from etcdmaint.rollout._decision.actions import (
+    Action,
+    Step,
+    Turn,
+    changed,
+    confirm,
+    enter,
+    whose_turn,
+)
+from etcdmaint.rollout._decision.publishing import hold_reason
+from etcdmaint.rollout._decision.resource import migrate
+from etcdmaint.rollout._order import in_order
+from etcdmaint.rollout.observation import (
+    Observation,
+    child_name,
+    pause_of,
+    receipt_of,
+)
+from etcdmaint.rollout.plan import unchanged
+
+
+def roll_out(
+    seen: Observation, converged: Condition | None
+) -> tuple[MigrationStatus | None, Action | None]:
+    """Go on from the stored migration, as far as the API servers allow."""
+    spec, stored = seen.file.spec, seen.stored.migration
+    # Which resources may have frames is kept also while no migration is carried out.
+    status = stored and MigrationStatus(compressed=stored.compressed)
+    if spec is None or seen.fleet is None or converged is None:
+        return status, None
+    if spec.migration.enabled:
+        status = resumed(stored, seen.file.policy, converged)
+    if hold_reason(seen) or (status and status.phase is MigrationPhase.COMPLETE):
+        return status, None
+    if error := seen.migration_error:
+        if status and status.phase and not status.has_ended:
+            status = changed(status, MigrationPhase.WAITING, error.reason, str(error))
+        return status, None
+    if status and Action.DELETE_STALE_MIGRATIONS not in seen.done:
+        # Kubernetes retries one for ever. Under another policy it would write more than there was room for.
+        return status, Action.DELETE_STALE_MIGRATIONS
+    if seen.fits_expired and not seen.fleet.fault:
+        return status, Action.CHECK_FITS
+    if status and spec.migration.enabled and converged.status and not is_for_gateways(seen):
+        return next_step(seen, status)
+    return status, None
+
+
+def resumed(
+    status: MigrationStatus | None, policy: Policy, converged: Condition
+) -> MigrationStatus:
+    """Return the status to go on from. It starts over if any API server has followed another policy."""
+    status = status or MigrationStatus()
+    if status.hash != policy.hash:
+        kept = unchanged(status.min_sizes, policy)
+        status = MigrationStatus(hash=policy.hash, compressed=status.compressed, min_sizes=kept)
+    elif converged.status is False and status.revision is not None:
+        status = MigrationStatus(hash=policy.hash, compressed=status.compressed)
+    # What was complete for gateways has no plan, and says nothing about API servers that take over.
+    unplanned = status.has_ended and status.revision is None
+    if status.phase is None or unplanned or not (converged.status or status.has_ended):
+        return changed(status, MigrationPhase.WAITING, converged.reason, converged.message)
+    return status
+
+
+def next_step(seen: Observation, status: MigrationStatus) -> Step:
+    """Take a migration one step further, while all API servers follow the policy."""
+    if whose_turn(status, receipt_of(seen.obj)) is Turn.ENDED:
+        return status, None
+    if status.has_ended:
+        status = MigrationStatus(
+            hash=status.hash, compressed=status.compressed, min_sizes=status.min_sizes
+        )
+        return enter(status, MigrationPhase.MIGRATING, "Restarted", "the migration starts again")
+    if pause := pause_of(seen.obj, seen.etcd.target):
+        return enter(status, MigrationPhase.WAITING, "Paused", pause)
+    if status.revision is None:
+        return _plan(seen, status)
+    if Action.READ_PROGRESS not in seen.done:
+        return status, Action.READ_PROGRESS
+    return migrate(seen, status) if status.pending else _reclaim(seen, status)
+
+
+def _plan(seen: Observation, status: MigrationStatus) -> Step:
+    """List the resources to migrate. What is written after this revision follows the policy."""
+    if not seen.confirmed:
+        return confirm(seen, status)
+    if Action.PLAN not in seen.done:
+        return status, Action.PLAN
+    pending = [row.name for row in in_order(seen.plan, seen.usage) if row.name in seen.served]
+    # What is not served may stay uncompressed. Its frames must not be forgotten.
+    pending += [row.name for row in seen.plan if row.may_grow and row.name not in pending]
+    fields = {"revision": seen.revision, "pending": tuple(pending)}
+    if not pending:
+        message = "no resource needs a migration"
+        return enter(status, MigrationPhase.COMPLETE, "Complete", message, **fields)
+    fields["compressed"] = tuple(sorted({*status.compressed, *pending}))
+    message = f"to migrate: {format_list(pending)}"
+    return enter(status, MigrationPhase.MIGRATING, "Planned", message, **fields)
+
+
+def _reclaim(seen: Observation, status: MigrationStatus) -> Step:
+    """Wait until the old revisions are compacted, and have the members defragmented."""
+    run, name = seen.defrag, child_name(seen.obj, status)
+    if run is None:
+        if Action.CHECK_COMPACTED not in seen.done:
+            return status, Action.CHECK_COMPACTED
+        if seen.compacted:
+            return status, Action.START_DEFRAG
+        message = f"waiting for etcd to be compacted to revision {status.migrated_revision}"
+        return enter(status, MigrationPhase.COMPACTING, "WaitingForCompaction", message)
+    if run.phase is Phase.FAILED:
+        message = f"EtcdDefrag {name} has failed; delete it to try again: {run.message}"
+        return enter(status, MigrationPhase.FAILED, "DefragFailed", message)
+    if run.phase is not Phase.COMPLETE:
+        message = f"waiting for EtcdDefrag {name}"
+        return enter(status, MigrationPhase.DEFRAGMENTING, "Defragmenting", message)
+    if status.incomplete:
+        message = (
+            f"some {format_list(status.incomplete)} were not rewritten. `etcdmaint compression migrate` "
+            "tries again, and lists them"
+        )
+        return enter(status, MigrationPhase.FAILED, OBJECTS_LEFT, message)
+    message = f"{format_list(status.migrated)} are migrated, and etcd is defragmented"
+    return enter(status, MigrationPhase.COMPLETE, "Complete", message)

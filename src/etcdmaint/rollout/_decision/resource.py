@@ -1,0 +1,196 @@
+"""Decides who rewrites the next resource of a migration, and when that is done."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Any, Final
+
+from etcdmaint.api.compression import (
+    MigrationPhase,
+    MigrationStatus,
+)
+from etcdmaint.health.room import has_room
+from etcdmaint.kube.client import Json
+from etcdmaint.quantities import format_duration, format_list
+from etcdmaint.rollout._decision.actions import (
+    CLOCK_SKEW_SECONDS,
+    Action,
+    Step,
+    confirm,
+    enter,
+    is_handed_back,
+)
+from etcdmaint.rollout.migrations import MIGRATIONS, succeeded, waits_for_webhook
+from etcdmaint.rollout.observation import (
+    Observation,
+    child_name,
+    receipt_of,
+)
+from etcdmaint.rollout.plan import group_and_plural
+
+_BY_HAND: Final = "run `etcdmaint compression migrate`, which migrates in portions"
+_LISTS_REFUSED: Final = (
+    "`etcdmaint compression migrate` lists the refused objects, and migrates the others"
+)
+_CHECKED: Final = "Run `etcdmaint compression migrate`, which checks each object"
+# Kubernetes retries a webhook for ever. After this long without a write, the other resources go first.
+_WEBHOOK_WAIT_SECONDS: Final = 60.0
+
+
+def migrate(seen: Observation, status: MigrationStatus) -> Step:
+    """Find out who migrates the next resource, and whether that is done."""
+    resource, receipt = status.pending[0], receipt_of(seen.obj)
+    if is_handed_back(status, receipt):
+        return _finish_resource(seen, status, whole=receipt == status.receipt)
+    name, started = child_name(seen.obj, status, resource), _started_companions(seen, status)
+    if started and name not in (seen.migrations or ()):
+        # Their writes have taken the room, so neither a command nor another migration may begin.
+        pending = (*started, *(each for each in status.pending if each not in started))
+        fields = {"pending": pending, "written": None, "written_at": None}
+        message = f"StorageVersionMigrations migrate {format_list(started)}"
+        return enter(status, MigrationPhase.MIGRATING, "Running", message, **fields)
+    if resource not in seen.served:
+        if Action.SCAN_RESOURCE not in seen.done:
+            return status, Action.SCAN_RESOURCE
+        if seen.size is None:
+            return _finish_resource(seen, status)
+        message = f"the API server does not serve {resource}: serve a version of it again"
+        return _defer(status, MigrationPhase.FAILED, "ResourceNotServed", message)
+    if not seen.may_create_migrations:
+        # Tenants can create this kind, and a StorageVersionMigration writes in every namespace.
+        message = (
+            f"the chart's compression.migrationObject is not this object: set it, or {_BY_HAND}"
+        )
+        return enter(status, MigrationPhase.BLOCKED, "NotAllowed", message)
+    if seen.migrations is None:
+        message = f"the API server does not serve {MIGRATIONS.api_version}: {_BY_HAND}"
+        return enter(status, MigrationPhase.BLOCKED, "NotServed", message)
+    if name in seen.migrations:
+        return _follow(seen, status, name, seen.migrations[name])
+    if running := [other for other, obj in seen.migrations.items() if succeeded(obj) is None]:
+        message = f"StorageVersionMigration {running[0]} has to end first"
+        return enter(status, MigrationPhase.WAITING, "OtherMigration", message)
+    return _begin(seen, status, name)
+
+
+def _started_companions(seen: Observation, status: MigrationStatus) -> dict[str, Json]:
+    """The StorageVersionMigrations of the resources after the next one, unless those are deferred."""
+    found = seen.migrations or {}
+    names = {each: child_name(seen.obj, status, each) for each in status.pending[1:]}
+    return {
+        r: found[name] for r, name in names.items() if name in found and r not in status.deferred
+    }
+
+
+def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
+    """Start a StorageVersionMigration only if all of it fits and it changes no object: nothing stops it."""
+    resource = status.pending[0]
+    if risk := seen.risk:
+        return _defer(status, MigrationPhase.BLOCKED, risk.reason, f"{risk.message}. {_CHECKED}")
+    if seen.size and seen.usage is None:
+        return status, Action.MEASURE_ROOM
+    if seen.size and _lacks_room(seen):
+        reason, why = "NoRoom", f"etcd has no room to write all {resource} at once"
+        if seen.size.unread:
+            reason = "SizeUnknown"
+            why = f"{resource} are encrypted, and etcd may have no room to write all at once"
+        return enter(status, MigrationPhase.BLOCKED, reason, f"{why}: {_BY_HAND}")
+    # A remembered size is good enough to refuse, and not to begin. After a scan, the room is measured again.
+    if Action.SCAN_RESOURCE not in seen.done:
+        return status, Action.SCAN_RESOURCE
+    if seen.size is None:
+        return _finish_resource(seen, status)
+    if Action.FIND_RISK not in seen.done:
+        return status, Action.FIND_RISK
+    if status.pending[1:] and Action.FIND_COMPANIONS not in seen.done:
+        return status, Action.FIND_COMPANIONS
+    if not seen.confirmed:
+        return confirm(seen, status)
+    if Action.START_MIGRATION not in seen.done:
+        return status, Action.START_MIGRATION
+    message = f"StorageVersionMigration {name} migrates {resource}"
+    return enter(status, MigrationPhase.MIGRATING, "Running", message, written_at=None)
+
+
+def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Json) -> Step:
+    """Report how far the StorageVersionMigration is, and notice when it is stuck."""
+    resource, result = status.pending[0], succeeded(migration)
+    # Its own message is not repeated: it may quote an object.
+    see = f"see `kubectl describe storageversionmigration {name}`"
+    if result:
+        return _finish_resource(seen, status)
+    if result is False:
+        message = (
+            f"the migration of {resource} has failed: {see}, and delete it to try again. "
+            f"{_LISTS_REFUSED}"
+        )
+        return _defer(status, MigrationPhase.FAILED, "MigrationFailed", message)
+    if Action.COUNT_WRITTEN not in seen.done:
+        return status, Action.COUNT_WRITTEN
+    written, values = seen.written
+    message = f"StorageVersionMigration {name}: {written} of {values} {resource} are written"
+    latest = seen.now + timedelta(seconds=CLOCK_SKEW_SECONDS)
+    if status.written_at is None or status.written_at > latest or written > (status.written or 0):
+        progress = {"written": written, "written_at": seen.now}
+        return enter(status, MigrationPhase.MIGRATING, "Running", message, **progress)
+    at_webhook = waits_for_webhook(migration)
+    limit = min(seen.stuck_seconds, _WEBHOOK_WAIT_SECONDS) if at_webhook else seen.stuck_seconds
+    if (seen.now - status.written_at).total_seconds() <= limit:
+        return enter(status, MigrationPhase.MIGRATING, "Running", message)
+    # From now on only its own room is watched. The others begin again when theirs is measured.
+    has_company = any(
+        succeeded(each) is None for each in _started_companions(seen, status).values()
+    )
+    if has_company and Action.STOP_COMPANIONS not in seen.done:
+        return status, Action.STOP_COMPANIONS
+    # It may go on at any time, so it is deleted once the room that it began with is gone.
+    if seen.size is None and Action.SCAN_RESOURCE not in seen.done:
+        return status, Action.SCAN_RESOURCE
+    if seen.size and seen.usage is None:
+        return status, Action.MEASURE_ROOM
+    if _lacks_room(seen) and Action.STOP_MIGRATION not in seen.done:
+        return status, Action.STOP_MIGRATION
+    if at_webhook:
+        message = f"a webhook fails for {resource}: {see}. {_LISTS_REFUSED}"
+        return _defer(status, MigrationPhase.FAILED, "WebhookFailed", message)
+    message = (
+        f"the migration of {resource} has written nothing for {format_duration(seen.stuck_seconds)}: "
+        f"{see} and the log of kube-controller-manager; `etcdmaint storage scan` finds damaged objects"
+    )
+    return enter(status, MigrationPhase.MIGRATING, "MigrationStuck", message)
+
+
+def _lacks_room(seen: Observation) -> bool:
+    """Each value is written before a compaction frees the old one, so etcd grows first."""
+    size, usage = seen.size, seen.usage
+    return bool(size and usage and not has_room(usage, size.then.bytes, size.values))
+
+
+def _finish_resource(seen: Observation, status: MigrationStatus, *, whole: bool = True) -> Step:
+    """Go on to the next resource. One that is not `whole` stays in `compressed`: it may still have frames."""
+    resource, pending = status.pending[0], status.pending[1:]
+    fields: dict[str, Any] = {"pending": pending, "migrated_revision": seen.revision}
+    fields |= {"written": None, "written_at": None}
+    if not whole:
+        message = f"some {resource} were not rewritten"
+        fields["incomplete"] = (*status.incomplete, resource)
+        return enter(status, MigrationPhase.MIGRATING, "ResourceIncomplete", message, **fields)
+    rule = seen.file.policy.rule_for(*group_and_plural(resource))
+    if rule.compresses:
+        fields["min_sizes"] = status.min_sizes | {resource: rule.min_size}
+    else:
+        fields["compressed"] = tuple(each for each in status.compressed if each != resource)
+    fields["migrated"] = (*status.migrated, resource)
+    message = f"{resource} are migrated"
+    return enter(status, MigrationPhase.MIGRATING, "ResourceMigrated", message, **fields)
+
+
+def _defer(status: MigrationStatus, phase: MigrationPhase, reason: str, message: str) -> Step:
+    """Put the next resource after the others. Enter the phase only when all others are deferred too."""
+    resource, *others = status.pending
+    deferred = tuple(dict.fromkeys([*status.deferred, resource]))
+    if set(others) <= set(deferred):
+        return enter(status, phase, reason, message, deferred=deferred)
+    fields = {"pending": (*others, resource), "written": None, "written_at": None}
+    message = f"the other resources are migrated first, because {message}"
+    return enter(status, MigrationPhase.MIGRATING, "Deferred", message, deferred=deferred, **fields)
