@@ -230,6 +230,10 @@ class MigrationStatus(Status):
     written: Count | None = None
     written_at: Time | None = None
     migrated_revision: Int64 | None = None
+    selected: dict[str, bool] | None = None
+    """What API servers may have compressed since the last plan: see rollout/_selected.py."""
+    unverified: Annotated[tuple[str, ...], AS_TUPLE] | None = None
+    """The encrypted resources that this migration stores uncompressed."""
 
     @property
     def receipt(self) -> str:
@@ -265,6 +269,7 @@ class CompressionCondition(StrEnum):
     FITS = "Fits"
     MIGRATED = "Migrated"
     SURVIVES_UPGRADE = "SurvivesUpgrade"
+    READABLE = "Readable"
 
 
 class StorageCompressionStatus(ResourceStatus):

@@ -77,8 +77,9 @@ class Policy:
         return policy
 
     @classmethod
-    def read(cls, path: Path, *, stage: Stage, min_compatibility_version: str) -> Policy:
+    def read(cls, path: Path | str, *, stage: Stage, min_compatibility_version: str) -> Policy:
         """Read a file. Raises InvalidInput, also where the file cannot be read."""
+        path = Path(path)
         data = read_whole(path, field=str(path), most=MAX_BYTES)
         with naming(path):
             return cls.load(data, stage=stage, min_compatibility_version=min_compatibility_version)

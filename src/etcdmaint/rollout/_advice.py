@@ -16,6 +16,8 @@ from etcdmaint.compression.policy_selectors import written
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.quantities import format_list
+from etcdmaint.rollout._frames_left import audited_frames, is_left_to_rewrite
+from etcdmaint.rollout._readers import UNREADABLE
 from etcdmaint.rollout.observation import Observation
 from etcdmaint.rollout.policy import can_compress, read_version
 from etcdmaint.storage.gateway_keys import stored_name, stored_resource
@@ -70,6 +72,8 @@ def migrated_by_command(seen: Observation, gateways: Condition | None) -> Condit
     if step := _write_back(seen):
         return Condition(False, REWRITE_NEEDED, step)
     left = _uncompressed(seen)
+    if seen.audit is None and not seen.file.policy.compresses:
+        left = None  # The markers tell only of what gateways have compressed.
     if left is None and not seen.spec.audit.interval:
         message = (
             "only an audit shows whether stored values are compressed: set spec.audit.interval"
@@ -96,6 +100,8 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
         why = seen.etcd.fault or seen.etcd.unproven
         return replace(ready, message=f"{why}. {_REFER}") if is_why else ready
     only_wildcards = gateways and not gateways.verified and seen.file.policy.compresses
+    if ready.reason == UNREADABLE:
+        return replace(ready, message=f"{ready.message}. {_make_readable(seen)}")
     match ready.reason:
         case "ApiServerUnknown" if seen.namespaced and seen.fleet and not seen.fleet.servers:
             message = _WATCH_ALL
@@ -128,7 +134,9 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
 def _remaining_step(seen: Observation) -> str:
     taken_over = (seen.converged and seen.converged.status) or _have_api_servers_begun(seen)
     if is_for_gateways(seen) or (seen.spec.gateway and not taken_over):
-        return _write_back(seen) or _compress_more(seen)
+        upgrade = seen.survives_upgrade
+        warning = upgrade.message if upgrade and not upgrade.status else ""
+        return _write_back(seen) or _compress_more(seen) or warning
     if seen.fleet is None:
         return ""
     if seen.survives_upgrade and not seen.survives_upgrade.status:
@@ -141,9 +149,9 @@ def _remaining_step(seen: Observation) -> str:
 def _have_api_servers_begun(seen: Observation) -> bool:
     """Whether they compress, or have done so. The gateways' markers say nothing about their frames."""
     fleet, migration = seen.fleet, seen.stored.migration
-    if fleet and (fleet.framed or any(each.loaded and each.loaded.hash for each in fleet.servers)):
+    if fleet and (fleet.framed or fleet.files):
         return True
-    return bool(migration and (migration.compressed or migration.revision))
+    return bool(migration and (migration.compressed or migration.revision or migration.selected))
 
 
 def _is_before_1_38(seen: Observation) -> bool:
@@ -184,11 +192,27 @@ def _write_back(seen: Observation) -> str:
     wanted = map(stored_name, seen.spec.gateway.compress if seen.spec.gateway else ())
     left = sorted(seen.gateway_keys.marked.difference(wanted)) if seen.gateway_keys else ()
     if not left:
+        found = audited_frames(seen) if seen.with_frames is None else seen.with_frames
+        if unmarked := [name for name in found if is_left_to_rewrite(seen, name)]:
+            step = _rewrite(seen, unmarked[0])
+            return f"etcd holds compressed {format_list(unmarked)}. To write them back, {step}"
         return ""
     return (
         f"etcd may still hold compressed {format_list(left)}. To write them back, "
         f"{_run(seen, f'disable {left[0]}')}"
     )
+
+
+def _make_readable(seen: Observation) -> str:
+    step = f"Start Kubernetes 1.38 there, or {_rewrite(seen)}"
+    if seen.gateway_keys and seen.gateway_keys.records:
+        step = f"For the flags that it needs, {_run(seen, 'status')}"
+    return f"The objects are intact: do not delete them. {step}"
+
+
+def _rewrite(seen: Observation, name: str = "") -> str:
+    flag = _connection_flag(seen) or f" --connection {_DEFAULT_CONNECTION}"
+    return f"run `etcdmaint storage rewrite --to bare{name and ' --resource '}{name}{flag}`"
 
 
 def _compress_more(seen: Observation) -> str:

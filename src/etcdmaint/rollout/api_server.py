@@ -10,11 +10,13 @@ import time
 from urllib.parse import urlencode
 
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.kube.api_servers import api_server_hosts, served_resource
+from etcdmaint.kube._known_servers import known_servers
+from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.auth.access import ApiAccess
 from etcdmaint.kube.client import Json, KubeApi, KubeError
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.rollout.fleet import LoadedPolicy
+from etcdmaint.rollout.kubeadm import kubeadm_compresses_again
 from etcdmaint.rollout.verification import ApiServer
 
 _METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
@@ -58,11 +60,22 @@ class ApiServerClient:
         return str(namespace["metadata"]["uid"])
 
     async def known_servers(self) -> int | None:
-        """Count the API servers that renew an identity Lease; None if that is not known."""
+        """Count the API servers, also those that are down; None if that is not known."""
         try:
-            return len(await api_server_hosts(self._api)) or None
+            known = await known_servers(self._api)
         except KubeError:
             return None
+        return known.count if known.hosts else None
+
+    async def warnings(self, *, of_all: bool) -> list[str]:
+        """Say which API servers are down, and for a proof `of_all` resources, what kubeadm would undo."""
+        try:
+            missing = (await known_servers(self._api)).missing
+            return list(
+                filter(None, [missing, await kubeadm_compresses_again(self._api) if of_all else ""])
+            )
+        except KubeError as error:
+            return [f"the API servers and their flags cannot be listed: {error}"]
 
     async def count(self, group: str, resource: str, revision: int) -> int | None:
         """Count the objects at exactly this revision; None if the API server does not serve the resource.

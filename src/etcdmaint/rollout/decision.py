@@ -23,6 +23,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from etcdmaint.api.compression import (
+    ApiServerStatus,
     MigrationPhase,
     MigrationStatus,
 )
@@ -41,6 +42,7 @@ from etcdmaint.rollout._decision.actions import whose_turn as whose_turn
 from etcdmaint.rollout._decision.migration import next_step as next_step
 from etcdmaint.rollout._decision.migration import resumed as resumed
 from etcdmaint.rollout._decision.migration import roll_out as roll_out
+from etcdmaint.rollout._decision.migration import started_over
 from etcdmaint.rollout._decision.publishing import (
     converge,
     publish,
@@ -48,11 +50,13 @@ from etcdmaint.rollout._decision.publishing import (
     strictest_server,
 )
 from etcdmaint.rollout._decision.publishing import hold_reason as hold_reason
+from etcdmaint.rollout._frames_left import has_old_server
 from etcdmaint.rollout._order import MANY_OBJECTS
 from etcdmaint.rollout.observation import (
     Observation,
     receipt_of,
 )
+from etcdmaint.rollout.policy import can_compress
 from etcdmaint.rollout.report import NEEDS_A_PERSON, Report, build_report
 
 
@@ -74,6 +78,8 @@ def decide(seen: Observation) -> Decision:
     gateways = steer_gateways(seen)
     if isinstance(gateways, Action):
         return Decision(gateways)
+    if seen.may_have_frames and Action.CHECK_READABLE not in seen.done:
+        return Decision(Action.CHECK_READABLE)
     converged = converge(seen)
     if isinstance(converged, Action):
         return Decision(converged)
@@ -90,7 +96,7 @@ def _left_to_command(status: MigrationStatus, migrated: Condition) -> MigrationS
     phase = MigrationPhase.COMPLETE if migrated.status else MigrationPhase.WAITING
     if migrated.reason == REWRITE_NEEDED:
         phase = MigrationPhase.BLOCKED
-    unplanned = MigrationStatus(hash=status.hash, compressed=status.compressed)
+    unplanned = started_over(status, hash=status.hash)
     return changed(unplanned, phase, migrated.reason, migrated.message)
 
 
@@ -134,6 +140,21 @@ def _is_audit_due(seen: Observation, migration: MigrationStatus | None) -> bool:
         return True
     if last.uncompressed is None and seen.gateways and seen.gateways.compressed:
         return True  # An earlier release has made it.
+    if _is_downgraded(seen):
+        return True
     # A time in the future would keep it from auditing for ever.
     passed = (seen.now - last.completed_at).total_seconds()
     return not -CLOCK_SKEW_SECONDS < passed < spec.audit.interval
+
+
+def _is_downgraded(seen: Observation) -> bool:
+    """Whether the first API server before 1.38 has appeared since the last status."""
+    before = [each.version for each in seen.stored.api_servers or () if each.version]
+    now = [each.version.get("gitVersion") for each in (seen.fleet.servers if seen.fleet else ())]
+    were_new = all(can_compress(ApiServerStatus(version=each)) for each in before)
+    return (
+        bool(before)
+        and were_new
+        and not set(filter(None, now)) <= set(before)
+        and has_old_server(seen)
+    )

@@ -20,16 +20,13 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace, named
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.kube._known_servers import known_servers
 from etcdmaint.kube.api_servers import (
-    api_server_addresses,
-    api_server_hosts,
     api_server_processes,
     probes_seen,
     served_resource,
 )
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, KubeError
-from etcdmaint.kube.resources import PODS
-from etcdmaint.quantities import format_part
 from etcdmaint.rollout.plan import group_and_plural
 from etcdmaint.rollout.policy import can_compress, read_version
 from etcdmaint.rollout.routes import count_probes, read_records
@@ -107,6 +104,11 @@ class Fleet:
         return [address for address, version in versions if version and not can_compress(version)]
 
     @property
+    def files(self) -> frozenset[str]:
+        """The hashes of the compression files that are loaded."""
+        return frozenset(each.loaded.hash for each in self.servers if each.loaded) - {""}
+
+    @property
     def framed(self) -> frozenset[str]:
         """The resources of which any API server has seen frames."""
         return frozenset().union(*(each.loaded.framed for each in self.servers if each.loaded))
@@ -115,26 +117,12 @@ class Fleet:
 async def read_fleet(api: KubeApi) -> Fleet:
     """Ask each API server at its own address. Raises KubeError while the Kubernetes API does not answer."""
     try:
-        hosts = await api_server_hosts(api)
-        addresses = await api_server_addresses(api) or [api.address]
-        # A host that has been down for an hour has no Lease any more, and still has its Pod.
-        pods = await api.list(PODS, "kube-system", labels="component=kube-apiserver")
+        known = await known_servers(api)
     except Forbidden as error:
         return Fleet(missing=f"the API servers cannot be listed: {error}")
     # One after the other: each page of metrics has megabytes.
-    servers = tuple([await read_server(api, address) for address in sorted(set(addresses))])
-    if not hosts:
-        return Fleet(servers, "no API server has an identity Lease, so their number is not known")
-    names = [pod["metadata"]["name"] for pod in pods]
-    for kind, found in (("Pod", names), ("identity Lease", hosts)):
-        if len(found) > len(servers):
-            up = format_part(len(servers), len(found), "API server", "is", "are")
-            missing = (
-                f"{up} up ({', '.join(sorted(found))}); if a host "
-                f"is gone for good, delete its {kind} in kube-system"
-            )
-            return Fleet(servers, missing)
-    return Fleet(servers)
+    servers = [await read_server(api, address) for address in known.addresses or (api.address,)]
+    return Fleet(tuple(servers), known.missing)
 
 
 async def read_server(api: KubeApi, address: str) -> FleetServer:

@@ -1,7 +1,7 @@
-"""Checks that the API servers still compress after the next `kubeadm upgrade`.
+"""Checks that the API servers compress as they do now after the next `kubeadm upgrade`.
 
 kubeadm writes their manifests anew from the ConfigMap kubeadm-config. An API server without the file stores
-each object that it writes uncompressed, so etcd grows.
+each object that it writes uncompressed, so etcd grows. One with a missing file or gateway does not start.
 """
 
 from __future__ import annotations
@@ -12,26 +12,61 @@ from typing import Final
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.policy import Policy
 from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG, VOLUME
-from etcdmaint.kube.api_servers import read_kubeadm_settings
+from etcdmaint.kube._known_servers import server_pods
+from etcdmaint.kube._kubeadm_flags import (
+    ETCD_FLAGS,
+    KUBEADM_CONFIG,
+    KubeadmSettings,
+    changed_flags,
+    read_kubeadm_settings,
+)
 from etcdmaint.kube.client import Forbidden, KubeApi
 from etcdmaint.rollout.fleet import Fleet
 
 # From the next release on, the default minimum compatibility version allows compression.
 _NEEDS_VERSION_FLAG: Final = "v1.38."
+_STILL_SET: Final = (
+    f"{KUBEADM_CONFIG} still has {FILE_FLAG}. When kubeadm writes their manifests, API servers compress again "
+    "or do not start: remove it from apiServer.extraArgs"
+)
 
 
 async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condition | None:
-    """Return the condition SurvivesUpgrade; None without kubeadm or compression. Raises KubeError."""
-    if not policy.compresses or not any(s.loaded and s.loaded.hash for s in fleet.servers):
+    """Return the condition SurvivesUpgrade. Raises KubeError.
+
+    It is None without kubeadm, while the first or the last file is still to be installed, and when compression
+    has ended without leaving a flag behind.
+    """
+    if policy.compresses != bool(fleet.files):
         return None
     try:
         settings = await read_kubeadm_settings(api)
+        pods = await server_pods(api) if settings else ()
     except Forbidden as error:
-        return Condition(None, "KubeadmConfigUnknown", f"kubeadm-config cannot be read: {error}")
-    if settings is None:
+        settings, pods = KubeadmSettings(fault=f"kubeadm-config cannot be read: {error}"), ()
+    if settings is None or (settings.fault and not policy.compresses):
         return None
     if settings.fault:
         return Condition(None, "KubeadmConfigUnknown", settings.fault)
+    if not policy.compresses and settings.flags.get(FILE_FLAG):
+        return Condition(False, "StillInKubeadmConfig", _STILL_SET)
+    if policy.compresses and (missing := _find_missing(settings, fleet)):
+        return missing
+    # Without an entry, kubeadm connects to etcd directly, which works here.
+    flags = (*ETCD_FLAGS, FILE_FLAG, VERSION_FLAG) if policy.compresses else ETCD_FLAGS
+    if change := changed_flags(settings, pods, filter(settings.flags.get, flags)):
+        return Condition(False, "FlagsDiffer", change)
+    kept = Condition(True, "InKubeadmConfig", "kubeadm-config has the compression flags")
+    return kept if policy.compresses else None
+
+
+async def kubeadm_compresses_again(api: KubeApi) -> str:
+    """Say that kubeadm would give API servers a compression file; "" if it would not. Raises KubeError."""
+    settings = await read_kubeadm_settings(api) or KubeadmSettings()
+    return _STILL_SET if settings.flags.get(FILE_FLAG) else settings.fault
+
+
+def _find_missing(settings: KubeadmSettings, fleet: Fleet) -> Condition | None:
     needed = [FILE_FLAG]
     versions = (str(server.version.get("gitVersion")) for server in fleet.servers)
     if any(version.startswith(_NEEDS_VERSION_FLAG) for version in versions):
@@ -42,10 +77,10 @@ async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condit
     if file.parent.name == VOLUME and not any(map(file.is_relative_to, settings.mount_paths)):
         missing.append(f"a volume for {file.parent}")
     if not missing:
-        return Condition(True, "InKubeadmConfig", "kubeadm-config has the compression flags")
+        return None
     outcome = "stop compressing, and etcd grows" if FILE_FLAG in missing else "do not start"
     message = (
-        f"the ConfigMap kube-system/kubeadm-config lacks {' and '.join(missing)}. After the next "
+        f"{KUBEADM_CONFIG} lacks {' and '.join(missing)}. After the next "
         f"`kubeadm upgrade`, API servers {outcome}. `etcdmaint compression install` prints what to add"
     )
     return Condition(False, "NotInKubeadmConfig", message)

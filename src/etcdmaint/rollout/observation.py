@@ -83,6 +83,12 @@ class Observation:
     gateway_keys: GatewayKeys | None = None
     """From before this reconcile's actions; None if they could not be read."""
 
+    may_have_frames: tuple[str, ...] = ()
+    """The resources to look into, if an API server may be unable to read frames."""
+    with_frames: tuple[str, ...] | None = None
+    """Those of them that hold frames now, except what gateways are given. None until that is checked."""
+    readable: Condition | None = None
+
     fleet: Fleet | None = None
     """None unless the API servers can compress, or a migration is asked for."""
     converged: Condition | None = None
@@ -111,6 +117,8 @@ class Observation:
     """Why a StorageVersionMigration could change objects of the next resource."""
     written: tuple[int, int] = (0, 0)
     """How many objects of the next resource are written again, and how many there are."""
+    skipped: bool = False
+    """Whether the next resource has frames after its StorageVersionMigration."""
     compacted: bool = False
     defrag: RunState | None = None
 

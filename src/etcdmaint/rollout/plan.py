@@ -17,6 +17,7 @@ from etcdmaint.compression.resources import INTERNAL, Keyspace, ResourceTable
 from etcdmaint.compression.rule import CompressionRule
 from etcdmaint.compression.stored_value import FRAMED, Content, Decrypt, examine
 from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.rollout._selected import Selected, is_selected
 from etcdmaint.storage.estimate import Packer
 from etcdmaint.storage.scan import ScanProgress, spans_of
 from etcdmaint.storage.storage_statistics import none_for
@@ -76,6 +77,8 @@ class ResourcePlan:
     now: Packer = field(default_factory=Packer)
     then: Packer = field(default_factory=Packer)
     pending: list[PendingValue] = field(default_factory=list)
+    stale_frame: bytes = b""
+    """The key of one frame that the policy stores uncompressed."""
 
     @property
     def growth(self) -> int:
@@ -93,6 +96,7 @@ class MigrationPlan:
 
     `framed` names the resources whose encrypted values may hold frames. Those of the `settled` resources, and
     those written after the revision `since`, follow the policy. With `keep`, rows list their `pending` values.
+    What was `selected`, and is not by this policy, may hold frames too.
     """
 
     def __init__(
@@ -105,11 +109,14 @@ class MigrationPlan:
         settled: Collection[str] = (),
         since: int | None = None,
         keep: bool = False,
+        selected: Selected | None = None,
     ) -> None:
         def make(name: str, found: tuple[str, str] | None) -> ResourcePlan:
             if found is None or found in INTERNAL:
                 return ResourcePlan(name, None)
-            return ResourcePlan(name, policy.rule_for(*found), decrypt_for(*found), name in framed)
+            rule = policy.rule_for(*found)
+            stopped = not rule.compresses and name != EVENTS and is_selected(selected, name)
+            return ResourcePlan(name, rule, decrypt_for(*found), stopped or name in framed)
 
         self._keyspace = keyspace
         self._table = ResourceTable(keyspace, make)
@@ -151,7 +158,8 @@ class MigrationPlan:
             if not rule.stale(is_frame, plaintext):
                 return None
             row.stale += 1
-            row.may_grow |= is_frame
+            if is_frame:
+                row.may_grow, row.stale_frame = True, kv.key
             inner = row.decrypt(kv.value, kv.key)[0] if row.decrypt and form.provider else kv.value
             return (
                 size

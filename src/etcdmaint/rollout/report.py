@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdmaint.api.compression import (
+    DEFAULT_AUDIT_INTERVAL,
     OBJECTS_LEFT,
     ApiServerStatus,
     AuditStatus,
@@ -16,11 +17,12 @@ from etcdmaint.api.compression import (
     StorageCompressionSpec,
     StorageCompressionStatus,
 )
-from etcdmaint.api.conditions import Condition, ready
+from etcdmaint.api.conditions import Condition, find_condition, ready
 from etcdmaint.api.fields import format_time
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout._advice import REWRITE_NEEDED, with_next_step
+from etcdmaint.rollout._readers import UNREADABLE
 from etcdmaint.rollout.fleet import BEHIND_GATEWAY, server_rows
 from etcdmaint.rollout.migrator_risks import MAY_LOSE_FIELDS, MUTATING_ADMISSION, OTHER_VERSION
 from etcdmaint.rollout.observation import Observation
@@ -36,6 +38,8 @@ NEEDS_A_PERSON: Final = frozenset(
         "MigrationStuck",
         "MigrationFailed",
         "WebhookFailed",
+        "ObjectsSkipped",
+        UNREADABLE,
         "DefragFailed",
         OBJECTS_LEFT,
         REWRITE_NEEDED,
@@ -47,6 +51,11 @@ NEEDS_A_PERSON: Final = frozenset(
 """Reasons of a migration that are worth a warning."""
 
 _MOST_NAMED: Final = 5
+_GOOD_NEWS: Final = {
+    CompressionCondition.AUDITED: True,
+    CompressionCondition.DAMAGED: False,
+    CompressionCondition.REVERSIBLE: True,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,8 +84,11 @@ def build_report(
     rollout = rollout_conditions(seen, converged, migration)
     if gateways:
         rollout.setdefault(CompressionCondition.CONVERGED, gateways)
+    if readable := _readable(seen):
+        rollout[CompressionCondition.READABLE] = readable
     # Gateways do not read the ConfigMap.
     needed = (
+        readable,
         rollout.get(CompressionCondition.CONVERGED),
         None if gateways else published,
         rollout.get(CompressionCondition.MIGRATED),
@@ -93,6 +105,7 @@ def build_report(
     if audit is not None and audit.reversible is not None:
         framed = fleet.framed if fleet else ()
         conditions[CompressionCondition.REVERSIBLE] = reversible(audit, framed)
+    conditions |= _overdue(seen, audit, conditions)
     status = StorageCompressionStatus(
         observed_generation=seen.generation,
         cluster_id=etcd.cluster_id,
@@ -110,24 +123,53 @@ def build_report(
     return Report(status, conditions, tuple(kind for kind in warnings if kind not in silent))
 
 
+def _readable(seen: Observation) -> Condition | None:
+    """The condition Readable. What was found stands while etcd cannot be asked."""
+    last = find_condition(seen.stored.conditions, CompressionCondition.READABLE)
+    if last and seen.etcd.fault:
+        status = False if last.get("status") == "False" else None
+        return Condition(status, str(last.get("reason")), str(last.get("message")))
+    return seen.readable
+
+
+def _overdue(
+    seen: Observation, audit: AuditStatus | None, conditions: dict[CompressionCondition, Condition]
+) -> dict[CompressionCondition, Condition]:
+    """Take back the good news of an audit once the next one is a day late. Bad news stands."""
+    interval = seen.file.spec.audit.interval if seen.file.spec else 0
+    if not (audit and audit.completed_at):
+        return {}
+    if (seen.now - audit.completed_at).total_seconds() < interval + DEFAULT_AUDIT_INTERVAL:
+        return {}
+    step = "`etcdmaint storage scan` counts now" if interval else "set spec.audit.interval"
+    message = f"the last audit ended at {format_time(audit.completed_at)}: {step}"
+    return {
+        kind: Condition(None, "AuditOutdated", message)
+        for kind, good in _GOOD_NEWS.items()
+        if kind in conditions and conditions[kind].status is good
+    }
+
+
 def rollout_conditions(
     seen: Observation, converged: Condition | None, migration: MigrationStatus | None
 ) -> dict[CompressionCondition, Condition]:
     """The conditions about API servers that compress. Gateways report Converged until those take over."""
     spec, conditions = seen.file.spec, {}
+    if seen.survives_upgrade:
+        conditions[CompressionCondition.SURVIVES_UPGRADE] = seen.survives_upgrade
     if spec is None or converged is None:
-        return {}
+        return conditions
     taken_over = converged.status and seen.file.policy.compresses
     if spec.gateway is None or taken_over or converged.reason == BEHIND_GATEWAY:
         conditions[CompressionCondition.CONVERGED] = converged
     complete = migration is not None and migration.phase is MigrationPhase.COMPLETE
-    if seen.fits and not complete:
+    # While an API server is away, the room is not measured again.
+    is_outdated = seen.fits_expired and seen.fleet and seen.fleet.fault
+    if seen.fits and not complete and not (seen.fits.status and is_outdated):
         conditions[CompressionCondition.FITS] = seen.fits
     if migration and spec.migration.enabled:
         migrated = Condition(complete, migration.reason, migration.message)
         conditions[CompressionCondition.MIGRATED] = migrated
-    if seen.survives_upgrade:
-        conditions[CompressionCondition.SURVIVES_UPGRADE] = seen.survives_upgrade
     return conditions
 
 

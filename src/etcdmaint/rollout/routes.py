@@ -83,7 +83,7 @@ class RouteChecker:
         except (InvalidInput, Forbidden) as error:
             return Routes(fault=str(error))
         if found.bypassed and (fault := await reporting_fault(cluster)):
-            return replace(found, fault=fault, bypassed=False)
+            return replace(found, fault=fault, bypassed=False, direct=())
         return found
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable
-from contextlib import aclosing, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -14,8 +14,8 @@ from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.compression.unframing import unframe_encrypted
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, FrameError
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.ranges import RangeReader
-from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage._value_search import ValueSearch, is_frame
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import ResourceChain
@@ -61,9 +61,4 @@ class FrameCount:
 
 async def has_frames(member: MemberClient, prefix: bytes) -> bool:
     """Read the values below a prefix up to the first frame. Raises EtcdError."""
-    chunks = RangeReader(member, low_memory=True).read(prefix, prefix_end(prefix), 0)
-    async with aclosing(chunks):
-        async for chunk in chunks:
-            if any(is_framed(kv.value) for kv in chunk.entries):
-                return True
-    return False
+    return await ValueSearch(prefix, is_frame).finds(member)

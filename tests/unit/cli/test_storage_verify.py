@@ -52,6 +52,9 @@ class Server:
     async def known_servers(self) -> int:
         return 1 if self.process == "1" else 2
 
+    async def warnings(self, *, of_all):
+        return []
+
     async def count(self, _group: str, resource: str, revision: int) -> int:
         self.listing(resource, revision)
         prefix = b"/registry/%s/" % resource.encode()

@@ -150,7 +150,12 @@ def _gateways_report_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
             {"a": ALWAYS},
             "a",
             "ab",
-            Routes(2, 1, "2 API servers have an identity Lease (a, b), 1 answers"),
+            Routes(
+                2,
+                1,
+                "1 of 2 API servers is up (a, b); if a host is gone for good, delete its identity Lease "
+                "in kube-system",
+            ),
         ),
         ({"a": ALWAYS}, "ab", "ab", Routes(2, 1, "API server b:6443 does not answer: away")),
         (

@@ -107,7 +107,8 @@ ROWS = {
     "there are no audits": (gateways(audit={"interval": "0s"}), "AuditOff", "spec.audit.interval"),
     "none is left": (gateways() | NONE_LEFT, "Ready", ""),
     "the way back": (EMPTIED | keys("pods"), "RewriteNeeded", "disable pods`"),
-    "its end": (EMPTIED, "Ready", ""),
+    "its end": (EMPTIED | audit(), "Ready", ""),
+    "which the markers alone do not show": (EMPTIED, "AuditPending", ""),
     "which is not guessed": (EMPTIED | {"gateway_keys": None}, "GatewaysUnknown", ""),
     "1.38": (servers(V1_38), "NotLoaded", "compression install"),
     "1.38 elsewhere": (servers(V1_38) | {"ref": replace(REF, namespace="a")}, "NotLoaded", "--connection a/"),
@@ -147,7 +148,7 @@ def test_the_way_back_leads_through_api_servers_that_have_taken_over_from_gatewa
     assert (ready.status, "compression install" in ready.message) == (False, True)
     # `install` has removed the file, and the frames are still there.
     assert with_file("", **at("Waiting", compressed=("pods",))).action is Action.CONFIRM
-    assert with_file("").report.conditions["Migrated"].status
+    assert with_file("", **audit()).report.conditions["Migrated"].status
 
 
 HALFWAY = at("Migrating", migrated_revision=20)

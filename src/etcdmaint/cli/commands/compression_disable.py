@@ -60,7 +60,8 @@ def disable(
             # Without an object, it is not known what else the API servers compress.
             found = await (plane.objects.require() if resources else plane.objects.find())
             spec = {**(found or {}).get("spec", {}), "migration": {"enabled": True}}
-            if spec.pop("gateway", {}).get("compress"):
+            # A manifest may keep spec.gateway after API servers have taken over.
+            if spec.pop("gateway", {}).get("compress") and not fleet.files:
                 raise click.ClickException(
                     "gateways compress in this cluster: use `etcdmaint gateway disable`"
                 )

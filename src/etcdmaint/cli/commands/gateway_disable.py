@@ -77,6 +77,9 @@ async def _disable(
     async with reading_cluster(connection, scope, serializable=False) as etcd:
         async with connection.kubernetes.api() as api:
             await check_etcd(connection, etcd.cluster, api, scope.keyspace)
+            await GatewayObject(api, connection.object_name).refuse_after_the_move(
+                f"disable {name}"
+            )
         count = await count_frames(scope, etcd)
         frames, growth = count.frames, count.growth
         console.print_line(

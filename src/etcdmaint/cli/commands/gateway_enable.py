@@ -90,6 +90,7 @@ async def _enable(
             # Gateways would never converge, for any resource.
             raise click.ClickException(f"the API server serves no {name}")
         switch = GatewayObject(api, connection.object_name)
+        await switch.refuse_after_the_move(f"enable {name}")
         known = await switch.find()
         if not compress and name in compressed(known):
             console.print_note(

@@ -92,6 +92,8 @@ async def verify_cluster(
             facts = [await server.facts() for server in servers]
             known = await servers[0].known_servers()
             faults = fleet_faults(facts, known, policies, wanted)
+            for warning in await servers[0].warnings(of_all=not asked):
+                console.print_note(f"warning: {warning}")
         if faults:
             return Verification(asked, faults=faults)
         result = await _prove(scope, etcd, servers[0], asked)

@@ -105,6 +105,6 @@ def print_flags(resource: tuple[str, str], gateway: str, others: Sequence[str] =
     for flag in flags:
         console.print_line(f"- {flag}")
     console.print_line(
-        "3. set them in the ConfigMap kube-system/kubeadm-config too, under apiServer.extraArgs: otherwise the "
-        "next `kubeadm upgrade` removes them"
+        "3. set them in the ConfigMap kube-system/kubeadm-config too, under apiServer.extraArgs, in place of "
+        "any entries with those names: otherwise the next `kubeadm upgrade` removes them"
     )

@@ -27,6 +27,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy, InvalidInput
 from etcdmaint.host.api_server_manifest import ApiServerManifest
 from etcdmaint.quantities import format_list, format_size
+from etcdmaint.rollout._selected import Selected
 from etcdmaint.rollout.fleet import Fleet, read_fleet
 from etcdmaint.rollout.plan import (
     EVENTS,
@@ -94,6 +95,7 @@ class ControlPlane:
         resource: str = "",
         since: int | None = None,
         settled: Collection[str] = (),
+        selected: Selected | None = None,
     ) -> list[ResourcePlan]:
         """Compare all stored values with the policy; or those of one resource, and list them."""
         plan = MigrationPlan(
@@ -104,6 +106,7 @@ class ControlPlane:
             settled=settled,
             since=since,
             keep=bool(resource),
+            selected=selected,
         )
         progress = plan.scan_of(resource)
         async with reading_cluster(self.connection, self.scope) as etcd, watched(progress):
@@ -121,7 +124,9 @@ class ControlPlane:
             if not (first and policy.rule_for(*group_and_plural(name)).compresses)
         }
         settled = unchanged(status.min_sizes, policy)
-        rows = await self.plan(policy, framed.union(status.compressed), settled=settled)
+        rows = await self.plan(
+            policy, framed.union(status.compressed), settled=settled, selected=status.selected
+        )
         _print_sizes(rows)
         if not any(row.growth for row in rows):
             return

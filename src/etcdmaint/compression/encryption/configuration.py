@@ -136,8 +136,9 @@ class EncryptionConfiguration:
         raise InvalidInput("", f"the encryption configuration has faults:{told}")
 
     @classmethod
-    def read(cls, path: Path) -> EncryptionConfiguration:
+    def read(cls, path: Path | str) -> EncryptionConfiguration:
         """As `load`. Raises InvalidInput also where the file cannot be read."""
+        path = Path(path)
         data = read_whole(path, field=str(path), most=MAX_BYTES)
         with naming(path):
             return cls.load(data)

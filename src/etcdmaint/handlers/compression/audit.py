@@ -143,12 +143,14 @@ def summarize(
     encrypted: Counter[tuple[str, str]] = Counter()
     resources: dict[str, Counter[str]] = {}
     damaged: Counter[str] = Counter()
-    for row in sorted(statistics, key=lambda row: (-row.total.values, row.name)):
+    rows = sorted(statistics, key=lambda row: (-row.total.values, row.name))
+    # What has no slash at its end is a whole key: with a prefix that is too long, an object's name.
+    named = (row for row in rows if row.located or row.name.endswith("/"))
+    # A single frame makes a resource unreadable for an older API server, so those come first.
+    told = {row.name for row in sorted(named, key=lambda r: not r.of(*FRAMED))[:MOST_RESOURCES]}
+    for row in rows:
         many = row.total.values >= ENOUGH_VALUES
-        # What has no slash at its end is a whole key: with a prefix that is too long, an object's name.
-        name = _printable(row.name) if row.located or row.name.endswith("/") else OTHERS
-        if name not in resources and len(resources) >= MOST_RESOURCES:
-            name = OTHERS
+        name = _printable(row.name) if row.name in told else OTHERS
         damaged[name] += row.damaged
         by_form = resources.setdefault(name, Counter())
         for form, count in row.forms.items():

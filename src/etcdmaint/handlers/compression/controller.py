@@ -26,6 +26,7 @@ from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.handlers.compression._readable import ReadableCheck
 from etcdmaint.handlers.compression.audit import count_stored
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
 from etcdmaint.handlers.compression.rollout import RolloutCache
@@ -37,7 +38,11 @@ from etcdmaint.kube.client import Forbidden, Json, NotFound, Rejected, Unavailab
 from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
 from etcdmaint.observability import metrics
+from etcdmaint.rollout._advice import is_for_gateways
+from etcdmaint.rollout._frames_left import has_old_server, may_have_frames
 from etcdmaint.rollout.decision import Action, decide, hold_reason, outdated_before
+from etcdmaint.rollout.fleet import Fleet
+from etcdmaint.rollout.kubeadm import survives_upgrade
 from etcdmaint.rollout.observation import NOT_ASKED as NOT_ASKED
 from etcdmaint.rollout.observation import NOT_READ as NOT_READ
 from etcdmaint.rollout.observation import EtcdIdentity, Observation
@@ -99,6 +104,7 @@ class TrackedConfiguration(Tracked):
     cache: RolloutCache | None = None
     gateway_publisher: GatewayPublisher | None = None
     """Set while this process may have a policy in etcd."""
+    readable_check: ReadableCheck | None = None
     audits: _Audits = field(default_factory=_Audits)
 
 
@@ -141,6 +147,8 @@ class CompressionController(Controller[TrackedConfiguration]):
                 with suppress(EtcdError):
                     keys = await read_keys(cluster, seen.target.kubernetes_prefix)
                     seen = replace(seen, gateway_keys=keys)
+            if not hold_reason(seen) and (has_old_server(seen) or is_for_gateways(seen)):
+                seen = replace(seen, may_have_frames=may_have_frames(seen))
             while True:
                 action, report, under_way = decide(seen)
                 # The status goes first, because an action may read etcd for minutes.
@@ -261,6 +269,9 @@ class CompressionController(Controller[TrackedConfiguration]):
             it.cache = RolloutCache(self._deps, self._intervals.routes)
         if it.cache:
             seen = await it.cache.observe(seen, ask=hold_reason(seen) is None)
+        elif file.spec and file.spec.gateway and file.valid.status and not hold_reason(seen):
+            upgrade = await survives_upgrade(self._deps.api, Fleet(), file.policy)
+            seen = replace(seen, survives_upgrade=upgrade)
         try:
             existing = await self._deps.api.get(CONFIG_MAPS, it.ref.namespace, seen.config_map_name)
         except NotFound:
@@ -289,6 +300,13 @@ class CompressionController(Controller[TrackedConfiguration]):
         assert cluster is not None
         if action in (Action.WRITE_GATEWAY_POLICY, Action.REMOVE_GATEWAY_POLICY):
             return await self._write_gateway_policy(it, seen, cluster)
+        if action is Action.CHECK_READABLE:
+            prefix, publisher = seen.target.kubernetes_prefix, it.gateway_publisher
+            if it.readable_check is None or it.readable_check.prefix != prefix:
+                it.readable_check = ReadableCheck(self._deps, prefix, self._intervals.routes)
+            return await it.readable_check.observe(
+                seen, cluster, publisher.routes if publisher else {}
+            )
         migration = report.status.migration if report else None
         if action is Action.START_AUDIT:
             audit = self._audit(it, seen, outdated_before(seen, migration))

@@ -23,15 +23,16 @@ from etcdmaint.compression.gateway_policy import (
 )
 from etcdmaint.compression.policy_file import REQUEST_HEADROOM_BYTES, PolicyEntry, render
 from etcdmaint.compression.rule import CompressionAlgorithm
-from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
 from etcdmaint.errors import InvalidInput, LeaseNotFound, MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
-from etcdmaint.etcd.types import Compare, DeleteOp, prefix_end
+from etcdmaint.etcd.types import Compare, DeleteOp
+from etcdmaint.kube.api_servers import Routes
 from etcdmaint.kube.client import KubeApi
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.routes import RouteChecker, read_records, reporting_fault
+from etcdmaint.storage._value_search import ValueSearch, is_encrypted
 from etcdmaint.storage.frame_count import has_frames
 from etcdmaint.storage.gateway_keys import POLICY_SECONDS as POLICY_SECONDS
 from etcdmaint.storage.gateway_keys import (
@@ -45,6 +46,8 @@ from etcdmaint.storage.gateway_keys import (
 # Gateways that run apply a new policy within this time.
 _LOOKS: Final = 20
 _LOOK_EVERY: Final = 0.1
+# Of each resource, in each reconcile. Encryption can begin without a restart, and with any key.
+_SEARCH_BYTES: Final = 4 << 20
 
 
 class GatewayPublisher:
@@ -60,8 +63,13 @@ class GatewayPublisher:
         self.prefix = prefix
         self._checker = RouteChecker(api, clock, prefix, check_every)
         self._wanted = frozenset[str]()
-        self._encrypted: list[str] = []
+        self._searches: dict[str, ValueSearch] = {}
         self._largest = 0
+
+    @property
+    def routes(self) -> dict[str, Routes]:
+        """How API servers read each selected resource, as of the last `converge`."""
+        return self._checker.routes
 
     async def converge(
         self, cluster: ClusterClient, spec: StorageCompressionSpec, *, edited: bool = False
@@ -81,15 +89,14 @@ class GatewayPublisher:
         keys = await read_keys(cluster, self.prefix)
         if await self._checker.refresh(cluster, names, keys.policy.compress):
             self._largest = 0
-        if not self._largest or self._encrypted:
-            self._encrypted = [name for name in names if await _is_encrypted(cluster, keys, name)]
-            self._largest = await _largest_value(cluster)
+        self._largest = self._largest or await _largest_value(cluster)
         self._wanted = wanted
-        usable = [name for name in names if name not in self._encrypted]
+        encrypted = [name for name in names if await self._is_encrypted(cluster, keys, name)]
+        usable = [name for name in names if name not in encrypted]
         begun = {*keys.policy.compress, *keys.policy.paused, *(keys.marked if edited else ())}
-        compress, paused = await self._choose(
-            cluster, keys, [n for n in usable if n in wanted], begun
-        )
+        # Gateways pass encrypted values on, and another API server may not encrypt yet.
+        allowed = [n for n in names if n in wanted and (n in usable or stored_name(n) in begun)]
+        compress, paused = await self._choose(cluster, keys, allowed, begun)
         owner, stored = await self._owner(), tuple(map(stored_name, compress))
         policy = GatewayPolicy(_file(spec, names), stored, owner, self._largest, paused=paused)
         # Raises InvalidInput for a policy that gateways could not apply.
@@ -119,13 +126,15 @@ class GatewayPublisher:
         if names and not status.gateways and (fault := await reporting_fault(cluster)):
             return Condition(False, "NoGateway", fault), status
         faults = [each.fault for each in routes if each.fault]
-        if unproven := [name for name in compress if name not in proven]:
+        if unproven := [name for name in compress if name in usable and name not in proven]:
             faults.append(f"gateways go on compressing {format_list(unproven)}")
         if paused:
             faults.append(
                 f"gateways have stopped compressing {format_list(paused)}, so etcd may grow"
             )
-        if encrypted := self._encrypted:
+        if growing := [name for name in compress if name in encrypted]:
+            faults.append(f"etcd grows with each update of {format_list(growing)}")
+        if encrypted:
             # No gateway and no flag changes this.
             message = f"the API server encrypts {', '.join(encrypted)}, and encrypted values do not compress"
             return Condition(
@@ -195,16 +204,14 @@ class GatewayPublisher:
     async def _owner(self) -> str:
         return str((await self._api.get(NAMESPACES, "", "kube-system"))["metadata"]["uid"])
 
-
-async def _is_encrypted(cluster: ClusterClient, keys: GatewayKeys, name: str) -> bool:
-    try:
-        start = keys.prefix_of(name)
-    except InvalidInput:
-        return False
-    _, found = await ask_any(
-        cluster, lambda member: member.range(start, prefix_end(start), limit=1)
-    )
-    return any(kv.value.startswith(ENCRYPTED_MAGIC) for kv in found.kvs)
+    async def _is_encrypted(self, cluster: ClusterClient, keys: GatewayKeys, name: str) -> bool:
+        try:
+            search = self._searches.setdefault(
+                name, ValueSearch(keys.prefix_of(name), is_encrypted)
+            )
+        except InvalidInput:
+            return False
+        return (await ask_any(cluster, partial(search.finds, most_bytes=_SEARCH_BYTES)))[1]
 
 
 def _converged(status: GatewaysStatus, faults: list[str]) -> Condition:

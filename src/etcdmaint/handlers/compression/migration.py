@@ -28,6 +28,7 @@ from etcdmaint.kube.client import Json, NotFound
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.moved import moved_names
 from etcdmaint.rollout._order import MANY_OBJECTS, MOST_COMPANION_BYTES, companions
+from etcdmaint.rollout._selected import Selected, selects_less
 from etcdmaint.rollout.decision import Action, next_step
 from etcdmaint.rollout.migrations import (
     MIGRATIONS,
@@ -47,6 +48,7 @@ from etcdmaint.rollout.observation import (
 )
 from etcdmaint.rollout.plan import EVENTS, MigrationPlan, ResourcePlan, group_and_plural
 from etcdmaint.rollout.portions import FITS, fits
+from etcdmaint.storage._value_search import is_frame
 from etcdmaint.storage.quota_usage import measured_usage
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 from etcdmaint.target import Target
@@ -60,7 +62,7 @@ __getattr__ = moved_names(__name__)
 class Migration:
     """The migration of one object, with an open connection to its etcd.
 
-    `framed`, `settled`: as for `MigrationPlan`. `allowed`: whether this object may have the operator create
+    `framed`, `settled`, `selected`: as for `MigrationPlan`. `allowed`: whether the operator may create
     StorageVersionMigrations. `confirm` checks again that the policy is current, and loaded by all API servers.
     `sizes` keeps what was measured between steps; the status must not tell it. `risks` keeps why a resource
     gets no StorageVersionMigration. `stuck_after` is in seconds.
@@ -80,6 +82,7 @@ class Migration:
     stuck_after: float
     sampler: ValueSizeSampler | None = None
     risks: dict[str, Condition] = field(default_factory=dict)
+    selected: Selected | None = None
 
     async def act(self, action: Action, seen: Observation, status: MigrationStatus) -> Observation:
         """Carry out one action, and add its result to the observation. Raises EtcdmaintError."""
@@ -134,6 +137,8 @@ class Migration:
             case Action.COUNT_WRITTEN:
                 written = await self._count_written(resource, status.revision or 0)
                 return replace(seen, written=written, now=self.deps.clock.now())
+            case Action.FIND_SKIPPED:
+                return replace(seen, skipped=await self._has_stale_frame(resource, name))
             case Action.STOP_MIGRATION:
                 self.deps.leadership.assert_held()
                 await delete_migration(self.deps.api, name)
@@ -170,7 +175,7 @@ class Migration:
 
     async def fits(self) -> Condition:
         """The condition Fits. Raises EtcdmaintError."""
-        rows = await self._scan() if self.framed else []
+        rows = await self._scan() if self.framed or selects_less(self.policy, self.selected) else []
         if not any(row.growth for row in rows):
             return FITS
         return fits(rows, await measured_usage(self.cluster, self.target.quota_bytes))
@@ -239,6 +244,18 @@ class Migration:
         await scanner.feed(self._new_plan(None).scan_of(name), check.add)
         return check.risk
 
+    async def _has_stale_frame(self, resource: str, name: str) -> bool:
+        """Scan the resource, unless the frame that the last scan has found is still there."""
+        if (known := self.sizes.get(name)) and (key := known.stale_frame):
+            _, found = await ask_any(self.cluster, lambda member: member.range(key))
+            if any(map(is_frame, found.kvs)):
+                return True
+        for row in await self._scan(resource):
+            if row.stale_frame:
+                self.sizes[name] = row
+                return True
+        return False
+
     async def _is_compacted(self, status: MigrationStatus) -> bool:
         _, compacted = await ask_any(self.cluster, read_compacted)
         if compacted < (status.migrated_revision or 0):
@@ -260,7 +277,14 @@ class Migration:
 
     def _new_plan(self, since: int | None) -> MigrationPlan:
         keyspace = self._keyspace
-        return MigrationPlan(keyspace, self.policy, self.framed, settled=self.settled, since=since)
+        return MigrationPlan(
+            keyspace,
+            self.policy,
+            self.framed,
+            settled=self.settled,
+            since=since,
+            selected=self.selected,
+        )
 
     async def _scan(self, resource: str = "", since: int | None = None) -> list[ResourcePlan]:
         plan = self._new_plan(since)

@@ -43,10 +43,15 @@ class RolloutCache:
     async def observe(self, seen: Observation, *, ask: bool) -> Observation:
         """Add the API servers, as they last answered unless told to `ask`. Raises KubeError."""
         fleet = await self.observer.refresh() if ask else self.observer.fleet
+        # Without an answer, it is not known whether any has a file.
+        is_known = any(each.loaded for each in fleet.servers)
+        upgrade = (
+            await survives_upgrade(self._deps.api, fleet, seen.file.policy) if is_known else None
+        )
         return replace(
             seen,
             fleet=fleet,
-            survives_upgrade=await survives_upgrade(self._deps.api, fleet, seen.file.policy),
+            survives_upgrade=upgrade,
             fits=self._fits,
             fits_expired=self._deps.clock.monotonic() >= self._expires_at,
         )
@@ -71,6 +76,7 @@ class RolloutCache:
             stuck_after=seen.stuck_seconds,
             sampler=self._sampler,
             risks=self._risks,
+            selected=status.selected,
         )
         try:
             if action is Action.CHECK_CONVERGED:

@@ -25,6 +25,7 @@ class Action(StrEnum):
     CORRECT_FILE = auto()  # Convert the published file, if it has the format of the KEP's draft.
     WRITE_GATEWAY_POLICY = auto()
     REMOVE_GATEWAY_POLICY = auto()
+    CHECK_READABLE = auto()  # Look for frames, and for an API server that cannot read them.
     CHECK_CONVERGED = auto()  # Compare the loaded files, and probe for a gateway in the way.
     DELETE_STALE_MIGRATIONS = auto()  # Ours that are not waited for. All while paused.
     CHECK_FITS = auto()  # Measure the room for values that are no longer compressed.
@@ -37,6 +38,7 @@ class Action(StrEnum):
     FIND_COMPANIONS = auto()  # Scan and check the small resources that follow the next one.
     START_MIGRATION = auto()  # Create the StorageVersionMigrations. Kubernetes carries them out.
     COUNT_WRITTEN = auto()
+    FIND_SKIPPED = auto()  # Scan the resource for frames that its StorageVersionMigration has left.
     STOP_COMPANIONS = auto()
     STOP_MIGRATION = auto()
     CHECK_COMPACTED = auto()

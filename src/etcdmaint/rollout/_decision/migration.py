@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from etcdmaint.api.compression import (
     OBJECTS_LEFT,
     MigrationPhase,
@@ -25,7 +27,9 @@ from etcdmaint.rollout._decision.actions import (
 )
 from etcdmaint.rollout._decision.publishing import hold_reason
 from etcdmaint.rollout._decision.resource import migrate
+from etcdmaint.rollout._frames_left import audited_frames, ever_selected, is_left_to_rewrite
 from etcdmaint.rollout._order import in_order
+from etcdmaint.rollout._selected import selected_by
 from etcdmaint.rollout.observation import (
     Observation,
     child_name,
@@ -41,11 +45,18 @@ def roll_out(
     """Go on from the stored migration, as far as the API servers allow."""
     spec, stored = seen.file.spec, seen.stored.migration
     # Which resources may have frames is kept also while no migration is carried out.
-    status = stored and MigrationStatus(compressed=stored.compressed)
+    selected = ever_selected(seen)
+    if selected is not None:
+        stored = (stored or MigrationStatus()).model_copy(update={"selected": selected})
+    status = stored and started_over(stored)
     if spec is None or seen.fleet is None or converged is None:
         return status, None
     if spec.migration.enabled:
         status = resumed(stored, seen.file.policy, converged)
+        if not hold_reason(seen) and _is_contradicted(seen, status):
+            return _restart(
+                status, "the audit has found compressed values, so the migration starts again"
+            )
     if hold_reason(seen) or (status and status.phase is MigrationPhase.COMPLETE):
         return status, None
     if error := seen.migration_error:
@@ -62,6 +73,24 @@ def roll_out(
     return status, None
 
 
+def started_over(status: MigrationStatus, **fields: Any) -> MigrationStatus:
+    """Return a status that keeps only which resources may have frames."""
+    return MigrationStatus(compressed=status.compressed, selected=status.selected, **fields)
+
+
+def _restart(status: MigrationStatus, message: str) -> Step:
+    status = started_over(status, hash=status.hash, min_sizes=status.min_sizes)
+    return enter(status, MigrationPhase.MIGRATING, "Restarted", message)
+
+
+def _is_contradicted(seen: Observation, status: MigrationStatus) -> bool:
+    """Whether an audit after a complete migration has found frames that it should have rewritten."""
+    if status.phase is not MigrationPhase.COMPLETE or seen.audit is None:
+        return False
+    is_later = (seen.audit.first_revision or 0) > (status.migrated_revision or status.revision or 0)
+    return is_later and any(is_left_to_rewrite(seen, name) for name in audited_frames(seen))
+
+
 def resumed(
     status: MigrationStatus | None, policy: Policy, converged: Condition
 ) -> MigrationStatus:
@@ -69,9 +98,9 @@ def resumed(
     status = status or MigrationStatus()
     if status.hash != policy.hash:
         kept = unchanged(status.min_sizes, policy)
-        status = MigrationStatus(hash=policy.hash, compressed=status.compressed, min_sizes=kept)
+        status = started_over(status, hash=policy.hash, min_sizes=kept)
     elif converged.status is False and status.revision is not None:
-        status = MigrationStatus(hash=policy.hash, compressed=status.compressed)
+        status = started_over(status, hash=policy.hash)
     # What was complete for gateways has no plan, and says nothing about API servers that take over.
     unplanned = status.has_ended and status.revision is None
     if status.phase is None or unplanned or not (converged.status or status.has_ended):
@@ -84,10 +113,7 @@ def next_step(seen: Observation, status: MigrationStatus) -> Step:
     if whose_turn(status, receipt_of(seen.obj)) is Turn.ENDED:
         return status, None
     if status.has_ended:
-        status = MigrationStatus(
-            hash=status.hash, compressed=status.compressed, min_sizes=status.min_sizes
-        )
-        return enter(status, MigrationPhase.MIGRATING, "Restarted", "the migration starts again")
+        return _restart(status, "the migration starts again")
     if pause := pause_of(seen.obj, seen.etcd.target):
         return enter(status, MigrationPhase.WAITING, "Paused", pause)
     if status.revision is None:
@@ -106,7 +132,11 @@ def _plan(seen: Observation, status: MigrationStatus) -> Step:
     pending = [row.name for row in in_order(seen.plan, seen.usage) if row.name in seen.served]
     # What is not served may stay uncompressed. Its frames must not be forgotten.
     pending += [row.name for row in seen.plan if row.may_grow and row.name not in pending]
-    fields = {"revision": seen.revision, "pending": tuple(pending)}
+    fields: dict[str, Any] = {"revision": seen.revision, "pending": tuple(pending)}
+    # What earlier policies have left is pending now.
+    fields["selected"] = selected_by(seen.file.policy)
+    hidden = (row.name for row in seen.plan if row.unread and is_left_to_rewrite(seen, row.name))
+    fields["unverified"] = tuple(sorted(hidden)) or None
     if not pending:
         message = "no resource needs a migration"
         return enter(status, MigrationPhase.COMPLETE, "Complete", message, **fields)
@@ -138,4 +168,9 @@ def _reclaim(seen: Observation, status: MigrationStatus) -> Step:
         )
         return enter(status, MigrationPhase.FAILED, OBJECTS_LEFT, message)
     message = f"{format_list(status.migrated)} are migrated, and etcd is defragmented"
+    if status.unverified:
+        message += (
+            f". {format_list(status.unverified)} are encrypted, so only `etcdmaint storage verify-downgrade` "
+            "can verify that none is compressed"
+        )
     return enter(status, MigrationPhase.COMPLETE, "Complete", message)

@@ -118,7 +118,7 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
     # Its own message is not repeated: it may quote an object.
     see = f"see `kubectl describe storageversionmigration {name}`"
     if result:
-        return _finish_resource(seen, status)
+        return _verify(seen, status, name)
     if result is False:
         message = (
             f"the migration of {resource} has failed: {see}, and delete it to try again. "
@@ -158,6 +158,21 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
         f"{see} and the log of kube-controller-manager; `etcdmaint storage scan` finds damaged objects"
     )
     return enter(status, MigrationPhase.MIGRATING, "MigrationStuck", message)
+
+
+def _verify(seen: Observation, status: MigrationStatus, name: str) -> Step:
+    """Kubernetes skips an object whose update is answered 404 or 409, as admission can do, and succeeds."""
+    resource = status.pending[0]
+    if seen.file.policy.rule_for(*group_and_plural(resource)).compresses:
+        return _finish_resource(seen, status)  # Every release reads what stays uncompressed.
+    if Action.FIND_SKIPPED not in seen.done:
+        return status, Action.FIND_SKIPPED
+    if not seen.skipped:
+        return _finish_resource(seen, status)
+    message = (
+        f"StorageVersionMigration {name} has left some {resource} compressed. {_LISTS_REFUSED}"
+    )
+    return _defer(status, MigrationPhase.FAILED, "ObjectsSkipped", message)
 
 
 def _lacks_room(seen: Observation) -> bool:

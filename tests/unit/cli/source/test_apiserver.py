@@ -128,12 +128,16 @@ def leases_of(*ages: timedelta) -> dict[str, Any]:
     ],
     ids=["two", "one is long gone", "none", "no time", "not allowed"],
 )
-async def test_api_servers_are_known_by_their_identity_leases(
+async def test_api_servers_are_known_by_their_identity_leases_and_pods(
     client: ApiServerClient, answers: Answers, leases: Callable[[], Any], known: int | None
 ) -> None:
     """Made when it runs: the test may have been collected long before."""
     answers["/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"] = leases()
+    answers["/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"] = {"items": []}
+    pods = answers["/api/v1/namespaces/kube-system/pods"] = {"items": []}
     assert await client.known_servers() == known
+    pods["items"] = [{"metadata": {"name": name}} for name in "abc"]
+    assert await client.known_servers() == (known and 3)
 
 
 async def test_a_list_is_counted_in_pages_of_metadata_at_one_revision(

@@ -345,6 +345,21 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
+                    selected:
+                      description: >-
+                        For each selector, whether an API server may have compressed its resources since the
+                        last migration was planned. The most specific selector counts.
+                      type: object
+                      additionalProperties:
+                        type: boolean
+                    unverified:
+                      description: >-
+                        The encrypted resources that this migration stores uncompressed. The operator cannot
+                        check the result.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     minSizes:
                       description: The resources that are compressed throughout, each with its minSize.
                       type: object
@@ -554,7 +569,8 @@ spec:
                     what it stores uncompressed), Migrated (stored objects follow it), Reversible (etcd has room
                     to store everything uncompressed), SurvivesUpgrade (kubeadm-config has the compression
                     flags), Audited (the stored values have been counted) and Damaged (values cannot be read).
-                    Stalled is present while a person must act.
+                    Readable is present while an API server may be unable to read compressed values, and Ready
+                    then repeats it. Stalled is present while a person must act.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]

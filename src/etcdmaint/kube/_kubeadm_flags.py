@@ -1,0 +1,128 @@
+"""Works out the flags that an API server has after kubeadm has written its manifest anew.
+
+kubeadm writes every entry of apiServer.extraArgs, and its own value of each flag that has no entry.
+kube-apiserver adds up repeated lists of etcd servers, and takes the last value of other flags. Which value is
+last depends on the release of kubeadm: older ones sort them. Patches are files on the hosts, and are not seen.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+import yaml
+
+from etcdmaint import yaml_reader
+from etcdmaint.api.containers import flag_spans, parse_flags
+from etcdmaint.api.objects import part_of
+from etcdmaint.kube._known_servers import ServerPod, server_pods
+from etcdmaint.kube.client import KubeApi, NotFound
+from etcdmaint.kube.resources import CONFIG_MAPS
+
+KUBEADM_CONFIG: Final = "the ConfigMap kube-system/kubeadm-config"
+_SERVERS: Final = "--etcd-servers"
+ETCD_FLAGS: Final = (_SERVERS, "--etcd-servers-overrides")
+# kubeadm takes the one of the host's address family.
+_LOCAL_ETCD: Final = ("https://127.0.0.1:2379", "https://[::1]:2379")
+
+
+@dataclass(frozen=True, slots=True)
+class KubeadmSettings:
+    """The extra flags and mount paths that `kubeadm upgrade` gives the API servers; `fault` if not known."""
+
+    flags: Mapping[str, str] = field(default_factory=dict)
+    mount_paths: tuple[str, ...] = ()
+    fault: str = ""
+    repeated: frozenset[str] = frozenset()
+    """The flags that are written with several values."""
+
+
+async def read_kubeadm_settings(api: KubeApi) -> KubeadmSettings | None:
+    """Read the ConfigMap kubeadm-config; None if the cluster has none. Raises KubeError."""
+    try:
+        found = await api.get(CONFIG_MAPS, "kube-system", "kubeadm-config")
+    except NotFound:
+        return None
+    try:
+        return settings_of(yaml_reader.load(found["data"]["ClusterConfiguration"]))
+    except (KeyError, TypeError, AttributeError, ValueError, yaml.YAMLError):
+        return KubeadmSettings(fault=f"{KUBEADM_CONFIG} cannot be read")
+
+
+def settings_of(configuration: Mapping[str, Any]) -> KubeadmSettings:
+    """Return what a ClusterConfiguration gives the API servers."""
+    api_server, etcd = configuration.get("apiServer") or {}, configuration.get("etcd") or {}
+    given = _extra_args(api_server)
+    own = dict(_extra_args(part_of(etcd, "local"))).get("advertise-client-urls")
+    if external := etcd.get("external"):
+        own = ",".join(external["endpoints"])
+    # To kubeadm, etcd_servers is another flag. To kube-apiserver it is the same.
+    if "etcd-servers" not in dict(given) and (own or "etcd_servers" in dict(given)):
+        given.insert(0, ("etcd-servers", own or _LOCAL_ETCD[0]))
+    words = [f"--{name}={value}" for name, value in dict.fromkeys(given)]
+    names = [name for name, _, _ in flag_spans(words)]
+    return KubeadmSettings(
+        parse_flags(words),
+        tuple(str(volume["mountPath"]) for volume in api_server.get("extraVolumes") or ()),
+        repeated=frozenset(name for name in names if names.count(name) > 1),
+    )
+
+
+def _extra_args(component: Mapping[str, Any]) -> list[tuple[str, str]]:
+    given = component.get("extraArgs") or {}
+    if isinstance(given, list):  # From v1beta4 on.
+        return [(each["name"], each["value"]) for each in given]
+    return list(given.items())
+
+
+def changed_flags(
+    settings: KubeadmSettings, pods: Iterable[ServerPod], flags: Iterable[str]
+) -> str:
+    """Say how the next upgrade changes these flags of any API server, and what to do; "" if it does not."""
+    running = [pod.flags for pod in pods if pod.flags]
+    removed: list[str] = []
+    for flag in flags:
+        then = settings.flags.get(flag, "")
+        values = {each.get(flag, "") for each in running}
+        others = sorted(now for now in values if _meaning(flag, now) != _meaning(flag, then))
+        if flag in settings.repeated and (others or not running or _depends_on_order(flag, then)):
+            return (
+                f"the next `kubeadm upgrade` sets {flag} more than once: keep one entry {flag[2:]} under "
+                f"apiServer.extraArgs in {KUBEADM_CONFIG}"
+            )
+        if others and then:
+            now = f"{flag}={others[0]}" if others[0] else "no such flag"
+            return (
+                f"the next `kubeadm upgrade` sets {flag}={then}, and an API server now has {now}: make "
+                f"apiServer.extraArgs in {KUBEADM_CONFIG} agree with the manifests"
+            )
+        removed += (f"{flag}={value}" for value in others)
+    if not removed:
+        return ""
+    return (
+        f"the next `kubeadm upgrade` removes {' '.join(sorted(removed))}: set it in {KUBEADM_CONFIG} too, "
+        "under apiServer.extraArgs"
+    )
+
+
+def _meaning(flag: str, value: str) -> dict[str, str]:
+    """The order of a list does not matter, except that the last override of a resource counts."""
+    if flag == _SERVERS and value in _LOCAL_ETCD:
+        return {}
+    return dict(each.partition("#")[::2] for each in value.split(",") if each)
+
+
+def _depends_on_order(flag: str, value: str) -> bool:
+    return flag not in ETCD_FLAGS or len(_meaning(flag, value)) < len(set(value.split(",")))
+
+
+async def dropped_by_upgrade(api: KubeApi) -> str:
+    """Why the next `kubeadm upgrade` may connect API servers to etcd directly; "" where it would not.
+
+    Only the present flags are proven, so kubeadm has to write the same. Raises KubeError.
+    """
+    settings = await read_kubeadm_settings(api)
+    if settings is None or settings.fault:
+        return settings.fault if settings else ""
+    return changed_flags(settings, await server_pods(api), ETCD_FLAGS)

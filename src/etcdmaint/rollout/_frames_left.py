@@ -1,0 +1,70 @@
+"""Says which resources may still hold frames, whether gateways or API servers have written them. Pure.
+
+Events never count: they are not rewritten, and expire.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from etcdmaint.api.compression import ApiServerStatus, MigrationStatus, ResourceCount
+from etcdmaint.compression.resources import OTHERS
+from etcdmaint.compression.stored_value import FRAMED
+from etcdmaint.rollout._selected import ANYTHING, either, is_selected, selected_by
+from etcdmaint.rollout.observation import Observation
+from etcdmaint.rollout.plan import EVENTS, group_and_plural
+from etcdmaint.rollout.policy import can_compress
+
+_FRAMED_FORMS: Final = frozenset(content.name.lower() for content in FRAMED)
+
+
+def ever_selected(seen: Observation) -> dict[str, bool] | None:
+    """Add the files that API servers have now to what the status remembers. None if nothing is known."""
+    stored, policy = seen.stored.migration or MigrationStatus(), seen.file.policy
+    selected, files = stored.selected, seen.fleet.files if seen.fleet else frozenset()
+    if not (seen.file.spec and seen.file.valid.status and isinstance(seen.server, ApiServerStatus)):
+        return selected
+    if selected is None and seen.spec.migration.enabled:
+        # A new object that asks only for the way back does not know what an earlier one has selected.
+        is_way_back = not (policy.compresses or seen.spec.gateway or has_old_server(seen))
+        selected = dict(ANYTHING) if is_way_back and not stored.revision else {}
+    if files - {policy.hash} and not any((selected or {}).values()):
+        selected = either(selected, ANYTHING)
+    return either(selected, selected_by(policy)) if files else selected
+
+
+def has_old_server(seen: Observation) -> bool:
+    """Whether an API server that has answered is older than Kubernetes 1.38."""
+    is_old = isinstance(seen.server, ApiServerStatus) and not can_compress(seen.server)
+    return is_old or bool(seen.fleet and seen.fleet.too_old)
+
+
+def is_left_to_rewrite(seen: Observation, name: str) -> bool:
+    """Whether the policy wants no frame of this resource."""
+    return not seen.file.policy.rule_for(*group_and_plural(name)).compresses
+
+
+def audited_frames(seen: Observation) -> list[str]:
+    """The resources in which the last audit has found frames."""
+    return [row.resource for row in _audited(seen) if not _FRAMED_FORMS.isdisjoint(row.forms)]
+
+
+def given_to_api_servers(seen: Observation) -> set[str]:
+    """The resources that API servers may have compressed, and that were not rewritten since."""
+    stored = seen.stored.migration or MigrationStatus()
+    names = (*(stored.selected or ()), *(row.resource for row in _audited(seen)))
+    selected = (name for name in names if "*" not in name and is_selected(stored.selected, name))
+    return {*stored.compressed, *selected} - {EVENTS}
+
+
+def may_have_frames(seen: Observation) -> tuple[str, ...]:
+    """The resources of which the audit, the status or the gateways' markers say so."""
+    marked = seen.gateway_keys.resources if seen.gateway_keys else ()
+    return tuple(sorted({*audited_frames(seen), *given_to_api_servers(seen), *marked} - {EVENTS}))
+
+
+def _audited(seen: Observation) -> list[ResourceCount]:
+    if seen.audit is None or seen.audit.cluster_id != seen.etcd.cluster_id:
+        return []
+    rows = (row for row in seen.audit.resources if not row.resource.endswith("/"))
+    return [row for row in rows if row.resource not in (EVENTS, OTHERS)]

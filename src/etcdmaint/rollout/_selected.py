@@ -1,0 +1,43 @@
+"""Remembers what the policies of the API servers have selected.
+
+Encryption hides a frame, and an API server forgets at a restart which frames it has seen. So an encrypted
+resource may hold frames if any policy has selected it, also by a wildcard and before it had objects.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from etcdmaint.compression.policy import Policy
+from etcdmaint.compression.policy_selectors import covering, parse_selector, written
+
+Selected = Mapping[str, bool]
+"""By selector, whether its resources were compressed. The most specific selector counts."""
+
+ANYTHING: Final[Selected] = {"*.*": True}
+"""Stands for a policy that is not known. An API server reads all Secrets when it starts, and reports frames."""
+
+
+def selected_by(policy: Policy) -> dict[str, bool]:
+    """Return what one policy selects."""
+    rules = policy.selected.items() if policy.compresses else ()
+    return {written(selector): rule.compresses for selector, rule in rules}
+
+
+def is_selected(selected: Selected | None, name: str) -> bool:
+    """Whether a resource was compressed. For a wildcard: those that no other selector names."""
+    selectors = map(written, covering(parse_selector(name)))
+    return next((selected[each] for each in selectors if selected and each in selected), False)
+
+
+def either(one: Selected | None, other: Selected) -> dict[str, bool]:
+    """Return what at least one of the two selects."""
+    names = sorted({*(one or ()), *other})
+    return {name: is_selected(one, name) or is_selected(other, name) for name in names}
+
+
+def selects_less(policy: Policy, selected: Selected | None) -> bool:
+    """Whether a policy leaves out anything that was compressed."""
+    now = selected_by(policy)
+    return any(was and not is_selected(now, name) for name, was in either(selected, now).items())
