@@ -78,6 +78,7 @@ def with_live(
         live=total,
         live_range=size,
         value_faults=live.faults,
+        framed=live.framed,
         stored=stored,
         largest=largest,
         subtrees=subtrees,

@@ -161,6 +161,10 @@ class Facts:
     gateways: int = 0
     frames: Mapping[str, int] = field(default_factory=dict)
     """How many unencrypted values of each resource a file holds compressed."""
+    framed: Mapping[str, bool] = field(default_factory=dict)
+    """The resources in which a compressed value was met, and whether such a value is also encrypted."""
+    unreadable: str = ""
+    """Which running API server cannot read which of them."""
     live_range: ByteRange | None = None
     """The low and the high end of `live`; None where it is exact."""
     value_faults: Mapping[FaultGroup, FaultyValues] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""Says that etcd holds values that gateways have compressed, and whether that is a risk."""
+"""Says that etcd holds values that are compressed, and whether that is a risk."""
 
 from __future__ import annotations
 
@@ -27,8 +27,16 @@ async def with_gateways(facts: Facts, member: MemberClient, prefix: str) -> Fact
 
 
 def at_risk(facts: Facts) -> Iterator[Finding]:
-    """Report compressed values without a gateway, or without a policy that keeps them compressed."""
-    if facts.compressed and not facts.gateways and facts.majority and not facts.alarms:
+    """Report compressed values without a reader, a gateway, or a policy that keeps them compressed."""
+    if facts.unreadable:
+        yield Finding(
+            State.AT_RISK,
+            f"{facts.unreadable}. Every list that includes one of them fails there.",
+            "It is older than Kubernetes 1.38, and no gateway decompresses them for it. It reports `invalid "
+            "character '\\x00'` or `corrupt object`. The objects are intact: do not delete them.",
+            steps=(_make_readable(facts),),
+        )
+    elif facts.compressed and not facts.gateways and facts.majority and not facts.alarms:
         yield Finding(
             State.AT_RISK,
             f"{format_list(facts.compressed)} have compressed values, and no gateway reports to this etcd.",
@@ -48,6 +56,18 @@ def at_risk(facts: Facts) -> Iterator[Finding]:
             "Each update stores an object uncompressed, so etcd grows. API servers still need the gateways.",
             steps=(Step("See why, and whether they fit:", _command(facts, "gateway", "status")),),
         )
+
+
+def _make_readable(facts: Facts) -> Step:
+    encrypted = any(facts.framed.values())
+    if facts.gateways and not encrypted:
+        return Step("On its host, see which flags it needs:", _command(facts, "gateway", "status"))
+    keys = ", with the same --encryption-config" if encrypted else ""
+    return Step(
+        f"Start Kubernetes 1.38 there, or write the values back uncompressed{keys}:",
+        _command(facts, "storage", "rewrite", "--to", "bare"),
+        Call(Verb.REWRITE),
+    )
 
 
 def in_use(facts: Facts) -> Iterator[Finding]:

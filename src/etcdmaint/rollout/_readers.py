@@ -5,36 +5,55 @@ From Kubernetes 1.38 on, each reads them. An older one needs a gateway in its wa
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 from etcdmaint.api.compression import ApiServerStatus
 from etcdmaint.api.conditions import Condition
+from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.kube.api_servers import Routes, api_server_addresses
 from etcdmaint.kube.client import KubeApi, KubeError
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout.policy import can_compress, read_version
+from etcdmaint.rollout.routes import RouteChecker, read_records
 
 UNREADABLE: Final = "FramesUnreadable"
-MOST_PROBED: Final = 3
-"""Resources, where no gateway runs. The result is the same for all, and each takes seconds."""
 
 
 async def old_servers(api: KubeApi) -> list[str]:
     """Return the addresses at which a release before 1.38 answers, as `Routes` has them. Raises KubeError."""
-    found = []
-    for address in sorted(set(await api_server_addresses(api))) or [""]:
+    found, faults = [], []
+    addresses = sorted(set(await api_server_addresses(api))) or [""]
+    for address in addresses:
         server = api.at(address)
         try:
             told = read_version(await server.server_version())
-        except KubeError:
+        except KubeError as error:
+            faults.append(error)
             continue
         finally:
             await server.close()
         # The program reads frames, whichever release it emulates.
         if told and not can_compress(ApiServerStatus(version=told.version)):
             found.append(address)
+    if len(faults) == len(addresses):
+        raise faults[0]
     return found
+
+
+async def probe(
+    checker: RouteChecker, cluster: ClusterClient, names: Sequence[str]
+) -> dict[str, Routes]:
+    """Return the routes of resources that hold frames. Raises EtcdError and KubeError."""
+    if await read_records(cluster, checker.prefix):
+        await checker.refresh(cluster, names, compressed=names)
+        return checker.routes
+    # Without a gateway, one resource tells of all. Each would take seconds.
+    for at, name in enumerate(names):
+        await checker.refresh(cluster, [name])
+        if checker.routes[name].served:
+            return dict.fromkeys(names[at:], checker.routes[name])
+    return {}
 
 
 def readable(routes: Mapping[str, Routes], old: Collection[str]) -> Condition | None:

@@ -79,6 +79,11 @@ class Usage:
         """The values that cannot be read or are near a limit. Those of a sample count once each."""
         return self._faults.among(self._objects)
 
+    @property
+    def framed(self) -> dict[str, bool]:
+        """The resources with a compressed value, and whether such a value is also encrypted."""
+        return self._faults.framed
+
     def add(self, entry: KeyValue, values: int = 1) -> None:
         """Count so many values like this one. Raises KmsUnavailable."""
         self.add_all((entry,), values)
@@ -102,7 +107,7 @@ class Usage:
             # An object that tells its writer has been parsed already. A Helm Secret's name tells it.
             by = names[2]
             parsed = by and (by != "helm" or HELM_KEY not in key)
-            if not parsed or size > LARGE or not value.endswith(whole_ends):
+            if not parsed or size > LARGE or not value.endswith(whole_ends) or not value[0]:
                 self._faults.add(key, value)
 
     def _add_other(self, entry: KeyValue, values: int, size: int) -> None:

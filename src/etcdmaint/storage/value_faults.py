@@ -12,7 +12,7 @@ from enum import Enum, auto
 from typing import Final, NamedTuple
 
 from etcdmaint.compression.resources import OTHERS, Keyspace, named
-from etcdmaint.compression.stored_value import DAMAGED, Content, Decrypt, Form, examine
+from etcdmaint.compression.stored_value import DAMAGED, FRAMED, Content, Decrypt, Form, examine
 from etcdmaint.errors import EncryptionKeyMissing
 from etcdmaint.storage.storage_statistics import NEAR_LIMIT
 
@@ -88,6 +88,7 @@ class ValueFaults:
     ) -> None:
         self.groups: dict[FaultGroup, FaultyValues] = {}
         self.no_objects = 0
+        self.framed: dict[str, bool] = {}
         self._keyspace = keyspace
         self._decrypt_for = decrypt_for
 
@@ -102,6 +103,8 @@ class ValueFaults:
         # The keys of one cluster say nothing of another that shares its etcd.
         decrypt = self._decrypt_for(*kind) if owner is self._keyspace else None
         form, _, stale = examine(value, key, decrypt)
+        if form.content in FRAMED and owner is self._keyspace and len(self.framed) < _MOST_GROUPS:
+            self.framed[named(*kind)] = bool(form.provider) or self.framed.get(named(*kind), False)
         # Each KMS v1 value takes a call to the plugin, which only a scan makes.
         with_keys = decrypt is not None and form.provider != "kms:v1"
         fault = fault_of(form, is_object=True, with_keys=with_keys)

@@ -369,6 +369,26 @@ tests:
         runbook: docs/runbooks/Compression.md
   - {alertname: EtcdGatewayValueDamaged, eval_time: 92m}
 
+- name: An API server is downgraded while etcd holds compressed values
+  interval: 1m
+  input_series:
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="etcd", condition="Readable", status="Unknown"}
+    values: 1x3 stale
+  - series: etcdmaint_storage_compression_condition{namespace="ns", name="etcd", condition="Readable", status="False"}
+    values: _x4 1x10 stale
+  alert_rule_test:
+  - {alertname: EtcdCompressedValuesUnreadable, eval_time: 2m}
+  - alertname: EtcdCompressedValuesUnreadable
+    eval_time: 7m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: ns, name: etcd}
+      exp_annotations:
+        summary: An API server may be unable to read the compressed values in etcd.
+        description: >-
+          Do not delete objects that it calls corrupt. `etcdmaint diagnose` names the API server and the next step.
+        runbook: docs/runbooks/Compression.md
+  - {alertname: EtcdCompressedValuesUnreadable, eval_time: 40m}
+
 - name: Compressed values outlast their StorageCompressionConfiguration
   interval: 1m
   input_series:
@@ -397,7 +417,7 @@ tests:
       exp_annotations:
         summary: An API server may be unable to read the compressed values in etcd.
         description: >-
-          Do not delete objects that it calls corrupt. `etcdmaint gateway status` prints the flags that it needs.
+          Do not delete objects that it calls corrupt. `etcdmaint diagnose` names the API server and the next step.
         runbook: docs/runbooks/Compression.md
   - alertname: EtcdCompressionNotReversible
     eval_time: 70m

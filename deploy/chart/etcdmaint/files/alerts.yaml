@@ -457,6 +457,8 @@ groups:
     expr: |-
       max by (cluster, namespace, name) (etcdmaint_storage_gateway_condition{
         condition="Readable", status="False"}) > 0
+      or max by (cluster, namespace, name) (etcdmaint_storage_compression_condition{
+        condition="Readable", status!="True"}) > 0
     for: 5m
     keep_firing_for: 10m
     labels:
@@ -464,7 +466,7 @@ groups:
     annotations:
       summary: An API server may be unable to read the compressed values in etcd.
       description: >-
-        Do not delete objects that it calls corrupt. `etcdmaint gateway status` prints the flags that it needs.
+        Do not delete objects that it calls corrupt. `etcdmaint diagnose` names the API server and the next step.
       runbook: docs/runbooks/Compression.md
   - alert: EtcdCompressedValuesUnwatched
     expr: |-

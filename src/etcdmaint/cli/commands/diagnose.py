@@ -171,6 +171,7 @@ async def examine_cluster(
     from etcdmaint.cli.reports.cluster_report import read_forecast
     from etcdmaint.cli.runs.terminal import compare_hashes_at
     from etcdmaint.cli.source._failed_copies import read_failed_copies
+    from etcdmaint.cli.source._frame_readers import with_readers
     from etcdmaint.cli.source.api_server_cache import compare_cache_at
     from etcdmaint.compression.resources import Keyspace
     from etcdmaint.diagnosis.examination import Examination
@@ -203,6 +204,7 @@ async def examine_cluster(
             partial(compare_hashes_at, connection) if deep else None,
             partial(compare_cache_at, connection, etcd.cluster, scope.keyspace),
         )
+        facts = await with_readers(connection, etcd.cluster, scope.keyspace, facts)
     root = scope.keyspace.root
     if root != Keyspace(target.kubernetes_prefix.encode()).root:
         facts = replace(facts, storage_prefix=root.decode("utf-8", "surrogateescape"))

@@ -13,10 +13,9 @@ from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.api_servers import Routes
-from etcdmaint.kube.client import Unavailable
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout._frames_left import given_to_api_servers, has_old_server
-from etcdmaint.rollout._readers import MOST_PROBED, old_servers, readable
+from etcdmaint.rollout._readers import old_servers, probe, readable
 from etcdmaint.rollout.observation import Observation
 from etcdmaint.rollout.routes import RouteChecker
 from etcdmaint.storage._value_search import ValueSearch, is_encrypted, is_frame
@@ -57,8 +56,6 @@ class ReadableCheck:
             bypassed = {name: routes[name] for name in found if name in routes}
             condition = await self._judge(seen, cluster, bypassed) if found else None
             return replace(seen, readable=condition or await self._find_hidden(seen, cluster))
-        except Unavailable:
-            raise
         except EtcdmaintError as error:
             message = (
                 f"it is not known whether every API server can read {format_list(names)}: {error}"
@@ -68,13 +65,8 @@ class ReadableCheck:
     async def _judge(
         self, seen: Observation, cluster: ClusterClient, bypassed: dict[str, Routes]
     ) -> Condition | None:
-        old, names = await old_servers(self._deps.api), seen.with_frames or ()
-        if not (seen.gateway_keys and seen.gateway_keys.records):
-            names = names[:MOST_PROBED]
-            await self._checker.refresh(cluster, names)
-        else:
-            await self._checker.refresh(cluster, names, compressed=names)
-        return readable(bypassed | self._checker.routes, old)
+        others = await probe(self._checker, cluster, seen.with_frames or ())
+        return readable(bypassed | others, await old_servers(self._deps.api))
 
     async def _find_hidden(self, seen: Observation, cluster: ClusterClient) -> Condition | None:
         """No gateway helps with a frame inside the encryption."""

@@ -1,0 +1,103 @@
+"""Asks the API servers for `diagnose` whether they can read frames. No failure ends the diagnosis."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from etcdmaint.cli.exits import missing_package
+from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.clock import SystemClock
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.errors import EtcdmaintError, InvalidInput
+from etcdmaint.etcd.cluster import ClusterClient, ask_any
+from etcdmaint.quantities import format_list
+from etcdmaint.storage._value_search import ValueSearch, is_frame
+
+if TYPE_CHECKING:
+    from etcdmaint.api.conditions import Condition
+    from etcdmaint.kube.client import KubeApi
+
+# An API server that reads etcd directly takes three seconds for each resource.
+_PROBING_SECONDS: Final = 60.0
+# Older releases have the group in the label `resource`.
+_DECODE_ERRORS: Final = re.compile(
+    r'^apiserver_storage_decode_errors_total\{(?:group="([^"]*)",)?resource="([^"]*)"\} (?!0$)',
+    re.MULTILINE,
+)
+
+
+async def with_readers(
+    connection: ConnectionOptions, cluster: ClusterClient, keyspace: Keyspace, facts: Facts
+) -> Facts:
+    """Add which API server cannot read the compressed values that were found, or why that is not known."""
+    framed = {**dict.fromkeys(facts.compressed, False), **facts.framed}
+    kubernetes, why = connection.named_kubernetes, "no --kubeconfig was given"
+    if not (facts.kubernetes and facts.majority and (framed or facts.estimated)):
+        return facts
+    try:
+        if kubernetes:
+            from etcdmaint.kube.cluster_identity import unproven_reason
+            from etcdmaint.rollout._readers import old_servers
+
+            prefix, timeout = keyspace.root.decode("utf-8", "replace"), connection.command_timeout
+            async with asyncio.timeout(2 * timeout) as limit, kubernetes.api() as api:
+                if not (why := await unproven_reason(cluster, api, prefix, timeout=timeout)):
+                    old = await old_servers(api)
+                    if old and not framed:
+                        framed = await _missed_by_sample(api, old[0], cluster, keyspace)
+                    limit.reschedule(asyncio.get_running_loop().time() + _PROBING_SECONDS)
+                    found = (
+                        await _judge(api, cluster, prefix, framed, old) if old and framed else None
+                    )
+                    if found and found.status is False:
+                        return replace(facts, unreadable=found.message)
+                    why = found.message if found else ""
+    except ModuleNotFoundError as error:
+        why = missing_package(error)
+    except (EtcdmaintError, TimeoutError) as error:
+        why = str(error) or "the API servers do not answer in time"
+    except (KeyError, TypeError, ValueError):
+        why = "the API server's answer is no list of objects"
+    if not (why and framed):
+        return facts
+    unknown = (
+        f"Whether every API server can read the compressed {format_list(sorted(framed))}: {why}."
+    )
+    return replace(facts, unknown=(*facts.unknown, unknown))
+
+
+async def _judge(
+    api: KubeApi, cluster: ClusterClient, prefix: str, framed: dict[str, bool], old: list[str]
+) -> Condition | None:
+    from etcdmaint.kube.api_servers import Routes
+    from etcdmaint.rollout._readers import probe, readable
+    from etcdmaint.rollout.routes import RouteChecker
+
+    # No gateway helps with a frame inside the encryption.
+    hidden = {name: Routes(direct=tuple(old)) for name, encrypted in framed.items() if encrypted}
+    checker = RouteChecker(api, SystemClock(), prefix, 0)
+    return readable(hidden or await probe(checker, cluster, sorted(framed)), old)
+
+
+async def _missed_by_sample(
+    api: KubeApi, address: str, cluster: ClusterClient, keyspace: Keyspace
+) -> dict[str, bool]:
+    """Look for a frame in each resource of which this API server has failed to decode a value."""
+    server, found = api.at(address), {}
+    try:
+        metrics = await server.text("/metrics")
+    finally:
+        await server.close()
+    for group, resource in _DECODE_ERRORS.findall(metrics):
+        name = f"{resource}.{group}".rstrip(".")
+        plural, _, whole_group = name.partition(".")
+        with suppress(InvalidInput):
+            search = ValueSearch(keyspace.prefix(whole_group, plural), is_frame)
+            if (await ask_any(cluster, search.finds))[1]:
+                found[name] = False
+    return found
