@@ -190,10 +190,9 @@ def compressing(
         (folder / "plane").mkdir()
         options["encryption_config"] = folder / "plane" / "keys.json"
         options["encryption_config"].write_bytes(keys)
+    options.setdefault("program", "kube-apiserver-1.38")
     with ExitStack() as stack:
-        plane = stack.enter_context(
-            ControlPlane(folder / "plane", etcd=etcd, program="kube-apiserver-1.38", **options)
-        )
+        plane = stack.enter_context(ControlPlane(folder / "plane", etcd=etcd, **options))
         plane.apply(WIDGETS)
         install_crds(plane)
         connect(plane, "kube-system", etcd, name="kube-etcd", kubernetesStorage={})

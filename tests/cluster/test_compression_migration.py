@@ -291,6 +291,10 @@ def test_the_way_from_a_gateway_rewrites_no_value(etcd_cluster_factory, tmp_path
         assert (it.stored("widgets"), it.contents("widgets")) == (stored, contents)
         said = it.etcdmaint("gateway", "enable", "configmaps", "--yes", code=1)
         assert "compress by themselves" in said
+        # A manifest may keep spec.gateway.
+        it.request("PATCH", OBJECT, {"spec": {"gateway": {"compress": ["widgets.example.com"]}}})
+        said = it.etcdmaint("gateway", "disable", "widgets.example.com", "--yes", code=1)
+        assert "use `etcdmaint compression disable widgets.example.com`" in said
 
         assert "does not serve it" in it.etcdmaint(
             "compression", "disable", "a.example.com", code=1

@@ -201,6 +201,26 @@ async def test_nobody_else_can_answer_for_an_api_server() -> None:
     assert set(servers.probes.values()) == {8}
 
 
+def put_pod(api, host, *flags):
+    container = {"command": ["kube-apiserver", f"--advertise-address={host}", *flags]}
+    metadata = {"name": f"kube-apiserver-{host}", "namespace": "kube-system"}
+    api.put(PODS, {"metadata": metadata, "spec": {"containers": [container]}})
+
+
+@pytest.mark.parametrize("up", ["a", "ac"], ids=["alone", "beside a new one without a Pod"])
+async def test_a_host_that_is_down_counts_until_what_is_named_is_deleted(up):
+    servers = ApiServers(dict.fromkeys(up, ALWAYS), up, up)
+    for host in "ab":
+        put_pod(servers, host)
+    servers.lease("b", age=timedelta(minutes=10))
+    for plural, name in (("leases", "Lease apiserver-b"), ("pods", "Pod kube-apiserver-b")):
+        routes = await servers.check()
+        assert (routes.api_servers, routes.bypassed) == (len(up) + 1, False)
+        assert name in routes.fault
+        del servers.objects[plural, "kube-system", name.split()[1]]
+    assert await servers.check() == Routes(len(up), len(up))
+
+
 async def test_the_lease_of_a_host_that_is_long_gone_is_not_counted() -> None:
     """G20: nothing deletes it where the last API server of an older release wrote it."""
     servers = ApiServers({"a": ALWAYS})
@@ -251,6 +271,12 @@ apiServer:
 """
 
 
+def entry(name, value):
+    return f'  - {{name: {name}, value: "{value}"}}\n'
+
+
+DIRECT = "https://127.0.0.1:2379"
+SETS = "the next `kubeadm upgrade` sets --etcd-servers"
 REMOVED = f"the next `kubeadm upgrade` removes {OVERRIDE}: set it in "
 EXTERNAL = "etcd: {external: {endpoints: ['https://e1:2379', 'https://e2:2379']}}"
 
@@ -266,6 +292,20 @@ EXTERNAL = "etcd: {external: {endpoints: ['https://e1:2379', 'https://e2:2379']}
         (EXTERNAL, "https://e1:2379,https://e2:2379", REMOVED),
         ("apiServer: [", GATEWAY, "the ConfigMap kube-system/kubeadm-config cannot be read"),
         (None, GATEWAY, ""),
+        (AS_LIST + entry("etcd-servers", DIRECT), GATEWAY, f"{SETS} more than once"),
+        (AS_LIST + entry("etcd-servers", GATEWAY), GATEWAY, ""),
+        (AS_LIST + entry("etcd-servers", "b"), f"b,{GATEWAY}", ""),
+        (
+            AS_LIST + entry("etcd-servers-overrides", f"/pods#{DIRECT}"),
+            GATEWAY,
+            f"{SETS}-overrides more",
+        ),
+        (
+            AS_LIST.replace("/pods#", f"/configmaps#{DIRECT},/pods#"),
+            GATEWAY,
+            f"{SETS}-overrides=/configmaps",
+        ),
+        (AS_LIST, DIRECT, f"{SETS}={GATEWAY}"),
     ],
 )
 async def test_flags_that_the_next_upgrade_would_remove_are_named(
@@ -277,9 +317,7 @@ async def test_flags_that_the_next_upgrade_would_remove_are_named(
         metadata = {"name": "kubeadm-config", "namespace": "kube-system"}
         data = {"ClusterConfiguration": configuration}
         api.put(CONFIG_MAPS, {"metadata": metadata, "data": data})
-    container = {"command": ["kube-apiserver", f"--etcd-servers={servers}", OVERRIDE]}
-    metadata = {"name": "kube-apiserver-a", "namespace": "kube-system"}
-    api.put(PODS, {"metadata": metadata, "spec": {"containers": [container]}})
+    put_pod(api, "a", f"--etcd-servers={servers}", OVERRIDE)
     found = await dropped_by_upgrade(cast("KubeApi", api))
     assert found.startswith(told)
     assert bool(found) is bool(told)

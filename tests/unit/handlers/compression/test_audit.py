@@ -236,3 +236,11 @@ def test_an_audit_is_told_with_what_it_is_worth(
     found = audited(parsed, audit, given.get("failure"), given.get("unproven", ""))
     assert (found.status, found.reason) == (status, reason)
     assert words in found.message
+
+
+def test_a_single_frame_is_named_among_more_resources_than_the_status_lists():
+    values = of("example.com/widgets", 1, FRAME)
+    for number in range(150):
+        values |= of(f"example.com/r{number}", 2)
+    rows = {row.resource: row.forms for row in counted(values).resources}
+    assert (len(rows), rows["widgets.example.com"]) == (101, {"deflate": 1})

@@ -3,10 +3,13 @@
 Reads of etcd are replaced by sizes, and the test stands in for kube-controller-manager.
 """
 
+from types import SimpleNamespace
+
 import pytest
 
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.conditions import Condition
+from etcdmaint.compression.frame import encode
 from etcdmaint.handlers.compression.migration import Migration
 from etcdmaint.health.room import QuotaUsage
 from etcdmaint.rollout import fleet
@@ -14,6 +17,7 @@ from etcdmaint.rollout.migrations import MIGRATIONS
 from etcdmaint.rollout.plan import ResourcePlan
 from etcdmaint.rollout.policy import read_policy
 from tests.unit.api.compression_cases import entry
+from tests.unit.compression import objects
 from tests.unit.handlers.compression.test_controller import DEFLATE, V1_38, Api, World
 from tests.unit.rollout.test_decision import an_object
 
@@ -176,3 +180,23 @@ async def test_a_pause_deletes_them_all(world):
     obj["metadata"]["annotations"] = {"etcdmaint.io/paused": "true"}
     await world.until(lambda: world.status["reason"] == "Paused")
     assert not world.unfinished
+
+
+async def test_a_frame_that_kubernetes_skips_is_reported_until_it_is_gone(world, monkeypatch):
+    """No wildcard selects Secrets, so this is their way back."""
+    secrets = row("secrets", 1, 2)
+    secrets.stale_frame = b"/registry/secrets/gone/a"
+    left = [objects.entry(secrets.stale_frame, encode(b"a"))]
+
+    async def read_key(*_):
+        return None, SimpleNamespace(kvs=left)
+
+    monkeypatch.setattr("etcdmaint.handlers.compression.migration.ask_any", read_key)
+    await world.begin(secrets)
+    await world.finish("secrets")
+    # A scan would find nothing now: only the one key is read again.
+    world.rows.clear()
+    await world.a_few_rounds()
+    assert (world.status["reason"], world.status["compressed"]) == ("ObjectsSkipped", ["secrets"])
+    left.clear()
+    await world.until(lambda: world.status["phase"] == "Compacting")

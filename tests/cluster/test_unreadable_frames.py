@@ -1,0 +1,57 @@
+"""A real API server before 1.38 meets a frame, as after a downgrade. The test writes the frame to etcd."""
+
+import pytest
+
+from etcdmaint.compression.frame import encode
+from etcdmaint.storage import inventory
+from etcdmaint.storage.usage import Usage
+from tests.cluster.compressing import OBJECT, PATHS, PREFIXES, compressing
+from tests.cluster.objects import condition, create
+from tests.controlplane.kubeapi import ApiError
+
+pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(600)]
+
+FINDING = "cannot read the compressed widgets.example.com"
+
+
+def test_an_unreadable_frame_is_reported_until_the_advice_is_followed(
+    etcd_cluster_factory, tmp_path, etcdmaint, monkeypatch
+):
+    monkeypatch.setattr("etcdmaint.cli.commands.diagnose.WATCHING_SECONDS", 0.1)
+    monkeypatch.setattr("etcdmaint.cli.commands.diagnose.COUNTING_SECONDS", 60.0)
+    etcd = etcd_cluster_factory(size=1)
+    with compressing(tmp_path, etcd, etcdmaint, program="kube-apiserver") as it:
+
+        def diagnosis():
+            return " ".join(it.etcdmaint("diagnose", "--command-timeout=30s").split())
+
+        it.fill("widgets", range(2))
+        door, key = etcd.leader().gateway, PREFIXES["widgets"] + b"o1"
+        door.put(key, encode(door.get_value(key)))
+        with pytest.raises(ApiError, match=r"invalid character '\\+x00' looking for beginning"):
+            it.request("GET", f"{PATHS['widgets']}/o1")
+        spec = {"clusterRef": {"kind": "EtcdConnection", "name": "kube-etcd"}}
+        create(it.plane, "kube-system", "StorageCompressionConfiguration", "kube-etcd", spec)
+        ready = condition(it.wait("Ready", "FramesUnreadable"), "Ready")
+        assert (ready["status"], FINDING in ready["message"]) == ("False", True)
+        assert 'condition="Readable"' in it.operator.metrics()
+        assert FINDING in diagnosis()
+        with monkeypatch.context() as large:
+            # Stands for a large etcd, whose sample misses the frame.
+            large.setattr(inventory, "READ_WHOLE_BYTES", 0)
+            large.setattr(inventory, "_READ_SECONDS", 0)
+            large.setattr(Usage, "framed", {})
+            assert FINDING in diagnosis()
+
+        it.etcdmaint(*ready["message"].split("`")[1].split()[1:], "--yes")
+        assert not condition(it.wait("Ready", "Ready"), "Readable")
+        assert len(it.contents("widgets")) == 2
+
+        # As if an API server of 1.38 had compressed what it encrypts.
+        door.put(b"/registry/example.com/gears/default/a", b"k8s:enc:aesgcm:v1:key:x")
+        it.operator.kill()
+        status = {"migration": {"selected": {"gears.example.com": True}}}
+        it.request("PATCH", f"{OBJECT}/status", {"status": status})
+        it.operator.start()
+        assert condition(it.wait("Ready", "NotVerified"), "Ready")["status"] == "Unknown"
+        assert it.operator.forbidden() == []
