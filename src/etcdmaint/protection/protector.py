@@ -19,6 +19,7 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._cluster.view import Connect
+from etcdmaint.defrag._copy_room import unknown_disks
 from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag._locking.lock import process_holder
 from etcdmaint.defrag.record import RunState
@@ -306,8 +307,9 @@ class Protector:
             obstacle = ahead if ahead and ahead.status is False else obstacle or ahead
         actions = {"Early compaction": allowed.retention, "The rescue": allowed.rescue}
         told = [f"{name} is {'on' if on else 'off'}." for name, on in actions.items()]
-        if allowed.rescue and not target.volume_size:
-            told.append("Room on the disk is not checked.")
+        if allowed.rescue and (unknown := unknown_disks(target, self.sampler.observation)):
+            whose = f" for {', '.join(unknown)}" if len(unknown) < len(self.sampler.voters) else ""
+            told.append(f"Room on the disk is not checked{whose}.")
         if obstacle and obstacle.status is None:
             return replace(obstacle, message=" ".join((*told, obstacle.message)))
         return obstacle or Condition(True, "Protected", " ".join(told))
@@ -365,7 +367,10 @@ class Protector:
             self._dialler.remember(cluster, target, self.sampler.sizes)
             keyspace = Keyspace(target.kubernetes_prefix.encode())
             estimate = partial(
-                self._healer.estimate_live, member, keyspace, has_room=bool(target.volume_size)
+                self._healer.estimate_live,
+                member,
+                keyspace,
+                has_room=not unknown_disks(target, self.sampler.observation),
             )
             earlier = (
                 self._full_since - each.last_seen_at for each in self.incidents if each.type is kind

@@ -91,11 +91,13 @@ def unix(text: str) -> float:
 
 
 def test_a_members_sizes_are_told_by_cluster_and_hex_id(world: World) -> None:
-    measured(world, True, True, db_size=300, db_size_in_use=100, quota=2 << 30)
+    it = measured(world, True, True, db_size=300, db_size_in_use=100, quota=2 << 30)
+    it.measurement.volume_usage = {0xABC: 0.5}
     with shown(world.connections.show_metrics) as value:
         assert value("member_db_size_bytes", **MEMBER) == 300
         assert value("member_db_size_in_use_bytes", **MEMBER) == 100
         assert value("member_quota_bytes", **MEMBER) == 2 << 30
+        assert value("member_volume_usage_ratio", **MEMBER) == 0.5
         assert value("member_reachable", **MEMBER) == 1
         assert value("cluster_reachable", **LABELS) == 1
         assert value("cluster_healthy", **LABELS) == 1
