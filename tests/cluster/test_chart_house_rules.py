@@ -134,11 +134,9 @@ def test_an_annotation_that_names_a_container_reaches_only_the_pods_that_have_it
     }
 
 
-def test_the_network_policy_selects_every_pod_that_has_its_own_network(tmp_path):
+def test_a_network_policy_selects_every_pod_that_has_its_own_network(tmp_path):
     manifests = rendered(tmp_path, values(tmp_path, networkPolicy={"enabled": True}))
-    (policy,) = of_kind(manifests, "NetworkPolicy")
     own = [name for name, pod in pods(manifests).items() if not pod["spec"].get("hostNetwork")]
-    assert policy["spec"]["podSelector"] == {
-        "matchLabels": {"app.kubernetes.io/instance": "x"},
-        "matchExpressions": [{"key": NAME, "operator": "In", "values": own}],
-    }
+    assert [each["spec"]["podSelector"] for each in of_kind(manifests, "NetworkPolicy")] == [
+        {"matchLabels": {"app.kubernetes.io/instance": "x", NAME: name}} for name in own
+    ]

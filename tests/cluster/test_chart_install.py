@@ -1,16 +1,12 @@
-"""The chart against a real kube-apiserver: applied, installed, upgraded, and taken away again.
+"""The chart against a real kube-apiserver: applied, installed, and upgraded.
 
-There is no kubelet here, so no Pod ever runs. What a Pod would do, the tests do in its place: they
-run the uninstall hook's own command as the hook's own account, and then say in the Job's status
-that it is complete, which is what helm waits for.
+There is no kubelet here, so no Pod ever runs. test_chart_uninstall.py runs the uninstall hook.
 """
 
 from __future__ import annotations
 
 import re
 import shlex
-import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -24,8 +20,6 @@ from tests.cluster.chart import (
     VALUES,
     copy_of_the_chart,
     helm,
-    helm_command,
-    helm_environment,
     rendered,
     template,
 )
@@ -304,142 +298,3 @@ class TestOneInstallation:
             "GET", "/apis/apps/v1/namespaces/sys/deployments/x-etcdmaint"
         )
         assert deployment["spec"]["replicas"] == 3
-
-
-def etcdmaint(kubeconfig: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
-    """Run the command line to its end, as it would run in a Pod of that account."""
-    return subprocess.run(
-        [sys.executable, "-m", "etcdmaint", *arguments, f"--kubeconfig={kubeconfig}"],
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=120,
-    )
-
-
-JOB = "/apis/batch/v1/namespaces/sys/jobs/x-etcdmaint-uninstall"
-DEPLOYMENT = "/apis/apps/v1/namespaces/sys/deployments/x-etcdmaint"
-
-
-@contextmanager
-def uninstalling(plane: ControlPlane, folder: Path) -> Iterator[subprocess.Popen[str]]:
-    """`helm uninstall` under way, up to where it waits for the hook's Job."""
-    process = subprocess.Popen(
-        helm_command("uninstall", "x", "--namespace=sys", kubeconfig=plane.kubeconfig()),
-        env=helm_environment(folder),
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    )
-    try:
-        wait_until(lambda: get(plane, JOB) is not None, "the hook's Job", 120.0)
-        yield process
-    finally:
-        process.kill()
-        process.communicate()
-
-
-def end_job(plane: ControlPlane, *conditions: str) -> None:
-    """What the Job controller would write of a Job whose Pod has ended."""
-    now = "2026-01-01T00:00:00Z"
-    status: dict[str, Any] = {
-        "startTime": now,
-        "uncountedTerminatedPods": {},
-        "conditions": [
-            {"type": each, "status": "True", "lastTransitionTime": now} for each in conditions
-        ],
-    }
-    status |= {"completionTime": now, "succeeded": 1} if "Complete" in conditions else {"failed": 1}
-    plane.api.request("PATCH", f"{JOB}/status", {"status": status})
-
-
-@pytest.mark.usefixtures("release")
-def test_uninstalling_leaves_no_object_on_a_finalizer_and_no_right_behind(
-    plane: ControlPlane, tmp_path: Path
-) -> None:
-    run = unfinished_run(plane, "stuck")
-    with uninstalling(plane, tmp_path) as helm_process:
-        # The hook's own command, as the hook's own account.
-        pod = plane.api.request("GET", JOB)["spec"]["template"]["spec"]
-        (container,) = pod["containers"]
-        hook = pod["serviceAccountName"]
-        wait_may(plane, "patch", "etcddefrags.etcd-operator.cozystack.io@x", "team-a", hook)
-        wait_may(plane, "patch", "deployments.apps/scale@x-etcdmaint", "sys", hook)
-        kubeconfig = account(plane, pod["serviceAccountName"])
-        done = etcdmaint(kubeconfig, *container["args"])
-        assert done.returncode == 0, done.stderr
-        assert "EtcdDefrag team-a/stuck" in done.stdout
-        assert plane.api.request("GET", DEPLOYMENT)["spec"]["replicas"] == 0
-        end_job(plane, "SuccessCriteriaMet", "Complete")
-        output, _ = helm_process.communicate(timeout=120)
-        assert helm_process.returncode == 0, output
-    # The object stays, freed of our finalizer and of nobody else's.
-    left = plane.api.request("GET", run)
-    assert left["metadata"]["finalizers"] == ["example.com/other"]
-    assert get(plane, DEPLOYMENT) is None
-    for kind in ("clusterroles", "clusterrolebindings", "roles", "rolebindings"):
-        listed = plane.api.request("GET", f"/apis/rbac.authorization.k8s.io/v1/{kind}")
-        names = [each["metadata"]["name"] for each in listed["items"]]
-        assert [name for name in names if name.startswith("x-etcdmaint")] == []
-    assert get(plane, "/api/v1/namespaces/sys/serviceaccounts/x-etcdmaint-uninstall") is None
-
-
-@pytest.mark.usefixtures("release")
-@pytest.mark.parametrize(
-    ("how", "uninstalls"),
-    [
-        pytest.param((), False, id="kubectl"),
-        pytest.param(
-            ("--server-side", "--field-manager=helm-controller"), True, id="a HelmRelease"
-        ),
-        *(
-            pytest.param(
-                ("--server-side", f"--field-manager={manager}"),
-                acts,
-                id=tool,
-                marks=pytest.mark.soak,
-            )
-            for tool, manager, acts in (
-                ("a Kustomization", "kustomize-controller", False),
-                ("Fleet", "fleetagent", True),
-                ("Argo CD", "argocd-controller", True),
-            )
-        ),
-    ],
-)
-def test_a_rendered_hook_acts_only_for_a_tool_that_knows_hooks(
-    plane: ControlPlane, tmp_path: Path, how: tuple[str, ...], uninstalls: bool
-) -> None:
-    """kubectl stands in for Flux, Fleet and Argo CD, under the names of their controllers."""
-    hook = template(tmp_path, "--show-only=templates/uninstall-hook.yaml").stdout
-    plane.kubectl("apply", *how, "--filename=-", stdin=hook)
-    try:
-        pod = plane.api.request("GET", JOB)["spec"]["template"]["spec"]
-        name = pod["serviceAccountName"]
-        wait_may(plane, "patch", "etcddefrags.etcd-operator.cozystack.io@x", "team-a", name)
-        wait_may(plane, "patch", "deployments.apps/scale@x-etcdmaint", "sys", name)
-        done = etcdmaint(account(plane, name), *pod["containers"][0]["args"])
-    finally:
-        plane.kubectl("delete", "--filename=-", stdin=hook)
-    assert done.returncode == 0, done.stderr
-    assert done.stdout.startswith("Nothing was changed") is not uninstalls
-    assert plane.api.request("GET", DEPLOYMENT)["spec"]["replicas"] == (0 if uninstalls else 2)
-
-
-@pytest.mark.usefixtures("release")
-def test_where_the_hook_fails_nothing_is_taken_away(plane: ControlPlane, tmp_path: Path) -> None:
-    with uninstalling(plane, tmp_path) as helm_process:
-        end_job(plane, "FailureTarget", "Failed")
-        output, _ = helm_process.communicate(timeout=120)
-    assert helm_process.returncode != 0
-    assert re.search("x-etcdmaint-uninstall .*failed", output)
-    assert get(plane, DEPLOYMENT) is not None
-
-
-def test_without_the_right_it_says_so_in_one_sentence(plane: ControlPlane) -> None:
-    nothing = ("--stop-deployment=sys/none", "--lease=sys/none")
-    done = etcdmaint(plane.kubeconfig("nobody"), "finalizers", *nothing)
-    assert done.returncode == 1
-    (line,) = done.stderr.splitlines()
-    assert 'User "nobody" cannot patch resource "deployments/scale"' in line
-    assert done.stdout == ""

@@ -65,12 +65,17 @@ ELECTION = {
     ("coordination.k8s.io", "leases[x-etcdmaint]"): {"get", "update"},
     ("coordination.k8s.io", "leases"): {"create"},
 }
-HOOK_OBJECTS = {("etcd-operator.cozystack.io", "etcddefrags"): {"get", "list", "patch"}}
+HOOK_OBJECTS = {
+    ("etcd-operator.cozystack.io", "etcddefrags"): {"get", "list", "patch"},
+    ("etcdmaint.io", "etcdconnections"): {"get", "list"},
+    ("etcdmaint.io", "etcdconnections/status"): {"patch"},
+}
 HOOK_OWN = {
     ("batch", "jobs[x-etcdmaint-uninstall]"): {"get"},
     ("apps", "deployments[x-etcdmaint]"): {"get"},
-    ("apps", "deployments/scale[x-etcdmaint]"): {"patch"},
-    ("coordination.k8s.io", "leases[x-etcdmaint]"): {"get"},
+    ("apps", "deployments[x-etcdmaint-uninstall]"): {"get"},
+    ("apps", "deployments/scale[x-etcdmaint-uninstall]"): {"patch"},
+    ("coordination.k8s.io", "leases[x-etcdmaint]"): {"get", "patch"},
     ("", "pods"): {"get"},
 }
 
@@ -311,7 +316,8 @@ def test_the_uninstall_hook_is_a_command_that_parses(tmp_path: Path, values: Pat
     assert command == "finalizers"
     assert isinstance(finalizers, click.Command)
     given = finalizers.make_context("finalizers", flags).params
-    assert str(given["stop_deployment"]) == "sys/x-etcdmaint"
+    stops = job["metadata"]["annotations"]["helm.sh/hook"] == "pre-delete"
+    assert str(given["stop_deployment"]) == "sys/x-etcdmaint" + ("" if stops else "-uninstall")
     assert given["wait"] == 90
 
 

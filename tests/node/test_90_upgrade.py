@@ -33,7 +33,24 @@ def test_uninstalling_takes_seconds_and_leaves_what_it_says(connected: Node) -> 
         lambda: not connected.get(kinds, "--all-namespaces", release)["items"], "all is gone"
     )
     # The CRDs and what people made of them stay.
-    assert connected.get("etcdconnection", WHERE, "kube-etcd")["status"]
+    status = connected.get("etcdconnection", WHERE, "kube-etcd")["status"]
+    assert status["members"]
+    assert status["protected"] == "Unknown"
+    assert "OperatorStopped" in {each["reason"] for each in status["conditions"]}
+    lease = connected.get("lease", f"--namespace={NAMESPACE}", "etcdmaint")
+    assert not lease["spec"]["holderIdentity"]
+
+
+def test_an_install_without_its_image_can_be_undone(connected: Node) -> None:
+    """The next story installs beside the hook's Pod, which still waits for that image."""
+    where = f"--namespace={NAMESPACE}"
+    connected.run("helm", "uninstall", "etcdmaint", where, "--ignore-not-found")
+    connected.run(
+        "helm", "install", "etcdmaint", "deploy/chart/etcdmaint", where, "--set=image.tag=mistyped"
+    )
+    done = connected.run("helm", "uninstall", "etcdmaint", where, "--timeout=5s", check=False)
+    assert "uninstallation completed with 1 error" in done.stderr
+    assert "not found" in connected.run("helm", "history", "etcdmaint", where, check=False).stderr
 
 
 def test_make_deploy_upgrades_the_chart_before_from_a_private_registry(connected: Node) -> None:

@@ -136,7 +136,8 @@ leaderElection:
   renewDeadline: 107s
   retryPeriod: 26s
 
-# -- Before uninstalling, stop the operator and take its finalizer off unfinished EtcdDefrags. The Job does
+# -- After an uninstall, take the operator's finalizer off unfinished EtcdDefrags, and set the conditions of its
+# EtcdConnections to Unknown. With crds.keep=false the Job runs before the uninstall, and stops the operator. It does
 # nothing if it is applied with rendered manifests.
 uninstallHook:
   enabled: true

@@ -204,9 +204,15 @@ Until you upgrade, you can keep the policy to the resources that you may need to
   verbs: [get, create, update]
 {{- end -}}
 
-{{/* What the uninstall hook may do with EtcdDefrags. */}}
+{{/* What the uninstall hook may do in a namespace that the operator watches. */}}
 {{- define "etcdmaint.hookRules" -}}
 - apiGroups: [etcd-operator.cozystack.io]
   resources: [etcddefrags]
   verbs: [get, list, patch]
+- apiGroups: [etcdmaint.io]
+  resources: [etcdconnections]
+  verbs: [get, list]
+- apiGroups: [etcdmaint.io]
+  resources: [etcdconnections/status]
+  verbs: [patch]
 {{- end -}}

@@ -8,12 +8,7 @@ metadata:
   labels: {{- include "etcdmaint.labels" . | nindent 4 }}
 spec:
   podSelector:
-    matchLabels:
-      app.kubernetes.io/instance: {{ .Release.Name | quote }}
-    matchExpressions:
-    - key: app.kubernetes.io/name
-      operator: In
-      values: [{{ include "etcdmaint.name" . | quote }}, {{ include "etcdmaint.fullname" . }}-uninstall]
+    matchLabels: {{- include "etcdmaint.selectorLabels" . | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
   - ports:
@@ -21,16 +16,5 @@ spec:
     {{- with .Values.networkPolicy.metricsFrom }}
     from: {{- toYaml . | nindent 4 }}
     {{- end }}
-  egress:
-  - ports:
-    - {port: 53, protocol: UDP}
-    - {port: 53, protocol: TCP}
-  - ports:
-    {{- $ports := (include "etcdmaint.profile" . | fromYaml).ports | default list }}
-    {{- range concat .Values.networkPolicy.apiServerPorts .Values.networkPolicy.etcdPorts $ports | uniq }}
-    - port: {{ . }}
-    {{- end }}
-  {{- with .Values.networkPolicy.extraEgress }}
-  {{- toYaml . | nindent 2 }}
-  {{- end }}
+  egress: {{- include "etcdmaint.egress" . | nindent 2 }}
 {{- end }}

@@ -6,7 +6,22 @@
 {{- $name := printf "%s-uninstall" (include "etcdmaint.fullname" .) }}
 {{- $namespace := include "etcdmaint.namespace" . }}
 {{- $subjects := list (dict "kind" "ServiceAccount" "name" $name "namespace" $namespace) }}
-{{- $first := dict "helm.sh/hook" "pre-delete" "helm.sh/hook-weight" "-5" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $operator := include "etcdmaint.fullname" . }}
+{{- /*
+Helm removes a release although its post-delete hook fails, as it does with a wrong image. That hook must never stop
+an operator. Images before 0.5.0 always scale --stop-deployment, so the flag names a Deployment that does not exist.
+*/}}
+{{- $stopped := $name }}
+{{- $hook := dict "helm.sh/hook" "post-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- if not .Values.crds.keep }}
+{{- /*
+A finalizer holds the CRD, and `helm uninstall --wait` waits for that before a post-delete hook. Argo CD deletes no
+CRD. With both annotations it runs the Job twice, and only the second run acts.
+*/}}
+{{- $stopped = $operator }}
+{{- $hook = merge (dict "helm.sh/hook" "pre-delete" "argocd.argoproj.io/hook" "PostDelete") $hook }}
+{{- end }}
+{{- $first := merge (dict "helm.sh/hook-weight" "-5") $hook }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -26,12 +41,13 @@ metadata:
 rules:
 - apiGroups: [apps]
   resources: [deployments/scale]
-  resourceNames: [{{ include "etcdmaint.fullname" . | quote }}]
+  resourceNames: [{{ quote $stopped }}]
   verbs: [patch]
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [{{ include "etcdmaint.leaseName" . | quote }}]
-  verbs: [get]
+  # patch: an operator that has lost its rights cannot give the Lease back.
+  verbs: [get, patch]
 # Whether it was created for an uninstall, or applied with the other manifests.
 - apiGroups: [batch]
   resources: [jobs]
@@ -39,7 +55,7 @@ rules:
   verbs: [get]
 - apiGroups: [apps]
   resources: [deployments]
-  resourceNames: [{{ include "etcdmaint.fullname" . | quote }}]
+  resourceNames: {{ list $operator $stopped | uniq | toJson }}
   verbs: [get]
 # Whether the Pod that holds the Lease is gone.
 - apiGroups: [""]
@@ -106,6 +122,24 @@ roleRef:
   name: {{ $name }}-objects
 subjects: {{- toYaml $subjects | nindent 2 }}
 {{- end }}
+{{- if .Values.networkPolicy.enabled }}
+---
+# The operator's NetworkPolicy is deleted before a post-delete hook runs.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+  namespace: {{ $namespace | quote }}
+  labels: {{- include "etcdmaint.labels" . | nindent 4 }}
+  annotations: {{- toYaml $first | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/instance: {{ .Release.Name | quote }}
+      app.kubernetes.io/name: {{ $name }}
+  policyTypes: [Ingress, Egress]
+  egress: {{- include "etcdmaint.egress" . | nindent 2 }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -113,10 +147,9 @@ metadata:
   name: {{ $name }}
   namespace: {{ $namespace | quote }}
   labels: {{- include "etcdmaint.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/hook: pre-delete
+  annotations: {{- toYaml $hook | nindent 4 }}
     helm.sh/hook-weight: "0"
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    etcdmaint.io/operator-deployment: {{ quote $operator }}
 spec:
   backoffLimit: 2
   activeDeadlineSeconds: {{ add (include "etcdmaint.seconds" .Values.uninstallHook.wait) 300 }}
@@ -141,7 +174,7 @@ spec:
         args:
         - finalizers
         - --hook-job={{ $namespace }}/{{ $name }}
-        - --stop-deployment={{ $namespace }}/{{ include "etcdmaint.fullname" . }}
+        - --stop-deployment={{ $namespace }}/{{ $stopped }}
         - --lease={{ $namespace }}/{{ include "etcdmaint.leaseName" . }}
         - --wait={{ .Values.uninstallHook.wait }}
         {{- range .Values.watchNamespaces }}

@@ -1,0 +1,40 @@
+"""An uninstall deletes the operator's rights while its Pods still run."""
+
+import pytest
+
+from tests.cluster.objects import ask, connect, defragmentations, phase_of
+from tests.cluster.operators import until
+from tests.cluster.turns import filled, first_turn_stalled, in_flight, lock_is_free
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.mark.parametrize("signalled", [True, False], ids=["with SIGTERM", "SIGTERM comes late"])
+def test_without_its_rights_it_begins_no_second_member_and_the_lock_ends(
+    plane, namespace, proxy, start_operator, etcd_cluster_factory, signalled
+):
+    etcd = filled(etcd_cluster_factory)
+    connect(plane, namespace, etcd)
+    # The Lease outlasts the test, as it outlasts a Pod's grace period: its loss is not what stops the run.
+    operator = start_operator(
+        kubeconfig=proxy.kubeconfig,
+        lease_duration=600.0,
+        renew_deadline=500.0,
+        timing={"timeout_floor": 30.0, "lock_margin": 1.0},
+    )
+    with first_turn_stalled(proxy, etcd) as held:
+        ask(plane, namespace)
+        in_flight(held)
+        plane.kubectl("delete", "rolebindings", "--all", f"--namespace={namespace}")
+        right = ("patch", "etcd-operator.cozystack.io", "etcddefrags/status", namespace)
+        until(lambda: not plane.api.may("operator", *right), "the rights are gone")
+        if signalled:
+            operator.signal_stop()
+    until(lambda: sum(defragmentations(etcd)), "the member is done")
+    if signalled:
+        assert operator.wait_exit() == 0
+    until(lambda: lock_is_free(etcd), "the lock has ended")
+    if not signalled:
+        assert operator.terminate() == 0
+    assert sorted(defragmentations(etcd)) == [0, 0, 1]
+    assert phase_of(plane, namespace) == "Running"
