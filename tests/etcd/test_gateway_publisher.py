@@ -379,6 +379,25 @@ async def test_what_the_api_server_encrypts_is_told_and_the_others_are_compresse
     assert status.compressed == ("pods",)
 
 
+async def test_encryption_that_begins_later_is_found_at_any_key_and_stops_nothing(
+    etcd, client, monkeypatch
+):
+    """G16: another API server may still write plain values, which would grow too."""
+    monkeypatch.setattr("etcdmaint.handlers.compression.gateway._SEARCH_BYTES", 1500)
+    publisher, door = Publisher(monkeypatch), etcd.leader().gateway
+    await publisher.publish(client, "configmaps")
+    folder = f"{publisher.prefix}/configmaps/default/".encode()
+    for name in (b"a", b"b", b"c"):
+        door.put(folder + name, b"x" * 1000)
+    door.put(folder + b"d", b"k8s:enc:secretbox:v1:box:...")
+    for reason in ("NoGateway", "Encrypted", "Encrypted"):
+        said, status = await publisher.publish(client, "configmaps")
+        assert (said.reason, status.compressed) == (reason, ("configmaps",))
+    assert said.message.endswith("etcd grows with each update of configmaps")
+    door.delete(folder + b"d")
+    assert (await publisher.publish(client, "configmaps"))[0].reason == "NoGateway"
+
+
 async def test_no_value_is_compressed_that_etcd_would_not_take_uncompressed(
     etcd_cluster_factory: EtcdClusterFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,13 +1,10 @@
 """The etcd flags that we foretell are those that the real kubeadm writes."""
 
-import subprocess
-
 import pytest
-import yaml
 
 from etcdmaint.host.api_server_manifest import ApiServerManifest
 from etcdmaint.kube._kubeadm_flags import ETCD_FLAGS, settings_of
-from tests.controlplane import build
+from tests.etcd.hosts import MANIFESTS, Host
 
 pytestmark = pytest.mark.etcd
 
@@ -32,31 +29,12 @@ ADVERTISED = {"local": {"extraArgs": [{"name": "advertise-client-urls", "value":
         ([("etcd-servers-overrides", f"/pods#{url}") for url in (GATEWAY, DIRECT)], {}),
     ],
 )
-def test_kubeadm_writes_the_etcd_flags_that_were_foretold(entries, etcd, tmp_path):
-    version = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
-    host = version | {
-        "kind": "InitConfiguration",
-        "localAPIEndpoint": {"advertiseAddress": "192.0.2.1"},
-        "nodeRegistration": {"name": "a", "criSocket": f"unix://{tmp_path}/none"},
-    }
-    cluster = version | {
-        "kind": "ClusterConfiguration",
-        "kubernetesVersion": "v1.34.3",
-        "etcd": etcd,
-        "apiServer": {"extraArgs": [{"name": name, "value": value} for name, value in entries]},
-    }
-    (tmp_path / "config").write_text(yaml.safe_dump_all([host, cluster]))
-    phase = (
-        "init",
-        "phase",
-        "control-plane",
-        "apiserver",
-        "--dry-run",
-        f"--config={tmp_path}/config",
-    )
-    environment = {"KUBEADM_INIT_DRYRUN_DIR": str(tmp_path)}
-    subprocess.run([build.program("kubeadm"), *phase], env=environment, check=True, timeout=120)
-    written = ApiServerManifest.read(next(tmp_path.rglob("kube-apiserver.yaml"))).flags
+def test_kubeadm_writes_the_etcd_flags_that_were_foretold(entries, etcd, tmp_path, monkeypatch):
+    extra = [{"name": name, "value": value} for name, value in entries]
+    cluster = {"etcd": etcd, "apiServer": {"extraArgs": extra}}
+    with Host(tmp_path, monkeypatch) as host:
+        host.kubeadm("control-plane apiserver", **cluster)
+    written = ApiServerManifest.read(host.path(f"{MANIFESTS}/kube-apiserver.yaml")).flags
     foretold = {"--etcd-servers": DIRECT, **settings_of(cluster).flags}
     for flag in ETCD_FLAGS:
         assert sorted(foretold.get(flag, "").split(",")) == sorted(written.get(flag, "").split(","))
