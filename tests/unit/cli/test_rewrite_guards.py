@@ -9,6 +9,8 @@ from etcdmaint.cli.compression import rewriting
 from etcdmaint.cli.compression.gateway_object import GatewayObject
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayPolicy, markers_prefix, policy_key
+from etcdmaint.kube import _known_servers
+from etcdmaint.rollout import fleet
 from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane, key_of
 from tests.unit.compression.objects import DAMAGED_CHECKSUM, protobuf
 from tests.unit.compression.policies import gateway_policy
@@ -29,6 +31,7 @@ def plane(etcdmaint, monkeypatch):
     for module in (rewriting, gateway_disable):
         monkeypatch.setattr(module, "compact_until_now", plane.etcd.compact_until_now)
     monkeypatch.setattr(GatewayObject, "find", AsyncMock(return_value=None))
+    monkeypatch.setattr(fleet, "read_fleet", AsyncMock(return_value=fleet.Fleet()))
     return plane
 
 
@@ -171,3 +174,17 @@ def test_gateways_stay_if_compression_goes_on_meanwhile(plane, etcd, monkeypatch
     said = plane.run(*DISABLE)
     assert (said.code, MARKER in etcd.entries) == (code, bool(code))
     assert MAY_REMOVE not in said.out
+
+
+@pytest.mark.parametrize("is_up", [True, False])
+@pytest.mark.parametrize("verb", ["enable", "disable"])
+def test_gateway_commands_refuse_once_an_api_server_has_a_file(
+    plane, etcd, monkeypatch, verb, is_up
+):
+    up = fleet.Fleet((fleet.FleetServer("a", loaded=fleet.LoadedPolicy("sha256:a")),))
+    fleet.read_fleet.return_value = up if is_up else fleet.Fleet(missing="one is down")
+    pod = _known_servers.ServerPod("a", {"--storage-compression-config": "file"})
+    monkeypatch.setattr(_known_servers, "server_pods", AsyncMock(return_value=[pod]))
+    said = plane.run("gateway", verb, "configmaps")
+    assert f"use `etcdmaint compression {verb} configmaps`" in said.err
+    assert (said.code, etcd.value(KEY)) == (1, FRAME)

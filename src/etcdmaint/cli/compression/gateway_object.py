@@ -69,6 +69,10 @@ class GatewayObject(CompressionObject):
             raise click.ClickException(
                 f"the API servers of this cluster compress by themselves: use `etcdmaint compression {command}`"
             )
+        if fleet.fault:
+            console.print_note(
+                f"it is not known whether an API server compresses by itself: {fleet.fault}"
+            )
 
     async def _edit(self, change: Callable[[Json], None]) -> Json:
         """From Kubernetes 1.38 on, spec.migration without spec.gateway says that API servers compress."""

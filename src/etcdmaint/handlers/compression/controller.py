@@ -305,7 +305,7 @@ class CompressionController(Controller[TrackedConfiguration]):
             if it.readable_check is None or it.readable_check.prefix != prefix:
                 it.readable_check = ReadableCheck(self._deps, prefix, self._intervals.routes)
             return await it.readable_check.observe(
-                seen, cluster, publisher.routes if publisher else {}
+                seen, cluster, publisher.checked_routes if publisher else {}
             )
         migration = report.status.migration if report else None
         if action is Action.START_AUDIT:

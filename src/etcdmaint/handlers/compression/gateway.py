@@ -67,7 +67,7 @@ class GatewayPublisher:
         self._largest = 0
 
     @property
-    def routes(self) -> dict[str, Routes]:
+    def checked_routes(self) -> dict[str, Routes]:
         """How API servers read each selected resource, as of the last `converge`."""
         return self._checker.routes
 
