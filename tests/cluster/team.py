@@ -83,9 +83,13 @@ class Team:
         """test_chart_install.py runs the hook."""
         self.helm("uninstall", "x", "--no-hooks")
 
+    def job(self):
+        (job,) = self.plane.api.request("GET", "/apis/batch/v1/jobs")["items"]
+        return job
+
     def run_job(self, manifests):
         self.manifests = list(filter(None, yaml.load_all(manifests, yaml.CSafeLoader)))
-        (job,) = self.plane.api.request("GET", "/apis/batch/v1/jobs")["items"]
+        job = self.job()
         assert job["metadata"]["uid"] not in self._ran, "the Job would not run again"
         self._ran.add(job["metadata"]["uid"])
         for crd in CRDS:
@@ -107,9 +111,11 @@ class Team:
         return self.etcdmaint("connect", "--profile=kubeadm", *flags, *here, *access)
 
     @contextmanager
-    def operator(self):
+    def operator(self, address_map=None):
         words, user = self._pod(named(self.manifests, "Deployment", "x-etcdmaint"))
-        replica = Replica("pod-1", [*words, self._map], self.folder, self.plane.kubeconfig(user))
+        replica = Replica(
+            "pod-1", [*words, address_map or self._map], self.folder, self.plane.kubeconfig(user)
+        )
         try:
             yield replica.start()
         finally:

@@ -5,7 +5,7 @@ import re
 import pytest
 import yaml
 
-from tests.cluster.chart import CHART, ROOT, named, of_kind, rendered, template
+from tests.cluster.chart import CHART, ROOT, helm, named, of_kind, rendered, template
 from tests.cluster.test_chart_rendering import rights
 
 pytestmark = pytest.mark.cluster
@@ -77,6 +77,22 @@ def test_the_image_of_the_last_release_gets_only_values_that_it_knows(tmp_path):
     found = rendered(tmp_path, f"{KUBEADM},connect.mode=off,image.tag=0.3.0-abc", "--no-hooks")
     (pod,) = pods(of_kind(found, "Job"))
     assert '--values={"mode":"off"}' in pod["containers"][0]["args"]
+
+
+@pytest.mark.parametrize("roles", ["false", "true"])
+def test_the_jobs_get_the_same_flags_and_fields_as_from_the_chart_of_0_4(tmp_path, roles):
+    """A pinned image of that release refuses any other."""
+
+    def arguments(chart):
+        flags = (f"{KUBEADM},connect.mode=off,rbac.create={roles}", "-stemplates/connect.yaml")
+        text = helm(
+            "template", "x", str(chart), *flags, "--kube-version=1.34.0", folder=tmp_path
+        ).stdout
+        found = pods(yaml.safe_load_all(text))
+        return [re.sub(r'"hash":"\w+"', "", " ".join(p["containers"][0]["args"])) for p in found]
+
+    job, cron = arguments(CHART)
+    assert [job, cron] == arguments(ROOT / "tests/compat/charts/b230bc8f.tgz")
 
 
 def test_the_cron_job_may_write_only_the_two_secrets(tmp_path):

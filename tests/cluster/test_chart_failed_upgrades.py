@@ -9,6 +9,7 @@ import pytest
 
 from etcdmaint.cli.connect import store
 from tests.cluster.chart import CHART, ROOT, of_kind, rendered, template
+from tests.cluster.objects import condition
 from tests.cluster.team import PROTECTED, RenderingTeam, Team, reachable_plane
 from tests.controlplane import apiserver
 from tests.controlplane.processes import wait_until
@@ -67,6 +68,24 @@ def test_a_rollback_undoes_the_job_of_a_failed_upgrade(team, program, chart):
     late = team.run(withdrawn)
     assert ("has superseded it" if chart is CHART else "cannot get resource") in late.err
     assert team.specs() == before
+
+
+@pytest.mark.parametrize("program", ["helm", "helm-4"])
+def test_a_retry_replaces_the_job_that_has_refused_its_values(team, program):
+    pods = "/api/v1/namespaces/kube-system/pods"
+    team.program = program
+    team.helm("install", "x", str(CHART), mode("protect"))
+    first = team.job()["metadata"]
+    own = f"{pods}?labelSelector=controller-uid={first['uid']}"
+    (pod,) = wait_until(lambda: team.get(own)["items"], "the Job's Pod", 120)
+    refused = {"name": "connect", "state": {"terminated": {"exitCode": 2}}}
+    status = {"phase": "Failed", "containerStatuses": [refused]}
+    team.plane.api.request("PATCH", f"{pods}/{pod['metadata']['name']}/status", {"status": status})
+    failed = wait_until(lambda: condition(team.job(), "Failed"), "the Job has failed", 120)
+    assert failed["reason"] == "PodFailurePolicy"
+    team.sync(mode("protect"))
+    assert team.job()["metadata"]["name"] != first["name"]
+    assert team.settings() == PROTECTED
 
 
 def test_a_job_that_is_superseded_while_it_runs_changes_nothing(team, monkeypatch):

@@ -261,8 +261,9 @@ def test_an_object_that_is_not_there_is_named(host: ControlPlaneHost) -> None:
 
 def test_renew_copies_certificates_and_changes_no_spec(host, plane):
     said = host.connect("--renew")
-    assert (said.code, said.out) == (0, "")
-    assert "nothing to renew" in said.err
+    assert (said.code, said.out) == (1, "")
+    assert "nothing to renew: there is no EtcdConnection kube-system/kube-etcd" in said.err
+    assert "kube-etcd" not in plane.kubectl("get", "ec,secrets", "-n", "kube-system").stdout
     assert host.connect("--renew", "--policy").code == 2
     host.connect()
     change(plane, spec={"endpoints": ["https://mine.example:2379"]})

@@ -190,6 +190,20 @@ def test_a_conflict_names_the_field_and_its_owner_until_the_values_take_it(team)
     assert team.settings()["volumeSize"] == "20Gi"
 
 
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_later_patch_of_the_rule_stays_valid_until_the_value_changes(team, order):
+    value, patched = [{"all": True}, {"fragmentationAbove": "30%"}][::order]
+    team.job(defragPolicy={"rule": value})
+    team.patch(POLICY, rule=dict.fromkeys(value) | patched)
+    before = team.specs()
+    for _ in range(2):
+        assert "That setting stays" in team.job(defragPolicy={"rule": value})
+        assert team.specs() == before
+    assert "rule" in team.refused(defragPolicy={"rule": {"fragmentationAbove": "20%"}})
+    team.job(defragPolicy={"rule": value}, forceConflicts=True)
+    assert team.get(POLICY)["spec"]["rule"] == value
+
+
 @pytest.mark.parametrize("values", [{}, {"mode": "protect"}])
 def test_protection_that_a_person_has_turned_off_is_a_conflict(team, values):
     team.job(policy=False)

@@ -65,6 +65,8 @@ class ObjectChange:
     """The owners that applied fields get afterwards."""
     interim: AppliedValues | None = None
     """The record to write with `taken`, so that an interrupted change does not forget their owners."""
+    kept: dict[str, str] = field(default_factory=dict)
+    """The later patches that stay against the values, with a sentence for each."""
 
 
 def acts(value: object) -> bool:

@@ -3,14 +3,13 @@
 The base is what holds without `connect.mode` and the values for the spec: what was there, what the host
 says, and what `connect.policy` added when it became true. The base yields to every other owner. The mode
 and the values lie over it and do not yield, so another owner's different setting is a conflict.
-Only `off` overrides such a setting, and gives it back when it ends.
+`off` overrides such a setting, and gives it back when it ends. A setting that is newer than its value stays.
 """
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdmaint._chart.change import (
     ACCESS,
@@ -34,7 +33,13 @@ from etcdmaint._chart.model import (
     ConnectMode,
     OverriddenField,
 )
-from etcdmaint._chart.other_owners import other_owners, overrides, restorable
+from etcdmaint._chart.other_owners import (
+    disagreement,
+    displaced_by_rule,
+    other_owners,
+    overrides,
+    restorable,
+)
 from etcdmaint.kube.resources import FIELD_MANAGER
 
 _ONLY_NEW = ("maxTurn", "controlPlane.enforce")
@@ -71,6 +76,13 @@ class _Inputs:
     def found(self) -> Fields:
         return self.last.found if self.it.found is None else self.it.found
 
+    @property
+    def new_flags(self) -> Fields:
+        return {p: v for p, v in self.it.flags.items() if self.last.flags.get(p) != v}
+
+    def contested(self, fields: Fields) -> Fields:
+        return {p: v for p, v in fields.items() if p in self.others and v != self.it.live[p]}
+
     def without_others(self, fields: Fields) -> Fields:
         return {path: value for path, value in fields.items() if path not in self.others}
 
@@ -79,8 +91,12 @@ def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> Object
     """Work out the change. It must not be written if it has conflicts."""
     given = _Inputs(it, values, last, other_owners(it, last))
     base = _base(given)
-    required = _with_mode(given, _required(given, base))
-    contested = {p: v for p, v in required.items() if p in given.others and v != it.live[p]}
+    asked = _with_mode(given, _required(given, base))
+    yielding = _yielding(given, base, asked)
+    kept = given.contested(yielding)
+    required = {path: value for path, value in asked.items() if path not in kept}
+    required |= displaced_by_rule(it, kept, yielding)
+    contested = given.contested(required)
     returned, overridden = _overridden(given, required, contested)
     restored = {path: last.overridden[path].value for path in returned}
     wanted = _wanted(given, base, required) | restored
@@ -94,6 +110,7 @@ def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> Object
         result={path: value for path, value in (it.live | wanted).items() if value is not None},
         conflicts=_conflicts(given, contested, overridden),
         returned=returned,
+        kept={p: disagreement(it, given.others[p], p, v) for p, v in kept.items()},
     )
 
 
@@ -134,10 +151,12 @@ def _required(given: _Inputs, base: Fields) -> Fields:
     required: Fields = (
         dict.fromkeys(PROTECTION, True) if given.protects and not it.is_policy else {}
     )
-    required |= {p: v for p, v in it.flags.items() if given.last.flags.get(p) != v}
+    required |= given.new_flags
     removed = [path for path, value in it.values.items() if value == ""]
     if it.values.get("rule.all"):
         removed.append("rule")  # it excludes the thresholds
+    elif it.live.get("rule.all") or base.get("rule.all"):
+        removed += ["rule.all"] * any(v for p, v in it.values.items() if is_below(p, "rule"))
     required |= {path: None for path in (*it.live, *base, *it.preset) if is_below(path, *removed)}
     return required | {path: value for path, value in it.values.items() if value != ""}
 
@@ -152,6 +171,25 @@ def _with_mode(given: _Inputs, required: Fields) -> Fields:
         return required | {"dryRun" if mode is ConnectMode.OBSERVE else "suspend": True}
     off_already = [path for path in ACTIONS if path in given.others and not acts(it.live[path])]
     return {p: v for p, v in (required | dict.fromkeys(ACTIONS)).items() if p not in off_already}
+
+
+def _yielding(given: _Inputs, base: Fields, asked: Fields) -> Fields:
+    """The fields that the last Job has applied too. Another owner's setting there is a later patch.
+
+    A failure for it would block every unrelated upgrade, and its rollback. But a trial and `off` promise
+    that etcd is not changed, so the fields that they set never yield.
+    """
+    it, values, last = given.it, given.values, given.last
+    if values.force_conflicts:
+        return {}
+    earlier = replace(
+        given,
+        it=replace(it, values=last.values, flags=last.applied_flags),
+        values=ChartValues.model_validate({"mode": last.mode, "policy": False}),
+    )
+    applied = _with_mode(earlier, _required(earlier, base))
+    promised = _with_mode(given, {})
+    return {p: v for p, v in asked.items() if (p, v) in applied.items() and p not in promised}
 
 
 def _overridden(
@@ -181,9 +219,7 @@ def _wanted(given: _Inputs, base: Fields, required: Fields) -> Fields:
 def _conflicts(given: _Inputs, contested: Fields, overridden: Collection[str]) -> list[str]:
     """One sentence for each field of another owner that the Job may not replace."""
     return [
-        f"{' and '.join(sorted(given.others[path]))} has set spec.{path} to "
-        f"{json.dumps(given.it.live[path])}, but the values "
-        + ("remove it" if value is None else f"ask for {json.dumps(value)}")
+        disagreement(given.it, given.others[path], path, value)
         for path, value in contested.items()
         if not (given.values.force_conflicts or path in overridden)
     ]
@@ -250,6 +286,7 @@ def _record(
         on_request=given.on_request,
         found=given.found,
         inherited=inherited,
+        applied_flags=given.new_flags,
         overridden=overridden,
         host_pending=last.host_pending and not it.is_policy,
         flags={path: value for path, value in last.flags.items() if it.flags.get(path) == value},

@@ -18,7 +18,7 @@ from etcdmaint._chart.model import (
     ConnectMode,
 )
 from etcdmaint._chart.other_objects import active_objects
-from etcdmaint._chart.report import SUMMARIES, JobLog, differences, title
+from etcdmaint._chart.report import SUMMARIES, JobLog, differences, later_patches, title
 from etcdmaint._chart.revision import is_present
 from etcdmaint._chart.writes import (
     header_of,
@@ -36,7 +36,8 @@ _SHARED = ("compaction", "quotaProtection", "maxTurn", "controlPlane")
 """The fields of `connect.connection` that also apply to an etcd for Events."""
 _REMEDY = (
     "Change the values, or these settings. With connect.forceConflicts=true, the values replace other "
-    "owners' fields in the chart's own objects. To try the same values again, delete this Job first."
+    "owners' fields in the chart's own objects. Then upgrade or sync again. "
+    "With kubectl or a Flux Kustomization, delete this Job first."
 )
 
 
@@ -91,6 +92,7 @@ async def _attempt(
         before, after = change.wanted.before, await write(api, change)
         print_change(log, change, after)
         notes += [f"{title(after)}: {text}" for text in differences(change, values, after)]
+        notes += later_patches(change)
         written.append((before, after))
     for note in notes:
         log.print_note(note)

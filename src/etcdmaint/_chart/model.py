@@ -98,6 +98,8 @@ class AppliedValues(BaseModel):
     """What `connect` or an earlier release's Job had set before the first record."""
     flags: Fields = {}
     """The fields of `connect.extraArgs` before the first record, which are no new values."""
+    applied_flags: Fields = {}
+    """The other fields of `connect.extraArgs`, which count as values."""
     overridden: dict[str, OverriddenField] = {}
     host_pending: bool = False
     """`off` wrote the first record before the host was read, so `found` and `flags` are not known."""

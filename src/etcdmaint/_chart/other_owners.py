@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable
 
 from etcdmaint._chart.change import (
@@ -10,6 +11,7 @@ from etcdmaint._chart.change import (
 from etcdmaint._chart.fields import (
     Fields,
     Owner,
+    is_below,
     owners,
     owners_with_operations,
 )
@@ -38,6 +40,20 @@ def _other_owners(path: str, value: object, held: set[str], last: AppliedValues)
     if held == {FIELD_MANAGER} and last.inherited.get(path) != value and path != "endpoints":
         return held
     return held - {FIELD_MANAGER, CHART_MANAGER}
+
+
+def disagreement(it: WantedObject, managers: set[str], path: str, value: object) -> str:
+    """Say who has set a field, and what the values ask for instead."""
+    who = " and ".join(sorted(managers))
+    asked = "remove it" if value is None else f"ask for {json.dumps(value)}"
+    return f"{who} has set spec.{path} to {json.dumps(it.live[path])}, but the values {asked}"
+
+
+def displaced_by_rule(it: WantedObject, kept: Fields, fields: Fields) -> Fields:
+    """The removed fields that must stay unset beside a kept patch: `rule.all` excludes the thresholds."""
+    removed = [path for path in fields if is_below(path, "rule") and path not in it.live]
+    patched = [path for path in kept if is_below(path, "rule")]
+    return {path: None for path in removed for other in patched if "rule.all" in (path, other)}
 
 
 def overrides(it: WantedObject, paths: Iterable[str]) -> dict[str, OverriddenField]:

@@ -58,10 +58,20 @@ def overridden(change: ObjectChange) -> Iterator[str]:
         yield "a GitOps tool can put its fields back, which turns them on again. Change them in Git too"
 
 
+def later_patches(change: ObjectChange) -> Iterator[str]:
+    """One warning for each patch that stays against the values."""
+    for text in change.kept.values():
+        yield (
+            f"warning: {title(change.wanted.header)}: {text}. That setting stays, because it was made "
+            "after the value was applied. Put it into the values, or set connect.forceConflicts=true "
+            "once to replace it"
+        )
+
+
 def differences(change: ObjectChange, values: ChartValues, after: Json) -> Iterator[str]:
     """One sentence for each setting that a reader of the values would not expect."""
     it, now = change.wanted, flatten(after["spec"])
-    stated = [*it.values, *(["rule"] if it.values.get("rule.all") else [])]
+    stated = [*it.values, *change.kept, *(["rule"] if it.values.get("rule.all") else [])]
 
     def differing(expected: Json, source: str) -> Iterator[str]:
         for path, value in expected.items():

@@ -58,7 +58,7 @@ async def is_present(api: KubeApi, log: JobLog, values: ChartValues) -> bool:
         "UpgradeIncomplete",
         f"the values are not applied, because the upgrade is incomplete: {cause}. "
         "Correct what has failed and upgrade again, or roll back. "
-        "With rendered manifests, delete this Job first",
+        "With kubectl or a Flux Kustomization, delete this Job first",
     )
 
 

@@ -41,6 +41,10 @@ class EventSink:
         except asyncio.QueueFull:
             log.warning("too many events: one is dropped")
 
+    async def send(self, ref: ObjectRef, severity: Severity, reason: str, message: str) -> None:
+        """Post it now, for a process that is about to end. Raises KubeError."""
+        await self._api.create(EVENTS, ref.namespace, self._body(ref, severity, reason, message))
+
     async def run(self) -> None:
         """Post for ever."""
         while True:

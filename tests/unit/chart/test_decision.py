@@ -26,6 +26,7 @@ MODES = ("", "protect", "observe", "off")
 HOURLY, NO_RESCUE, WEEKLY = {INTERVAL: "1h"}, {RESCUE: False}, {CRON: "@weekly"}
 DRY, SUSPENDED, RESUMED = {"dryRun": True}, {"suspend": True}, {"suspend": False}
 SMALL, LARGE, HUGE = ({"volumeSize": size} for size in ("10Gi", "20Gi", "30Gi"))
+ALL, THRESHOLD = "rule.all", "rule.fragmentationAbove"
 UNPROTECTED = patch({EARLY: None, RESCUE: None})
 
 # What came before, and then the settings for each of MODES. A field's name stands for a conflict.
@@ -125,6 +126,8 @@ def test_the_values_of_a_connection(steps, expected):
     ("steps", "expected"),
     [
         ([job("", WEEKLY), job()], NIGHTLY),
+        ([job(), patch({ALL: True, THRESHOLD: None}), job("", NIGHTLY)], ALL),
+        ([job(), patch({ALL: True, THRESHOLD: None}), job("", NIGHTLY, force=True)], NIGHTLY),
         ([job("", {"schedule": "", "rule.all": True})], {"rule.all": True}),
         ([job("observe"), patch({"dryRun": False}), job("observe")], "dryRun"),
         ([job(policy=False), job("protect"), job(policy=False)], NIGHTLY | SUSPENDED),
@@ -142,6 +145,59 @@ def test_the_values_of_a_connection(steps, expected):
 )
 def test_the_values_of_a_policy(steps, expected):
     check(Policy(*steps[:-1]), steps[-1], expected)
+
+
+@pytest.mark.parametrize(
+    ("kind", "sync", "patched"),
+    [
+        (Connection, job("protect"), NO_RESCUE),
+        (Connection, job("", {INTERVAL: "10m"}), HOURLY),
+        (Connection, job("protect", {"compaction": ""}), HOURLY),
+        (Connection, job("", HOST), {"endpoints": ["https://mine.example"]}),
+        (Connection, job(flags={"metricsPort": 2381}), {"metricsPort": 2382}),
+        *((Connection, job(mode, SMALL), LARGE) for mode in MODES),
+        (Policy, job("protect", RESUMED), SUSPENDED),
+        (Policy, job("protect", WEEKLY), {CRON: "@daily"}),
+        (Policy, job("protect", {ALL: True}), {ALL: None, THRESHOLD: "30%"}),
+        (Policy, job("protect", {THRESHOLD: "30%"}), {ALL: True, THRESHOLD: None}),
+    ],
+)
+def test_a_patch_after_an_unchanged_value_stays_until_it_is_removed(kind, sync, patched):
+    obj = kind(sync, patch(patched))
+    check(obj, sync, obj.settings)
+    kept = sync(obj).kept
+    assert kept
+    assert all(path in patched and text.startswith("person has") for path, text in kept.items())
+    assert all(obj.owners[path] == {"person"} for path in patched.keys() & obj.fields.keys())
+    patch(dict.fromkeys(patched))(obj)
+    assert not sync(obj).kept
+    assert obj.fields == kind(sync).fields
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        ([job("", SMALL), patch(LARGE), job("", HUGE)], "volumeSize"),
+        ([job("", SMALL), patch(LARGE), job("", HUGE), job("", SMALL)], ON | LARGE),
+        ([job("", SMALL), patch(LARGE), job("", SMALL | HOURLY)], ON | LARGE | HOURLY),
+        ([job("", SMALL), patch(LARGE), job("", SMALL), job()], ON | LARGE),
+        ([job("", SMALL), patch(LARGE), job("", SMALL, force=True)], ON | SMALL),
+        ([job("observe", SMALL), patch(LARGE), job("protect", SMALL)], ON | LARGE),
+        ([job("observe", HOURLY), patch({INTERVAL: "2h"}), job("protect", HOURLY)], INTERVAL),
+        ([job("", NO_RESCUE), patch({RESCUE: True}), job("observe", NO_RESCUE)], RESCUE),
+        ([job("off"), patch(ON), job("off")], {}),
+        (
+            [
+                job(flags={"metricsPort": 1}),
+                patch({"metricsPort": 2}),
+                job(flags={"metricsPort": 3}),
+            ],
+            "metricsPort",
+        ),
+    ],
+)
+def test_only_a_value_that_is_unchanged_and_was_applied_yields_to_a_patch(steps, expected):
+    check(Connection(*steps[:-1]), steps[-1], expected)
 
 
 def test_off_records_the_owner_that_it_overrides_and_gives_the_field_back():

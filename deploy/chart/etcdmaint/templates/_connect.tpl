@@ -154,8 +154,17 @@ then gives up, and their correction needs a new one.
 {{- include "etcdmaint.fullname" . | trunc 46 }}-connect-
 {{- end -}}
 
-{{/* A Job runs once, and its Pod template cannot be changed. So values that are not in effect get a Job of a new name. */}}
+{{/* The name is chosen once, because a Job can fail between two lookups. */}}
 {{- define "etcdmaint.connectJobName" -}}
+{{- if not (hasKey . "connectJobName") }}{{ $_ := set . "connectJobName" (include "etcdmaint.chooseJobName" .) }}{{ end -}}
+{{- .connectJobName -}}
+{{- end -}}
+
+{{/*
+A Job runs once, and its Pod template cannot be changed. So values that are not in effect get a Job of a new name.
+So does a retry, also while the last Job still backs off: that can take longer than Helm waits.
+*/}}
+{{- define "etcdmaint.chooseJobName" -}}
 {{- $prefix := include "etcdmaint.connectJobPrefix" . -}}
 {{- $hash := include "etcdmaint.connectHash" . -}}
 {{- $namespace := include "etcdmaint.namespace" . -}}
@@ -165,7 +174,11 @@ then gives up, and their correction needs a new one.
 {{- $inEffect := and (eq (get $last "hash") $hash) (eq $deployed $hash) -}}
 {{- $name := ternary (get $last "job") "" $inEffect | default (print $prefix $hash) -}}
 {{- with lookup "batch/v1" "Job" "kube-system" $name -}}
-{{- if or (not $inEffect) (dig "metadata" "annotations" "helm.sh/hook" "" .) -}}
+{{- $failed := and (dig "status" "failed" 0 .) (not (dig "status" "succeeded" 0 .)) -}}
+{{- range dig "status" "conditions" list . -}}
+{{- if and (eq .type "Failed") (eq .status "True") }}{{ $failed = true }}{{ end -}}
+{{- end -}}
+{{- if or $failed (not $inEffect) (dig "metadata" "annotations" "helm.sh/hook" "" .) -}}
 {{- $name = print $prefix (print $name $.Release.Revision | sha256sum | trunc 8) -}}
 {{- end -}}
 {{- end -}}

@@ -35,6 +35,10 @@ rules:
   resources: [etcddefragpolicies]
   resourceNames: [kube-etcd, kube-etcd-events]
   verbs: [get, create, patch]
+# A rollback deletes the log of a failed Job.
+- apiGroups: [""]
+  resources: [events]
+  verbs: [create]
 # Whether an earlier Job is left, which a rollback would not run again.
 - apiGroups: [batch]
   resources: [jobs]
@@ -64,6 +68,11 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {{- toYaml $revision | nindent 2 }}
 rules:
+# Whether there is an operator to wait for.
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  resourceNames: [{{ include "etcdmaint.fullname" $ | quote }}]
+  verbs: [get]
 # Whether the Job is of the release's present revision.
 - apiGroups: [""]
   resources: [configmaps]

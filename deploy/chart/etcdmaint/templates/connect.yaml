@@ -32,6 +32,9 @@ metadata:
   name: {{ include "etcdmaint.connectJobName" . }}
   namespace: kube-system
   labels: {{- set $labels "app.kubernetes.io/component" "connect" | toYaml | nindent 4 }}
+  annotations:
+    # Argo CD does not prune by default, so a revert would find its Job complete. This runs it at each sync.
+    argocd.argoproj.io/sync-options: Force=true,Replace=true
 spec:
   backoffLimit: 6
   # Invalid or conflicting values fail at once.

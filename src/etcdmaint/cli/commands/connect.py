@@ -149,8 +149,24 @@ def connect(
             raise InvalidInput("--renew", fault)
         run(_renew(connection))
         return ExitCode.DONE
-    if values and not run(_begin_job(connection, values)):
+    given: Json = {"quotaBackendBytes": quota and str(quota), "metricsPort": metrics_port}
+    given = {name: value for name, value in given.items() if value}
+    if values is None:
+        _complete_target(connection, prefix, quota, metrics_port)
+        run(_connect(connection, policy, style, given))
         return ExitCode.DONE
+    from etcdmaint.cli.connect._failure_event import event_on_failure
+
+    with event_on_failure(connection, NAMESPACE, NAME):
+        if run(_begin_job(connection, values)):
+            _complete_target(connection, prefix, quota, metrics_port)
+            run(_apply(connection, values, given))
+    return ExitCode.DONE
+
+
+def _complete_target(
+    connection: ConnectionOptions, prefix: str | None, quota: int | None, metrics_port: int | None
+) -> None:
     target = connection.target
     connection.target = replace(
         target,
@@ -158,10 +174,6 @@ def connect(
         quota_bytes=quota or target.quota_bytes,
         metrics_port=metrics_port,
     )
-    given = {"quotaBackendBytes": quota and str(quota), "metricsPort": metrics_port}
-    given = {name: value for name, value in given.items() if value}
-    run(_apply(connection, values, given) if values else _connect(connection, policy, style, given))
-    return ExitCode.DONE
 
 
 def _prefix(connection: ConnectionOptions) -> str:
@@ -293,7 +305,9 @@ def _unreached(name: str) -> tuple[Json, Json]:
 
 async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json) -> None:
     from etcdmaint._chart.job import EtcdObjects, apply_values
+    from etcdmaint._chart.reachability import wait_for_operator
     from etcdmaint.cli.connect.store import require_own_etcd, store, warn_of_other_quota
+    from etcdmaint.clock import SystemClock
 
     async with await connection.open() as cluster, connection.kubernetes.api() as api:
         plans = [await _plan(connection, cluster, NAME, False, given)]
@@ -308,6 +322,7 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
             etcds.append(EtcdObjects(*_unreached(EVENTS_NAME), {}, None))
         written = await apply_values(api, console, values, *etcds)
     by_name = dict(zip((NAME, EVENTS_NAME), plans, strict=False))
+    connected = {}
     for before, after in written:
         if after["kind"] == CONNECTION_KIND and (plan := by_name.get(after["metadata"]["name"])):
             old, new = (each.get("spec", {}).get("quotaProtection") for each in (before, after))
@@ -315,6 +330,10 @@ async def _apply(connection: ConnectionOptions, values: ChartValues, given: Json
                 console.print_note(_PROTECTED.format("set connect.mode=off"))
             _tell(after, plan.facts, new=not before, by_values=True)
             warn_of_other_quota(after, plan.quota)
+            connected[after["metadata"]["name"]] = after
+    async with connection.kubernetes.api() as api:
+        main_first = [connected[name] for name in by_name if name in connected]
+        await wait_for_operator(api, console, values, main_first, SystemClock())
 
 
 async def _renew(connection: ConnectionOptions) -> None:
@@ -323,10 +342,11 @@ async def _renew(connection: ConnectionOptions) -> None:
     *secrets, made = objects_for(connection.target, [])
     async with connection.kubernetes.api() as api:
         if not (existing := await connect_store.stored(api, made)):
-            console.print_note(
-                f"nothing to renew: there is no {CONNECTION_KIND} {NAMESPACE}/{NAME}"
+            raise click.ClickException(
+                f"nothing to renew: there is no {CONNECTION_KIND} {NAMESPACE}/{NAME}. To create it with "
+                "the chart, delete the connect Job, and upgrade or sync the release. Without the "
+                "chart, run this command without --renew"
             )
-            return
         storage = existing["spec"].get("kubernetesStorage") or made["spec"]["kubernetesStorage"]
         async with await connection.open() as cluster:
             await connect_store.require_own_etcd(api, connection, cluster, storage["prefix"])
