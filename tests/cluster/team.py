@@ -80,7 +80,7 @@ class Team:
         return self.run_job(self.helm("get", "manifest", "x"))
 
     def uninstall(self):
-        """test_chart_install.py runs the hook."""
+        """test_chart_uninstall.py runs the hook."""
         self.helm("uninstall", "x", "--no-hooks")
 
     def job(self):

@@ -121,7 +121,7 @@ def test_what_cannot_work_is_refused_with_its_cause(tmp_path, setting, cause):
 
 def test_the_network_policy_opens_the_ports_of_the_profile(tmp_path):
     manifests = rendered(tmp_path, "--set=connect.profile=kops,networkPolicy.enabled=true")
-    (policy,) = of_kind(manifests, "NetworkPolicy")
+    policy = named(manifests, "NetworkPolicy", "x-etcdmaint")
     assert {"port": 4002} in policy["spec"]["egress"][1]["ports"]
 
 
