@@ -94,7 +94,7 @@ async def _defrag(connection: ConnectionOptions, call: Call) -> str:
     deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))
     trial = await Sweep(deps, connect=connection.connect).run()
     if trial.ending is not Ending.DONE:
-        raise RunOver(trial.ending, trial.state.reason, trial.state.failure or trial.state.message)
+        raise trial.as_error()
     for reason, why in trial.state.obstacles.items():
         if all(row.reason != reason for row in trial.state.rows):
             raise RunOver(Ending.FAILED, reason, why)

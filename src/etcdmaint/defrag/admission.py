@@ -13,8 +13,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from etcdmaint.defrag._checks import quota
-from etcdmaint.defrag._checks.checklist import BEFORE_RUN, GATE, HEALTH
-from etcdmaint.defrag._checks.cluster import caught_up
+from etcdmaint.defrag._checks.checklist import BEFORE_RETURN, BEFORE_RUN, GATE, HEALTH
 from etcdmaint.defrag._checks.context import Context
 from etcdmaint.defrag._checks.result import NoRoom
 from etcdmaint.defrag._cluster.view import PAUSED
@@ -242,7 +241,7 @@ class Admission:
         turn = self._lacking
         if turn is None:
             self._queue.check(self._ticket)
-        observation = await Context(self._lock).require(HEALTH if turn else (caught_up, *HEALTH))
+        observation = await Context(self._lock).require(HEALTH if turn else BEFORE_RETURN)
         if turn and observation.status(turn.member_id):
             inputs = self._view.load.inputs(self._view.target, turn.member_id, turn.expected)
             quota.writes(inputs).enforce()

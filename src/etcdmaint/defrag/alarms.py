@@ -7,9 +7,10 @@ its quota by its own fresh word. CORRUPT is never disarmed.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from fractions import Fraction
+from typing import NamedTuple
 
 from etcdmaint.api.vocabulary import LOCK_KEY, Outcome, Severity
 from etcdmaint.defrag._locking.run_lock import RunLock
@@ -44,24 +45,41 @@ def why_kept(
     of `full_size` or less: the size of the file that raised the alarm, which is about the quota.
     Any other must be at this `share` of its quota or less.
     """
+    obstacles = _obstacles(alarms, observation, quotas, quota_field, full_size, share)
+    return next((each.text for each in obstacles), "")
+
+
+class _Obstacle(NamedTuple):
+    text: str
+    of_learner: bool = False
+
+
+def _obstacles(
+    alarms: Collection[Alarm],
+    observation: Observation,
+    quotas: Mapping[int, int | None],
+    quota_field: str,
+    full_size: int,
+    share: Fraction,
+) -> Iterator[_Obstacle]:
     if any(alarm.kind is AlarmKind.CORRUPT for alarm in {*alarms, *observation.alarms}):
-        return "CORRUPT is armed too"
+        yield _Obstacle("CORRUPT is armed too")
     for member in observation.members:
         name, status = observation.name(member.id), observation.status(member.id)
-        if status is None:
-            if member.is_learner:
-                continue
-            return f"the size of member {name} cannot be read"
         quota = quotas.get(member.id)
-        if quota == UNKNOWN_QUOTA and 2 * status.db_size > full_size:
-            return f"the quota of member {name} is not known: set {quota_field}"
-        if quota and status.db_size > (limit := int(quota * share)):
+        if status is None:
+            if not member.is_learner:
+                yield _Obstacle(f"the size of member {name} cannot be read")
+        elif quota == UNKNOWN_QUOTA and 2 * status.db_size > full_size:
+            text = f"the quota of member {name} is not known: set {quota_field}"
+            yield _Obstacle(text, member.is_learner)
+        elif quota and status.db_size > (limit := int(quota * share)):
             over = format_size(status.db_size - limit)
-            return (
+            text = (
                 f"member {name} has {format_size(status.db_size)}, {over} over {float(100 * share):g} % "
                 f"of its quota of {format_size(quota)}"
             )
-    return ""
+            yield _Obstacle(text, member.is_learner)
 
 
 async def settle_alarms(lock: RunLock) -> bool:
@@ -149,10 +167,9 @@ async def _settle(lock: RunLock) -> bool:
     full_size = max(full_size, presence.largest_file if presence else 0)
     field = view.target.fields.quota
     share = lock.deps.request.disarm_below
-    if kept := why_kept(alarms, seen, quotas, quota_field=field, full_size=full_size, share=share):
-        of_voters = {m.id: quotas.get(m.id) for m in seen.voters}
-        by_voter = why_kept(alarms, seen, of_voters, full_size=full_size, share=share)
-        record.note(f"NOSPACE stays armed: {kept}", "AlarmKept" if by_voter else "LearnerFull")
+    if kept := list(_obstacles(alarms, seen, quotas, field, full_size, share)):
+        reason = "LearnerFull" if all(each.of_learner for each in kept) else "AlarmKept"
+        record.note(f"NOSPACE stays armed: {kept[0].text}", reason)
         return True
     await view.compare(present)
     disarmed: list[str] = []

@@ -156,6 +156,11 @@ class RunResult:
     state: RunState
     ending: Ending
 
+    def as_error(self) -> RunOver:
+        """Return the error for a caller that cannot go on after this ending."""
+        why = self.state.failure or self.state.message or self.ending.value
+        return RunOver(self.ending, self.state.reason, why)
+
 
 class RunOver(EtcdmaintError):
     """Ends the run as failed: nothing that it waits for would help."""

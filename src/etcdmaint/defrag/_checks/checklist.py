@@ -1,6 +1,16 @@
 """Every check of a run, in its order. The first that does not say GO decides.
 
 A dry run takes BEFORE_RUN and `check_member`. The rescue's plan and the advice of `diagnose` make a dry run.
+
+Some checks feed later ones, and must stay before them:
+
+- `healthy` sets `seen`, the members' answers, which nearly every later check reads.
+- `selected_by_rule` puts the member's role and sizes into `row`. Each skip is written there too.
+- `read_earlier_turns` sets `earlier_turns`, for `room_beside_leftover` and `within_time_limit`.
+- `within_time_limit` sets `expected`. From that and `row`, `sizes_are_current` sets `inputs` for READY.
+- `leadership_may_move` must stay last: `run_checks` keeps only the last result's `move_leader`.
+
+One `Candidate` serves all members of a run. A field that is read before it is set has the last member's value.
 """
 
 from etcdmaint.defrag._checks import cluster, duration, last_moment, member
@@ -21,11 +31,15 @@ GATE = (*HEALTH, cluster.no_other_defragmenter)  # or fail
 BEFORE_RUN = (*GATE, cluster.room_for_run, cluster.time_for_run)  # or wait; or fail
 # A run then chooses a member. It skips one that is accepted as down, and fails if one was removed.
 BEFORE_MEMBER = (cluster.caught_up, *GATE, cluster.before_deadline)  # or wait; or fail
+# A run that has made way takes the lock again after these.
+# One that lacked room passes HEALTH and `quota.writes`.
+BEFORE_RETURN = (cluster.caught_up, *HEALTH)  # or wait; or fail
 
 DUE: Checks[Candidate] = (
     member.selected_by_rule,  # or skip; also a learner, and a Pod that has restarted often
     member.room_on_disk,  # or skip
     member.defragmentation_wanted,  # or skip
+    member.read_earlier_turns,  # never refuses
     member.room_beside_leftover,  # or skip
     duration.within_time_limit,  # or skip
 )

@@ -10,10 +10,12 @@ from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.context import Candidate
 from etcdmaint.defrag._checks.result import GO, Result, Verdict
 from etcdmaint.defrag._cluster.inputs import Inputs
+from etcdmaint.defrag._copy_room import why_copy_does_not_fit
 from etcdmaint.defrag._duration.turn_limit import restart_of
 from etcdmaint.defrag._member.turns import TURNS_KEY
-from etcdmaint.defrag.members import judge_member, why_leadership_stays
+from etcdmaint.defrag.members import judge_member, member_sizes, why_leadership_stays
 from etcdmaint.defrag.record import Outcome, Role
+from etcdmaint.errors import NoDiskSpace
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
@@ -25,13 +27,14 @@ _WATCH_LEASES = 5.0
 
 def selected_by_rule(it: Candidate) -> Result:
     """The member is a voter with enough to give back (D18, D20)."""
-    return _judge(it, replace(it.view.target, volume_size=None, measure_disk=None))
+    target = replace(it.view.target, volume_size=None, measure_disk=None)
+    row = it.row = judge_member(it.deps.request.rule, target, it.seen, it.row, it.deps.clock.now())
+    return GO if row.outcome is Outcome.PENDING else it.skip(row.reason, row.message)
 
 
 def room_on_disk(it: Candidate) -> Result:
     """Its volume has room for the copy, if it is stated or can be measured (D24)."""
-    target = it.view.target
-    return _judge(it, target) if target.volume_size or target.measure_disk else GO
+    return _copy_fits(it, it.view.target)
 
 
 def defragmentation_wanted(it: Candidate) -> Result:
@@ -39,9 +42,14 @@ def defragmentation_wanted(it: Candidate) -> Result:
     return GO if it.deps.request.defragment else it.skip("NotSelected", "only alarms are checked")
 
 
-async def room_beside_leftover(it: Candidate) -> Result:
-    """The copy also fits beside the one that a restart leaves, from etcd 3.7 on."""
+async def read_earlier_turns(it: Candidate) -> Result:
+    """Read the recorded defragmentations for the next checks."""
     it.earlier_turns = await it.turns.read_kept()
+    return GO
+
+
+def room_beside_leftover(it: Candidate) -> Result:
+    """The copy also fits beside the one that a restart leaves, from etcd 3.7 on."""
     volume_size, status = it.view.target.volume_size, it.seen.status(it.row.member_id)
     unstored = it.deps.presence.restarts.values() if it.deps.presence else ()
     restart = restart_of(it.row.member_id, (*it.earlier_turns, *unstored))
@@ -52,13 +60,16 @@ async def room_beside_leftover(it: Candidate) -> Result:
         f"its last restart may have left a file db.tmp.* of {format_size(restart.size)}. Delete that and "
         f"the key {TURNS_KEY.decode()}. Beside it, "
     )
-    return _judge(it, replace(it.view.target, volume_size=max(1, volume_size - restart.size)), left)
+    smaller = replace(it.view.target, volume_size=max(1, volume_size - restart.size))
+    return _copy_fits(it, smaller, left)
 
 
-def _judge(it: Candidate, target: Target, preface: str = "") -> Result:
-    request, now = it.deps.request, it.deps.clock.now()
-    row = it.row = judge_member(request.rule, target, it.seen, it.row, now, urgent=request.urgent)
-    return GO if row.outcome is Outcome.PENDING else it.skip(row.reason, preface + row.message)
+def _copy_fits(it: Candidate, target: Target, preface: str = "") -> Result:
+    member_id, urgent = it.row.member_id, it.deps.request.urgent
+    status, metrics = it.seen.status(member_id), it.seen.metrics.get(member_id)
+    sizes = member_sizes(target, it.seen, member_id)
+    lacking = why_copy_does_not_fit(target, status, metrics, sizes, urgent=urgent)
+    return it.skip(NoDiskSpace.reason, preface + lacking) if lacking else GO
 
 
 def may_become_due(it: Candidate) -> bool:

@@ -422,8 +422,7 @@ class Rescue:
     async def _dry_run(self, *, defragment: bool) -> tuple[MemberRow, ...]:
         result = await self._run(dry_run=True, patience=0.0, defragment=defragment)
         if result.ending is not Ending.DONE:
-            state = result.state
-            raise RunOver(result.ending, state.reason, state.failure or state.message)
+            raise result.as_error()
         return result.state.rows
 
     async def _sweep(self, what: str, **changes: Any) -> None:
@@ -440,9 +439,7 @@ class Rescue:
             self._braked = await self.brake.set()
             self.reporter.say(self._braked)
         if result.ending not in (Ending.DONE, Ending.ALARM_LEFT) and not only_skipped(result.state):
-            state = result.state
-            why = state.failure or state.message or result.ending.value
-            raise RunOver(result.ending, state.reason, why)
+            raise result.as_error()
 
     async def _run(self, *, break_lock: bool = False, **changes: Any) -> RunResult:
         """Run a sweep, with these changes to the request."""
