@@ -177,6 +177,22 @@ class Compressing:
         return head + process.said
 
 
+def charts_operator(folder, plane, **options):
+    """The operator with the account of the release x in the namespace sys."""
+    return OperatorProcess(
+        folder,
+        plane,
+        user="system:serviceaccount:sys:x-etcdmaint",
+        pod="operator-0",
+        lease_namespace="sys",
+        lease_name="x-etcdmaint",
+        # The only API server restarts.
+        lease_duration=137.0,
+        renew_deadline=107.0,
+        **options,
+    )
+
+
 @contextmanager
 def compressing(
     folder, etcd, command_line=None, *, keys=None, intervals=None, by_operator=False, **options
@@ -201,16 +217,9 @@ def compressing(
         manifests = rendered(folder, *rights)
         plane.apply(yaml.safe_dump_all(manifests))
         wait_bound(plane, manifests, "x-etcdmaint")
-        operator = OperatorProcess(
+        operator = charts_operator(
             folder,
             plane,
-            user="system:serviceaccount:sys:x-etcdmaint",
-            pod="operator-0",
-            lease_namespace="sys",
-            lease_name="x-etcdmaint",
-            # The only API server restarts.
-            lease_duration=137.0,
-            renew_deadline=107.0,
             migration_object="kube-system/kube-etcd"
             if by_operator or options.get("controllers")
             else "",

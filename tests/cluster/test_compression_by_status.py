@@ -13,9 +13,9 @@ import yaml
 from etcdmaint.cli.compression import gateway_flags
 from etcdmaint.quantities import parse_bytes
 from tests.cluster.chart import CHART, helm, named, wait_bound
-from tests.cluster.compressing import OBJECT, PATHS, Compressing
+from tests.cluster.compressing import OBJECT, PATHS, Compressing, charts_operator
 from tests.cluster.objects import CRDS, condition, connect, create
-from tests.cluster.operators import OperatorProcess, until
+from tests.cluster.operators import until
 from tests.cluster.storing import WIDGETS
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.gateway import UNANSWERED
@@ -54,16 +54,9 @@ class User(Compressing):
         wait_bound(self.plane, manifests, "x-etcdmaint")
         pod = named(manifests, "Deployment", "x-etcdmaint")["spec"]["template"]["spec"]
         arguments = dict(each.partition("=")[::2] for each in pod["containers"][0]["args"])
-        operator = OperatorProcess(
+        operator = charts_operator(
             self.folder,
             self.plane,
-            user="system:serviceaccount:sys:x-etcdmaint",
-            pod="operator-0",
-            lease_namespace="sys",
-            lease_name="x-etcdmaint",
-            # The only API server restarts.
-            lease_duration=137.0,
-            renew_deadline=107.0,
             migration_object=arguments.get("--migration-object", ""),
             compression_intervals={"interval": 1.0},
         )
