@@ -108,7 +108,7 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
     if facts.full_in is not None:
         soon = f"full in about {rough_deadline(facts.full_in)}, {facts.full_by}"
     state, left = State.READ_ONLY if armed else State.AT_RISK, _earliest(facts)
-    seen = f" {pace.seen}" if pace and pace.history_rate and left < math.inf else ""
+    seen = f" {pace.seen}" if pace and pace.history_rate >= 1 and left < math.inf else ""
     if armed:
         summary = f"{facts.armed(AlarmKind.NOSPACE)}: etcd takes no writes. {told}"
     elif member.usage >= 1:

@@ -86,7 +86,8 @@ def test_history_stays_if_further_writes_would_fill_the_disk(scene):
 
 def test_history_stays_if_further_writes_would_fill_a_measured_disk(scene):
     def measure(status):
-        return MeasuredDisk(3200 * MIB - status.db_size, wal=1100 * MIB)
+        # The quota, this log and the writes until NOSPACE need 3,516 MiB of these 3,600.
+        return MeasuredDisk(2500 * MIB - status.db_size, wal=1100 * MIB)
 
     scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
     scene.target = replace(scene.target, measure_disk=measure)
