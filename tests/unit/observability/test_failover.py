@@ -18,6 +18,7 @@ FAILOVER = {
     'leader_election_master_status{instance="2"}': "0+0x64 1x60",
     'etcdmaint_build_info{instance="2"}': "1x120",
 }
+UNINSTALL = {name: values for name, values in FAILOVER.items() if '"1"' in name}
 ABOUT_ABSENCE = {"EtcdmaintAbsent", "EtcdmaintDoesNotLead", "EtcdCompressedValuesUnwatched"}
 WITH_A_WINDOW = {
     "EtcdNoSpace",
@@ -73,8 +74,7 @@ def test_an_alert_fires_once_whether_its_cause_lasts_or_is_deleted(
 
 @pytest.mark.slow
 def test_a_full_etcd_pages_on_after_the_last_replica_is_gone(tmp_path):
-    leader = {name: values for name, values in FAILOVER.items() if '"1"' in name}
-    check(tmp_path, "EtcdNoSpace", leader | {ALARM: "0+0x59 1 stale"}, range(60, 120))
+    check(tmp_path, "EtcdNoSpace", UNINSTALL | {ALARM: "0+0x59 1 stale"}, range(60, 240), 240)
 
 
 @pytest.mark.slow
@@ -94,3 +94,8 @@ def test_the_free_space_of_a_deleted_connection_is_forgotten(tmp_path):
         f"etcdmaint_member_db_size_in_use_bytes{{{ETCD}}}": "1000x149 stale",
     }
     check(tmp_path, "EtcdNotDefragmented", series, range(130, 151), end=170, step=10)
+
+
+@pytest.mark.slow
+def test_a_full_etcd_whose_connection_is_deleted_before_the_operator_stays_silent(tmp_path):
+    check(tmp_path, "EtcdNoSpace", UNINSTALL | {ALARM: "1x57 stale"}, range(60), end=240)

@@ -10,7 +10,8 @@ groups:
   rules:
   - alert: EtcdNoSpace
     # If the operator is gone, no new Pod can start while etcd is full: then its last report counts.
-    # It does not count if a replica has led since, as after the EtcdConnection was deleted.
+    # It does not count if a replica has led since, as after the EtcdConnection was deleted. That is costly to ask
+    # for days, so later the report only continues an alert that has not ended.
     expr: |-
       max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 1
       or (
@@ -19,11 +20,13 @@ groups:
         unless on (cluster)
         max by (cluster) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 1
         unless
-        last_over_time(timestamp(max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}))[3d:1m])
+        last_over_time(timestamp(max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}))[1h:1m])
         < on (cluster) group_left ()
         last_over_time(timestamp(
           max by (cluster) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 1
-        )[3d:1m])
+        )[1h:1m])
+        and on (cluster, namespace, name, kind) (
+          last_over_time(ALERTS{alertname="EtcdNoSpace"}[30m]) or last_over_time(etcdmaint_cluster_alarm[30m]))
       )
     # Only until a new leader has measured.
     keep_firing_for: 2m
