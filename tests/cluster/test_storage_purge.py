@@ -21,10 +21,10 @@ from etcdmaint.kube.client import KubeApi
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
-from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.processes import wait_until
 from tests.controlplane.scale import unscaled
 from tests.etcd.commandline import PatientCommandLine, endpoints
+from tests.etcd.live_data import fill_with_live_data
 from tests.etcd.planting import plant
 from tests.unit.cli.commandline import Said, one_sentence
 from tests.unit.compression.encryption.files import document, entry, keyed
@@ -271,12 +271,7 @@ def test_the_advice_of_diagnose_leads_from_a_full_etcd_to_one_that_works(
             return dict(json.loads(etcdmaint("diagnose", "-ojson", endpoints(etcd)).out))
 
         report("before")
-        # The first time, so many pages can be free that nothing needs to be deleted.
-        for _ in range(3):
-            etcd.etcdctl("defrag", "--command-timeout=60s")
-            etcd.etcdctl("alarm", "disarm")
-            with pytest.raises(ApiError, match="space exceeded"):
-                all(report("acme") for _ in range(1000))
+        fill_with_live_data(etcd, lambda _: report("acme"))
         worst = diagnosis()["findings"][0]
         steps = worst["steps"]
         commands = [shlex.split(step["command"])[1:] for step in steps if step["command"]]

@@ -24,6 +24,7 @@ from tests.unit.cli.commandline import CommandLine
 from tests.unit.compression import objects
 
 from .commandline import PatientCommandLine, endpoints
+from .live_data import fill_with_live_data
 from .planting import plant
 
 pytestmark = [pytest.mark.etcd, pytest.mark.core]
@@ -96,13 +97,9 @@ def test_full_of_events_that_the_printed_commands_would_delete(
     # Those of Kubernetes itself are small, and come first: they stand for themselves only.
     node = objects.event("e", "kubelet")
     plant(cluster, [(b"%b/events/shop/node.%08x" % (prefix.encode(), n), node) for n in range(40)])
-    fill(
-        cluster,
-        (
-            (b"%b/events/shop/pod.%08x" % (prefix.encode(), chance.getrandbits(32)), value)
-            for _ in iter(int, 1)
-        ),
-    )
+    plant(cluster, QUIET)
+    pods, gateway = f"{prefix}/events/shop/pod.%08x".encode(), cluster.members[0].gateway
+    fill_with_live_data(cluster, lambda _: gateway.put(pods % chance.getrandbits(32), value))
     screen, found = diagnose(etcdmaint, cluster, f"--storage-prefix={prefix}")
     assert "Cause: live data" in screen
     evidence = found["findings"][0]["evidence"][0]

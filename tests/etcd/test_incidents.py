@@ -22,6 +22,7 @@ from tests.unit.compression import objects
 from .advised import OF_THE_MACHINE
 from .commandline import PatientCommandLine, endpoints
 from .diverging import change_value, lose_writes
+from .live_data import fill_with_live_data
 from .planting import plant
 
 pytestmark = pytest.mark.etcd
@@ -80,6 +81,9 @@ class Scene:
     def fill(self, key, value=b"x" * 30_000):
         with pytest.raises(GatewayError, match="space exceeded"):
             all(self.gateway.put(key(n), value) for n in count())
+
+    def fill_live(self, key, value=b"x" * 30_000):
+        fill_with_live_data(self.cluster, lambda n: self.gateway.put(key(n), value))
 
     def assert_works(self, *flags):
         self.gateway.put(b"probe", b"")
@@ -154,8 +158,11 @@ def test_history_is_blamed_on_its_bytes_and_not_on_the_latest_writer(
     scene = start(size=1, quota_backend_bytes=8 * MIB)
     for n in range(210):
         scene.gateway.put(b"/service/db/members/m-%d" % (n % 3), b"x" * 32_000)
+        if n in (150, 200):
+            scene.gateway.post("/v3/maintenance/defragment", {}, 60)  # or free pages can fill etcd
     for _ in range(1100):
         scene.gateway.put(b"/other/heartbeat", b"")
+    assert 0.8 < scene.gateway.status().db_size / (8 * MIB) < 1, "The scene is not set up."
     worst = scene.diagnose()
     assert worst["cause"].startswith("old revisions")
     assert [each["name"] for each in worst["evidence"]] == ["/service/db/members/m-*"]
@@ -215,10 +222,9 @@ def test_a_few_large_values_do_not_mislead_a_sample(start, monkeypatch, at):
 
 
 def test_the_live_data_of_another_application_is_never_purged(start):
-    # Free pages are named as the cause above a fifth of the quota. A smaller file has a larger share of them.
     scene = start(size=1, quota_backend_bytes=16 * MIB)
     plant(scene.cluster, [(b"vec/meta/segments/%d" % n, b"x") for n in range(2000)])
-    scene.fill(lambda n: b"vec/meta/tombstones/%d" % n)
+    scene.fill_live(lambda n: b"vec/meta/tombstones/%d" % n)
     worst = scene.diagnose()
     assert [each["resource"] for each in worst["evidence"][:1]] == ["vec/meta/tombstones/"], worst
     assert "raise --quota-backend-bytes" in scene.advice
@@ -230,7 +236,7 @@ def test_the_live_data_of_another_application_is_never_purged(start):
 def test_the_tenant_that_fills_a_shared_etcd_is_named(start):
     scene = start(size=1, quota_backend_bytes=12 * MIB)
     scene.gateway.put(b"/one/configmaps/a/b", objects.protobuf())
-    scene.fill(lambda n: b"/two/events/shop/e%d" % n, objects.event("e", "acme", 30_000))
+    scene.fill_live(lambda n: b"/two/events/shop/e%d" % n, objects.event("e", "acme", 30_000))
     assert scene.diagnose()["evidence"][0]["resource"] == "/two/events"
     assert scene.commands[0][2:6] == [
         "events",

@@ -19,6 +19,7 @@ from etcdmaint.target import Target
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import compacted_to, connect, read_key, rpcs
+from tests.etcd.live_data import require_no_room
 from tests.etcd.planting import plant
 from tests.etcd.protecting import (
     QUOTA,
@@ -73,6 +74,7 @@ def test_live_data_stops_every_copy_until_it_fits(etcd_cluster_factory):
         written = fill_densely(
             cluster, lambda batch, n: b"/live/%d/%d-%d" % (n % 2, batch, n), 6000
         )
+        require_no_room(member)
         wait_said(first, "live data needs about")
     with protect(cluster) as restarted:
         wait_said(restarted, "live data needs about")
@@ -91,6 +93,7 @@ def test_live_data_beside_auto_compaction_waits_for_a_raised_quota(etcd_cluster_
     with protect(cluster) as service:
         wait_said(service, "The rescue is on")
         fill_densely(cluster, lambda batch, n: b"/live/%d-%d" % (batch, n), 6000)
+        require_no_room(member)
         wait_said(service, "live data needs about")
         assert member.defrag_count() == 0
         member.stop()

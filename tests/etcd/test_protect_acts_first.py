@@ -3,6 +3,7 @@
 import pytest
 
 from tests.etcd.compacting import compacted_to
+from tests.etcd.live_data import require_no_room
 from tests.etcd.protecting import QUOTA, fill_densely, is_full, protect, wait_said
 
 pytestmark = pytest.mark.etcd
@@ -24,6 +25,7 @@ def test_live_data_costs_the_history_once_and_no_defragmentation(etcd_cluster_fa
     cluster, member = filled(
         etcd_cluster_factory, lambda batch, n: key((b"kept", b"flood")[n % 2], batch, n), 6000
     )
+    require_no_room(member)
     with protect(cluster) as first:
         wait_said(first, "History was dropped up to revision")
     assert "Not rescued: live data needs about" in first.log_text()

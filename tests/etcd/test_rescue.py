@@ -30,6 +30,7 @@ from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import patient
 from tests.etcd.compacting import all_rpcs, compacted_to, connect, read_key
+from tests.etcd.live_data import fill_with_live_data
 from tests.unit.cli.commandline import Said
 
 pytestmark = pytest.mark.etcd
@@ -63,8 +64,6 @@ def rescue(etcdmaint, monkeypatch):
 
 def fill(cluster: EtcdCluster, key: Callable[[int], bytes]) -> None:
     """Write until etcd takes no more."""
-    # Small ones fit into freed pages: of large ones a tenth of the file may stay free, and the rest
-    # would not fill the quota.
     value = b"x" * 20_000
 
     def write() -> None:
@@ -285,7 +284,7 @@ def test_another_client_that_holds_the_cluster_is_respected(
 def test_live_data_is_said_to_be_live(rescue, etcd_cluster_factory: EtcdClusterFactory) -> None:
     """D40, D41: nothing that it may drop: the alarm stays, with what to do."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
-    fill(cluster, live)
+    fill_with_live_data(cluster, lambda n: cluster.members[0].gateway.put(live(n), b"x" * 20_000))
     done = rescue(cluster, "--yes")
     assert done.code == 4
     assert "NOSPACE stays armed" in done.err
