@@ -3,13 +3,21 @@
 import pytest
 
 from tests.cluster.objects import ask, connect, defragmentations, phase_of
-from tests.cluster.operators import until
+from tests.cluster.operators import grant_in, until
 from tests.cluster.turns import filled, first_turn_stalled, in_flight, lock_is_free
+from tests.sampling import soak
 
 pytestmark = pytest.mark.cluster
 
+REFUSED = (
+    "etcdmaint_kubernetes_request_duration_seconds_count"
+    '{resource="etcddefrags",result="forbidden",verb="get"}'
+)
 
-@pytest.mark.parametrize("signalled", [True, False], ids=["with SIGTERM", "SIGTERM comes late"])
+
+@pytest.mark.parametrize(
+    "signalled", [*soak(True), False], ids=["with SIGTERM", "SIGTERM comes late"]
+)
 def test_without_its_rights_it_begins_no_second_member_and_the_lock_ends(
     plane, namespace, proxy, start_operator, etcd_cluster_factory, signalled
 ):
@@ -20,7 +28,6 @@ def test_without_its_rights_it_begins_no_second_member_and_the_lock_ends(
         kubeconfig=proxy.kubeconfig,
         lease_duration=600.0,
         renew_deadline=500.0,
-        timing={"timeout_floor": 30.0, "lock_margin": 1.0},
     )
     with first_turn_stalled(proxy, etcd) as held:
         ask(plane, namespace)
@@ -31,10 +38,16 @@ def test_without_its_rights_it_begins_no_second_member_and_the_lock_ends(
         if signalled:
             operator.signal_stop()
     until(lambda: sum(defragmentations(etcd)), "the member is done")
-    if signalled:
-        assert operator.wait_exit() == 0
-    until(lambda: lock_is_free(etcd), "the lock has ended")
     if not signalled:
-        assert operator.terminate() == 0
+        until(lambda: (operator.metric(REFUSED) or 0) >= 10, "it has tried to go on")
+        operator.signal_stop()
+    assert operator.wait_exit() == 0
+    assert lock_is_free(etcd)
     assert sorted(defragmentations(etcd)) == [0, 0, 1]
     assert phase_of(plane, namespace) == "Running"
+
+    grant_in(plane, "operator", namespace)
+    plane.kubectl("delete", "leases", "--all", f"--namespace={namespace}")
+    start_operator()
+    until(lambda: phase_of(plane, namespace) != "Running", "a new install has ended the run")
+    assert (phase_of(plane, namespace), defragmentations(etcd)) == ("Complete", [1, 1, 1])

@@ -64,7 +64,7 @@ class Sweep:
 
         Raises LeadershipLost when this process may not act any more: the lock then waits for a successor.
         Raises RunGone when the object that asked for the run is not there, and KubeError when the record
-        could not be written for long, or under NOSPACE:
+        could not be written for long, under NOSPACE, or for lack of a right after a request to stop:
         then the lock is given back, unless a member may be at it.
         """
         state = state or RunState()
@@ -114,10 +114,12 @@ class Sweep:
                     deferred, bounded = clock.monotonic(), isinstance(error, BoundedWait)
                 waited = clock.monotonic() - deferred
                 unwritten = record.unsaved and isinstance(error, KubeError)
+                # An uninstall deletes the operator's rights while it stops, and they do not come back.
+                denied = self._deps.stop.is_set() and error.reason == "Forbidden"
                 if (
                     unwritten
                     and not record.state.in_flight
-                    and (waited >= limit or await self._lock.blocks_rescue())
+                    and (denied or waited >= limit or await self._lock.blocks_rescue())
                 ):
                     # Others may have the cluster. What is known is found out again, as after a crash.
                     raise
