@@ -115,6 +115,8 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
             )
         case "Encrypted":
             message = f"{ready.message}. Take the encrypted resources out of the spec"
+            if gateways and gateways.compressed:
+                message += f". To see whether they fit uncompressed, {_run(seen, 'status')}"
         case "MinCompatibilityTooLow" | "NotLoaded" if _is_before_1_38(seen):
             message = _begin_with_gateways(seen)
         case "NotLoaded" | "FilesDiffer" if seen.fits and seen.fits.status is False:

@@ -28,8 +28,12 @@ def ever_selected(seen: Observation) -> dict[str, bool] | None:
         # A new object that asks only for the way back does not know what an earlier one has selected.
         is_way_back = not (policy.compresses or seen.spec.gateway or has_old_server(seen))
         selected = dict(ANYTHING) if is_way_back and not stored.revision else {}
-    if files - {policy.hash} and not any((selected or {}).values()):
-        selected = either(selected, ANYTHING)
+    if seen.fleet and files - {policy.hash}:
+        # Another file is usually the last policy, and may have been written by hand.
+        if not any((selected or {}).values()):
+            selected = either(selected, ANYTHING)
+        more = (name for name in seen.fleet.framed if not is_selected(selected, name))
+        selected = either(selected, dict.fromkeys(more, True))
     return either(selected, selected_by(policy)) if files else selected
 
 

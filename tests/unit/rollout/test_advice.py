@@ -99,6 +99,7 @@ ROWS = {
     "no flags": (gateways("NotThroughGateways", through=0), "NotThroughGateways", "gateway status`"),
     "gateways and a wildcard": (
         gateways("NoGateway", verified=(), **entry(resources=["*.*"])), "NoGateway", "enable pods`"),
+    "encryption has begun": (gateways("Encrypted"), "Encrypted", "fit uncompressed"),
     "gateways only verify": (gateways(compressed=()), "Ready", "enable pods`"),
     "stored values are left": (gateways() | LEFT, "RewriteNeeded", "enable pods`"),
     "without a migration": (gateways(migration={}) | LEFT, "Ready", "enable pods`"),

@@ -62,8 +62,12 @@ def with_frame(name, revision=30):
     return audit(revision, resources=(ResourceCount(resource=name, forms={"deflate": 1}),))
 
 
-def loaded(file_hash, missing=""):
-    return {"fleet": Fleet((FleetServer("a", V1_38, LoadedPolicy(file_hash)),), missing)}
+def loaded(file_hash, missing="", framed=()):
+    return {
+        "fleet": Fleet(
+            (FleetServer("a", V1_38, LoadedPolicy(file_hash, framed=frozenset(framed))),), missing
+        )
+    }
 
 
 GOOD = SETTLED | with_spec(migration={}) | audit(reversible=True) | {"fits": FITS}
@@ -194,6 +198,7 @@ def installed(*names):
         ([installed("*.*"), installed("-configmaps", "*.*")], {"configmaps"}),
         ([policy(WIDGETS), BACK], set()),
         ([policy("pods") | loaded("sha256:unknown"), installed("pods")], {"configmaps", WIDGETS}),
+        ([installed("pods"), BACK | loaded("sha256:unknown", framed=[WIDGETS]), BACK], {WIDGETS}),
         ([BACK], {"configmaps", WIDGETS}),
         ([EMPTIED, BACK], set()),
     ],
@@ -201,7 +206,7 @@ def installed(*names):
 def test_an_encrypted_resource_is_rewritten_if_a_loaded_policy_may_have_selected_it(
     history, rewritten
 ):
-    """No API server reports a frame here, as after a restart."""
+    """No API server reports a frame at the end, as after a restart."""
     status = None
     for step in history:
         status = decided(SETTLED | step | stored(status)).report.status.migration
