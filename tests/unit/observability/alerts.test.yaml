@@ -379,7 +379,7 @@ tests:
   alert_rule_test:
   - {alertname: EtcdCompressedValuesUnreadable, eval_time: 2m}
   - alertname: EtcdCompressedValuesUnreadable
-    eval_time: 7m
+    eval_time: 10m
     exp_alerts:
     - exp_labels: {severity: warning, namespace: ns, name: etcd}
       exp_annotations:
