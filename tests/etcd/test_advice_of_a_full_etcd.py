@@ -27,7 +27,11 @@ def filled(scene):
 
 
 def test_a_member_that_hangs_behind_a_backup_is_freed_and_rescued(start):
-    scene = filled(start(quota=8, size=3))
+    """With a password, it is the login that hangs. test_cli_defrag.py has such a member without one."""
+    scene = start(quota=8, size=3, arguments=["--bcrypt-cost=4"])
+    scene.cluster.enable_auth()
+    scene.flags += ["--user=root:root", "--allow-plaintext-password"]
+    filled(scene)
     hung, short = scene.cluster.followers()[0], "--command-timeout=3s"
     with scene.cluster.hold_snapshot(hung):
         scene.cluster.etcdctl(short, "defrag", member=hung, check=False)
@@ -35,9 +39,10 @@ def test_a_member_that_hangs_behind_a_backup_is_freed_and_rescued(start):
         scene.diagnose(short)
         scene.refused(f"rescue --yes {short}", "A backup is reading.*end the backup")
         assert "--accept-down" not in scene.text + scene.followed[-1]
+        scene.refused(f"rescue --yes {short} --accept-down={hung.name}", "is being defragmented")
         scene.step(f"stop the backup that reads from {hung.name}")
     wait_until(lambda: not hung.defragmenting(), "its end", 60)
-    scene.step("etcdmaint rescue")
+    scene.run("rescue --yes")
     scene.assert_works()
 
 

@@ -50,7 +50,7 @@ _SLOW_LOGIN = (
     ),
     Step(
         "If two minutes do not suffice, read the members' logs. A login also needs a majority, and a member "
-        "that is not being defragmented."
+        "that is not being defragmented. A stuck backup holds up a defragmentation: end that backup."
     ),
 )
 _RESTARTS = Step(

@@ -180,18 +180,20 @@ def endpoint_faults(error: EtcdError) -> list[EtcdError]:
 
 
 def unreachable(what: str, faults: Sequence[Exception], endpoint: str = "") -> MemberUnreachable:
-    """One error that names every address tried and what was wrong there."""
+    """One error that names every address tried and what was wrong there. A call's timeout is its cause."""
     all_tls = bool(faults) and all(isinstance(fault, errors.TLSFailed) for fault in faults)
     kind = errors.TLSFailed if all_tls else MemberUnreachable
     shown = sorted(why_unreachable(fault) for fault in faults if isinstance(fault, EtcdError))
     # An address at which something answers tells more than a silent one.
     observed = min(shown, key=lambda why: why.may_be_down, default=Unreachable.BAD_ADDRESS)
-    return kind(
+    error = kind(
         f"{what}: {'; '.join(map(str, faults))}",
         code="UNAVAILABLE",
         endpoint=endpoint,
         observed=observed,
     )
+    error.__cause__ = next((each for each in faults if isinstance(each, errors.RPCTimeout)), None)
+    return error
 
 
 def loopback_advice(member: Member, members: Iterable[Member]) -> str:

@@ -21,13 +21,20 @@ BEHIND_BACKUP = (
 _METRICS_SECONDS = 2.0
 
 
+def may_be_blocked(answer: MemberStatus | EtcdError | None) -> bool:
+    """Whether a call timed out. With a password that is the login, so the member counts as not reached."""
+    return isinstance(answer, EtcdError) and any(
+        isinstance(each, RPCTimeout) for each in (answer, answer.__cause__)
+    )
+
+
 async def find_defragmenting(
     cluster: ClusterClient,
     statuses: Mapping[int, MemberStatus | EtcdError],
     timeout: float | None = None,
 ) -> dict[int, MemberMetrics]:
     """Return the metrics of the members that gave no status because they are being defragmented."""
-    blocked = [each for each, answer in statuses.items() if isinstance(answer, RPCTimeout)]
+    blocked = [each for each, answer in statuses.items() if may_be_blocked(answer)]
     asked = (cluster.metrics(each, timeout=timeout or _METRICS_SECONDS) for each in blocked)
     pages = zip(blocked, await asyncio.gather(*asked), strict=True)
     return {each: page for each, page in pages if page and page.defrag_inflight}

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health._defragmenting import may_be_blocked
 from etcdmaint.health.consistency import Comparison
 from etcdmaint.health.observation import START_LAG, Observation, leadership_objections
 from etcdmaint.health.quota import NEARLY_FULL
@@ -94,7 +94,7 @@ def members(survey: Survey) -> Check:
         else:
             error = seen.statuses.get(member.id)
             faults.append(f"{member} gives no status: {error}")
-            if metrics is None and isinstance(error, RPCTimeout):
+            if metrics is None and may_be_blocked(error):
                 faults[-1] += " (without its /metrics, a defragmentation looks the same)"
             urgent = True
     if faults:

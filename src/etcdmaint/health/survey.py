@@ -10,10 +10,11 @@ import asyncio
 from collections.abc import Awaitable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from etcdmaint.errors import ClusterCorrupt, EtcdError, EtcdmaintError, RPCTimeout
+from etcdmaint.errors import ClusterCorrupt, EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Member, MemberStatus
+from etcdmaint.health._defragmenting import may_be_blocked
 from etcdmaint.health._disk import Disk, Volumes, disk_of
 from etcdmaint.health.consistency import Comparison, compare_members
 from etcdmaint.health.observation import Observation
@@ -132,7 +133,7 @@ async def take_survey(
     )
     if previous:
         # Only /metrics tells whether such a member is being defragmented.
-        blocked = [each for each, status in statuses.items() if isinstance(status, RPCTimeout)]
+        blocked = [each for each, status in statuses.items() if may_be_blocked(status)]
         scraped = await scrape(cluster, blocked, now=now, timeout=timeout)
     seen = Observation(members=members, statuses=statuses, metrics=scraped.members)
     found = Survey(

@@ -8,12 +8,13 @@ import pytest
 from etcdmaint.cli.reports.outcome import advise
 from etcdmaint.defrag.record import RunOver
 from etcdmaint.defrag.rule import Rule
+from etcdmaint.etcd.discovery import unreachable
 from etcdmaint.protection._rescue.rescue import Rescue
 from tests.unit.diagnosis.test_conclusions import diagnosed, down, member
 from tests.unit.protection.test_rescue import FakeHistory, full
 
 from .interference import Scene
-from .pretended import now, timeless
+from .pretended import PretendedCluster, now, timeless
 
 
 def block(scene, backup):
@@ -33,6 +34,19 @@ def test_a_refusal_names_the_defragmentation_and_not_accept_down(backup, done, c
     assert (result.state.reason, result.state.defragmented) == ("DefragmentationInFlight", done)
     assert ("A backup is reading" in told, "--accept-down" in told) == (backup, False)
     assert "end the backup" in told
+
+
+def test_a_member_whose_login_hangs_in_a_defragmentation_is_not_accepted_as_down(monkeypatch):
+    statuses = PretendedCluster.statuses
+
+    async def with_login(*arguments):
+        found = await statuses(*arguments)
+        return found | {3: unreachable("member m3 cannot be reached", [found[3]])}
+
+    monkeypatch.setattr(PretendedCluster, "statuses", with_login)
+    block(scene := Scene(), backup=False)
+    state = scene.run(accept_down=frozenset({"m3"})).state
+    assert (state.reason, scene.writes) == ("DefragmentationInFlight", [])
 
 
 def rescue_beside(backup):
