@@ -12,12 +12,19 @@ import pytest
 
 SEED = os.environ.get("ETCDMAINT_SEED") or "0"
 _HASHES = os.environ.get("PYTHONHASHSEED") or "random"
+NONCES = random.Random(SEED)
+"""A generator of its own: Hypothesis forbids a strategy to draw from the module's."""
+
+
+def _seed(name):
+    random.seed(f"{SEED} {name}")
+    NONCES.seed(random.random())
 
 
 @pytest.fixture(scope="session", autouse=True)
 def _seeded_product():
-    """The product's nonces and jitter come from `random` as well."""
-    nonces = SimpleNamespace(**vars(os) | {"urandom": random.randbytes})
+    """The product's nonces and jitter are seeded as well."""
+    nonces = SimpleNamespace(**vars(os) | {"urandom": NONCES.randbytes})
     jitter = SimpleNamespace(**vars(random) | {"Random": lambda: random.Random(random.random())})
     with pytest.MonkeyPatch.context() as patch:
         for module in ("ciphers", "kms_v2"):
@@ -32,13 +39,13 @@ def _seeded_product():
 @pytest.hookimpl(wrapper=True)
 def pytest_fixture_setup(fixturedef, request):
     """A shared fixture draws the same values for whichever test comes first."""
-    random.seed(f"{SEED} {request.node.nodeid} {fixturedef.argname}")
+    _seed(f"{request.node.nodeid} {fixturedef.argname}")
     return (yield)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item):
-    random.seed(f"{SEED} {item.nodeid}")
+    _seed(item.nodeid)
     return (yield)
 
 
