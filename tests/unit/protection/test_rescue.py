@@ -223,6 +223,7 @@ def test_history_goes_first_unless_the_copy_is_known_to_fit(volume_size):
     done = timeless(heal(world, FakeHistory(world, volume_size=volume_size)))
     assert (done.ending, done.compacted, asked(world)) == (Ending.DONE, HEAD, [1, 1, 1])
     assert {member.db_size for member in world.members.values()} == {100 * MIB}
+    assert "NoDiskSpace" not in [each.state.reason for each in done.sweeps]
 
 
 def test_a_member_whose_copy_never_fits_is_named_and_the_others_are_done():

@@ -37,8 +37,8 @@ BEFORE_RETURN = (cluster.caught_up, *HEALTH)  # or wait; or fail
 
 DUE: Checks[Candidate] = (
     member.selected_by_rule,  # or skip; also a learner, and a Pod that has restarted often
-    member.room_on_disk,  # or skip
     member.defragmentation_wanted,  # or skip
+    member.room_on_disk,  # or skip
     member.read_earlier_turns,  # never refuses
     member.room_beside_leftover,  # or skip
     duration.within_time_limit,  # or skip
