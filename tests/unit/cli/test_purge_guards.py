@@ -8,6 +8,7 @@ import pytest
 
 from etcdmaint.cli.runs import purging
 from tests.unit.cli.fake_plane import FakePlane, key_of
+from tests.unit.compression.objects import DAMAGED_CHECKSUM
 from tests.unit.storage.fake_etcd import QUOTA
 
 PERCENT = QUOTA // 100
@@ -67,6 +68,22 @@ def test_what_cannot_be_read_matches_no_condition(plane):
     said = purge(plane, "cm -l !keep")
     assert (said.code, plane.deleted) == (13, ["a"])
     assert "1 object is encrypted" in said.err
+    plane.etcd.write(key_of("configmaps/shop/b"), DAMAGED_CHECKSUM)
+    assert (purge(plane, "cm -l !keep").code, plane.deleted) == (10, ["a"])
+
+
+def test_keys_that_name_no_object_are_passed_over(plane):
+    for key in (b"configmaps/", b"configmaps/shop/a/b", b"configmaps/shop/..", b"other"):
+        plane.etcd.write(b"/registry/" + key, b"x")
+    plane.etcd.fill(0.7)
+    assert (purge(plane).code, plane.deleted) == (0, ["a"])
+
+
+def test_deletions_keep_to_the_rate(plane):
+    for name in "bcdefgh":
+        plane.create(f"configmaps/shop/{name}")
+    purge(plane, "cm --rate=2")
+    assert plane.clock.time >= 3.5
 
 
 @pytest.mark.parametrize(
@@ -152,7 +169,7 @@ def test_nothing_is_asked_if_nospace_blocks_every_deletion(plane):
 def test_room_is_known_only_while_a_member_answers(plane, down, deleted):
     plane.create("configmaps/shop/b", finalizers=["f"])
     plane.before_delete = lambda _: plane.etcd.down.update(down)
-    purge(plane)
+    assert purge(plane).err.count("Its room is not checked") == (len(down) == 1)
     assert plane.deleted == deleted
 
 
@@ -177,6 +194,7 @@ def test_with_history_pods_are_deleted_between_compactions(plane):
     create_jobs(plane, 20)
     plane.etcd.fill(0.85)
     assert (purge(plane, "pods --history=75s").code, len(plane.deleted)) == (0, 20)
+    assert plane.clock.time < 45, "it waited for Pods that were removed"
     assert {seconds for _, seconds in plane.etcd.compactions} == {75}
     assert plane.etcd.file <= 95 * PERCENT
 
@@ -205,7 +223,10 @@ def test_owners_are_deleted_as_the_garbage_collector_follows(plane):
     plane.before_delete = lambda job: plane.etcd.write(
         key_of(job.replace("jobs/shop/", "pods/shop/pod-")), None
     )
-    assert (purge(plane, "jobs --history=75s").code, len(plane.deleted)) == (0, 20)
+    said = purge(plane, "jobs --history=75s")
+    assert (said.code, len(plane.deleted)) == (0, 20)
+    assert "waiting for the garbage collector" not in said.err
+    assert plane.clock.time < 30
 
 
 @pytest.mark.parametrize(
@@ -218,3 +239,29 @@ def test_workloads_stay_if_unreadable_pods_may_not_fit(plane, resource, used, de
     plane.etcd.fill(used)
     assert "could not be read" in purge(plane, resource).err
     assert len(plane.deleted) == deleted
+
+
+def test_under_nospace_unreadable_pods_hold_back_only_workloads_of_their_namespace(plane):
+    create_jobs(plane, 1, encrypted=True)
+    plane.create("jobs/bank/b")
+    plane.etcd.nospace = True
+    assert "nothing was deleted" in purge(plane, "jobs -n shop").err
+    assert (purge(plane, "jobs -n bank").code, plane.deleted) == (0, ["b"])
+
+
+@pytest.mark.parametrize("flags", ["", "--history=75s"])
+def test_earlier_history_is_compacted_first_if_its_copies_may_not_fit(plane, flags):
+    create_jobs(plane, 30)
+    plane.create("pods/bank/b", size=PERCENT)
+    plane.etcd.fill(0.8)
+    assert (purge(plane, f"pods -n bank {flags}").code, plane.deleted) == (0, ["b"])
+    assert bool(plane.etcd.compactions) == bool(flags)
+
+
+def test_a_pod_stays_if_its_compaction_would_copy_too_much_beside_it(plane):
+    for name in "bcdefg":
+        plane.create(f"configmaps/shop/{name}", size=5 * PERCENT)
+        plane.create(f"pods/shop/{name}")
+    plane.etcd.fill(0.94)
+    assert "A compaction was not enough" in purge(plane, "pods --history=75s").out
+    assert not plane.deleted

@@ -14,12 +14,12 @@ from etcdmaint.api.names import Resource
 from etcdmaint.cli.commands.storage_purge import Purged
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.errors import InvalidInput
-from etcdmaint.kube.client import Conflict, KubeError, NotFound, Rejected, Unavailable
+from etcdmaint.kube.client import Conflict, Forbidden, KubeError, NotFound, Rejected, Unavailable
 from etcdmaint.kube.purge import Deleter
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.objects.labels import parse_selector
 from etcdmaint.storage.dependents import Dependents
-from etcdmaint.storage.purge import PurgeFilter, Selection, is_written_on_deletion
+from etcdmaint.storage.purge import PurgeFilter, PurgeMatch, Selection, is_written_on_deletion
 from tests.unit.clock import START, FakeClock
 from tests.unit.compression.objects import DAMAGED_CHECKSUM, entry
 
@@ -186,6 +186,24 @@ def test_an_api_server_that_restarts_is_waited_for() -> None:
         delete(lambda *_: away, names)
 
 
+def test_refusals_end_a_purge_only_if_there_are_many_and_nothing_was_deleted() -> None:
+    names, denied = [str(number) for number in range(50)], Forbidden("x: no", status=403)
+    assert delete(lambda *_: denied, names[:5])[0].failed == {"no": 5}
+    assert delete(lambda name, _: GONE if name == "0" else denied, names)[0].failed == {"no": 49}
+    with pytest.raises(ExceptionGroup, match="unhandled errors"):
+        delete(lambda *_: denied, names)
+
+
+def test_each_finalizer_needs_room_for_one_write() -> None:
+    at, stored = Location("", "pods", "shop", "a"), entry(b"k", bytes(100_000))
+    values = (json.dumps({"metadata": {"finalizers": [*names]}}) for names in ("", "a", "abc"))
+    assert [PurgeMatch(at, stored, v.encode()).written_bytes // 100_000 for v in values] == [
+        1,
+        1,
+        3,
+    ]
+
+
 def test_reasons_are_counted_and_not_remembered_for_each_object() -> None:
     def denied(name: str, _: int) -> KubeError:
         return Rejected(f'delete /x: configmaps "{name}" is forbidden', status=422)
@@ -218,6 +236,7 @@ def test_the_dependents_that_are_written_are_found_through_any_number_of_owners(
             stored("pods/shop/pod", "Job/job"),
             stored("pods/shop/going", "Job/job", deletionTimestamp="t"),
             stored("pods/shop/foreign", "Job/other"),
+            stored("pods/shop/of-another-kind", "Backup/nightly"),
             stored("pods/bank/namesake", "CronJob/nightly"),
             stored("configmaps/shop/plain", "Pod/pod"),
             stored("configmaps/shop/held", "Pod/pod", finalizers=["a"]),

@@ -9,7 +9,7 @@ import pytest
 from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.protection._floods.decision import Action, Observation, decide
 from etcdmaint.protection._floods.flood import Flood, Source
-from etcdmaint.protection._floods.trial import Result
+from etcdmaint.protection._floods.trial import TRIAL_REASON, Result
 from etcdmaint.storage.footprint import ByteRange
 
 PERCENT, REPORTS = 1000, "reports.example.com"
@@ -66,6 +66,12 @@ WHEN_THE_OTHERS_NEED_IT = {
     "a small swing in a steady cluster is left alone": (seen(87, added=2), WAIT, "need the room"),
     "so is a flood that has stopped": (seen(95, is_growing=False), WAIT, "need the room"),
     "and one that may not be braked": (seen(95, obstacle="It was lifted."), WAIT, "It was lifted."),
+    "keys that are no objects cannot be": (
+        seen(source=Source("/a/", "a", is_object=False)),
+        WAIT,
+        "",
+    ),
+    "Leases never are": (seen(source=Source("leases.coordination.k8s.io", "a", "b")), WAIT, ""),
     "a brake is renewed while room is short": (ending(80, 5), RENEW, NARROW),
     "also if a new sample is a little lower": (ending(83), RENEW, NARROW),
     "not while the writer could go on": (ending(82), WAIT, ""),
@@ -106,9 +112,28 @@ AS_NARROW_AS_THE_EVIDENCE = {
 }
 A_USER_IS_AN_EXPERIMENT = {
     "users are looked for ahead of time": (secrets(76), FIND_USER, SECRETS.scope),
-    "but not tried": (secrets(76, users=USERS), WAIT, "need the room"),
+    "not far ahead": (secrets(70), WAIT, "need the room"),
+    "not for a flood that has paused": (secrets(is_growing=False), WAIT, "need the room"),
+    "not where the namespace is enough": (
+        seen(source=Source(REPORTS, "a")),
+        SET,
+        BrakeScope(REPORTS, "a"),
+    ),
+    "not for a slow flood that has moved on": (
+        seen(89, rate=0.01, source=Source(REPORTS, "b"), braked=[BrakeScope(REPORTS, "a")]),
+        SET,
+        BrakeScope(REPORTS, "b"),
+    ),
+    "they are not tried ahead of time": (secrets(76, users=USERS), WAIT, "need the room"),
     "the likeliest is tried": (secrets(users=USERS), TRY, SYNC),
     "one at a time": (secrets(users=USERS, trials={WRITER: RUNNING}), WAIT, "tries"),
+    "also if an earlier leader has begun it": (
+        secrets(
+            users=USERS, brakes=[Brake("b", SYNC, datetime.now(UTC), TRIAL_REASON, automatic=True)]
+        ),
+        WAIT,
+        "tries",
+    ),
     "it is withdrawn if the flood goes on": (
         secrets(braked=[SYNC], trials={SYNC: WENT_ON}),
         WITHDRAW,

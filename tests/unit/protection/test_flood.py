@@ -99,6 +99,9 @@ def spread(writer, namespaces=("a", "b", "c")):
         (REPORTS, spread("kubectl-create"), BrakeScope(REPORTS), True),
         (REPORTS, spread("Go-http-client"), BrakeScope(REPORTS), True),
         ("secrets", spread("trivy", ["a"]), BrakeScope("secrets", "a"), True),
+        (REPORTS, spread("trivy", "aabc"), BrakeScope(REPORTS, manager="trivy"), False),
+        (REPORTS, spread("trivy", ["scanner"] * 4) + spread("other"), NARROW, False),
+        ("secrets", spread("", "aabc"), BrakeScope("secrets"), True),
         ("events", spread("kyverno"), BrakeScope("events"), True),
     ],
 )
@@ -163,10 +166,13 @@ def test_a_rescue_blames_new_objects_only_if_they_are_most_of_the_latest_writes(
     assert latest_source(created, Keyspace()) == Source(REPORTS, "scanner")
     assert latest_source(created + history, Keyspace()) is None
     assert latest_source(created + deleted, Keyspace()) is None
+    assert latest_source(created, Keyspace(b"/another")) is None
 
 
 def test_the_number_of_requests_names_no_user_if_a_few_objects_have_the_bytes():
     assert source_of("secrets", spread("")).even
+    for others in (Change("b", "", 1), Change("a", "", -1)):
+        assert source_of("secrets", spread("", "a") + [others] * 90).even
     assert not source_of(
         "secrets", [Change("a", "", 500)] * 90 + [Change("a", "", 10**6)] * 10
     ).even
@@ -200,6 +206,7 @@ IN_FORCE, LIFTED, WITHDRAWN = map(record, BrakeState)
         pytest.param([LIFTED], [], {"needed": False}, ([], [], []), id="purged"),
         pytest.param([LIFTED], [], {"calm": [REPORTS]}, ([], [], []), id="calm"),
         pytest.param([WITHDRAWN], [100], {}, ([WITHDRAWN], [], [100]), id="withdrawn"),
+        pytest.param([WITHDRAWN], [], {}, ([WITHDRAWN], [], []), id="withdrawn is not lifted"),
     ],
 )
 def test_the_life_of_an_automatic_brake(records, ages, given, expected):
@@ -226,6 +233,17 @@ def test_a_late_brake_needs_room_for_ten_minutes_of_the_other_writes(
     written = {"puts": flood.objects + others, "put_bytes": flood.objects * 16_000 + others * 700}
     metrics = others_a_second and MemberMetrics(process_start=1, **written)
     assert lowest <= float(disarm_limit(flood, metrics, QUOTA, 1 + day)) <= highest
+
+
+@pytest.mark.parametrize(
+    ("started", "others", "limit"),
+    [(None, 1000, 0.95), (1, 0, 0.95), (1, 30_000, 0.95), (1, 1, 0.99)],
+)
+def test_a_young_members_writes_are_not_taken_for_its_usual_ones(started, others, limit):
+    metrics = MemberMetrics(process_start=started, puts=10 + others, put_bytes=1000 * others)
+    assert float(disarm_limit(FloodSize(10, 100, 0), metrics, QUOTA, 11)) == pytest.approx(
+        limit, abs=0.002
+    )
 
 
 def test_only_creations_in_the_scope_are_read_from_the_requests_of_an_api_server():

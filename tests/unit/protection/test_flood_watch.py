@@ -1,15 +1,21 @@
 """When the watch reads etcd, and when it tells of a flood. etcd is a fake."""
 
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.protection._floods.flood_watch import FloodWatch, fullest, new_share
+from etcdmaint.protection._floods.flood_watch import (
+    FloodWatch,
+    changes_by_prefix,
+    fullest,
+    new_share,
+)
 from etcdmaint.protection._floods.late_brake import read_flood_size
 from etcdmaint.storage import value_sizes
+from etcdmaint.storage.footprint import ByteRange
 from tests.unit.clock import FakeClock
 from tests.unit.handlers.clusters.flooded import KEYS, Etcd, first_answer, key_of, value_of
 
@@ -163,6 +169,70 @@ async def test_a_close_watch_asks_for_the_size_of_the_file(is_close, grew_at):
     await store.step()
     await store.step()
     assert store.watch.file_grew_at == grew_at
+
+
+async def test_live_data_is_all_that_is_in_use_until_it_is_sampled():
+    store = Store()
+    store.history = QUOTA // 4
+    assert (await store.flood(1)).watch.live.likely == store.etcd.in_use + store.history
+    assert (await store.flood()).watch.live.likely == pytest.approx(store.etcd.in_use, rel=0.05)
+
+
+@pytest.mark.parametrize(("objects", "new", "samples"), [(50, 1, 0), (36, 5, 0), (50, 9, 1)])
+async def test_all_keys_are_sampled_only_for_a_flood_that_may_be_told(
+    monkeypatch, objects, new, samples
+):
+    monkeypatch.setattr(value_sizes, "sample_live", AsyncMock(wraps=value_sizes.sample_live))
+    await Store(objects).flood(new)
+    assert value_sizes.sample_live.await_count == samples
+
+
+async def test_history_during_a_flood_is_not_taken_for_live_data(monkeypatch):
+    """Whatever a vague sample allows. But what was in use before the flood may be live."""
+    size = ByteRange(0, QUOTA // 2, QUOTA)
+    sample = MagicMock(size=size, below=lambda _: ByteRange(0, 0, 0))
+    monkeypatch.setattr(value_sizes, "sample_live", AsyncMock(return_value=sample))
+    store = await Store().flood(1)
+    for store.history in (QUOTA // 10, QUOTA // 4):
+        await store.flood()
+    assert store.watch.live.most == pytest.approx(store.etcd.in_use + QUOTA // 10, rel=0.03)
+
+
+async def test_the_objects_of_a_flood_count_as_they_were_seen_to_be_packed(monkeypatch):
+    sample = MagicMock(
+        size=ByteRange(0, QUOTA // 2, QUOTA), below=lambda _: ByteRange(0, 0, QUOTA // 2)
+    )
+    monkeypatch.setattr(value_sizes, "sample_live", AsyncMock(return_value=sample))
+    watch = (await Store(60).flood(9)).watch
+    assert watch.live.most - QUOTA // 2 == pytest.approx(9 * len(VALUE), rel=0.05)
+
+
+async def test_a_flood_is_read_once_for_each_hundredth_of_the_quota():
+    assert (await Store().flood()).watch.pause == pytest.approx(QUOTA / 100 / len(VALUE), rel=0.1)
+
+
+async def test_a_flood_stays_known_among_very_many_resources():
+    store = await Store().flood()
+    for number in range(600):
+        store.etcd.put(0, key_of(f"r{number}.example.com", "shop", "a"), b"x")
+    await store.step(at_once=True)
+    assert list(store.watch.floods) == [REPORTS]
+    assert not store.watch.gained(BrakeScope("r0.example.com"))
+
+
+async def test_growth_is_known_by_resource_and_namespace():
+    watch = (await Store().flood()).watch
+    scopes = BrakeScope(REPORTS, "shop"), BrakeScope(REPORTS, "bank"), BrakeScope("secrets")
+    assert [watch.gained(scope) // len(VALUE) for scope in scopes] == [5, 0, 0]
+
+
+@pytest.mark.parametrize(("manager", "writer"), [("trivy", "trivy"), ("secrets/name", "")])
+def test_a_change_has_its_size_in_the_file_and_no_name_of_an_object(manager, writer):
+    etcd = Etcd(0)
+    etcd.put(0, key_of(REPORTS, "shop", "a"), value := value_of(manager, 2000))
+    (found,) = changes_by_prefix(etcd.log[2:], KEYS).values()
+    assert found.changes[0].writer == writer
+    assert found.changes[0].size > 1.2 * len(value)
 
 
 def test_neither_updates_nor_deleted_objects_are_new():

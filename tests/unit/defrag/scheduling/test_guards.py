@@ -1,0 +1,206 @@
+"""One decision of a policy at a time: each scene differs in one fact from one that creates or deletes a run."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.fields import format_time
+from etcdmaint.api.policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
+from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
+from etcdmaint.defrag.scheduling.policy import decide
+from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, OwnRun, Situation
+from tests.unit.defrag.policies import MIB, START, World, measured
+
+NOW = START + timedelta(hours=1)
+ONE, TWO = (f"{number:016x}" for number in (1, 2))
+HOURLY, TICK = {"schedule": {"cron": "@hourly"}}, f"nightly-{int(NOW.timestamp()) // 60}"
+REFUSAL = Condition(False, "OtherOperator", "")
+
+
+def ago(minutes):
+    return format_time(NOW - timedelta(minutes=minutes))
+
+
+def samples(*others, db=1900, used=1000, role=Role.LEADER, **fields):
+    """Two equal measurements. `others` are further members, by what differs from the first."""
+    sample = measured(NOW, db=db, used=used)
+    changes = {"role": role}, *({"member_id": 2, "role": Role.FOLLOWER} | each for each in others)
+    members = tuple(sample.members[0].model_copy(update=each) for each in changes)
+    return [replace(sample, members=members, **fields)] * 2
+
+
+def run(phase, name="a", *, dry=False, ended=1, members=()):
+    end = ago(ended) if Phase(phase).terminal else ""
+    status = {"phase": phase, "completedAt": end or None, "members": members}
+    return OwnRun(name, Phase(phase), end, {"spec": {"dryRun": dry}, "status": status})
+
+
+def last(cause, phase="Complete", **fields):
+    return {
+        "lastRun": {"name": "a", "cause": cause, "phase": phase, "completedAt": ago(1)} | fields
+    }
+
+
+def decided(spec=None, status=None, **facts):
+    """By default, the only member is above the policy's share of the quota."""
+    policy = EtcdDefragPolicy.parse(
+        World(**{"when": {"quotaUsageAbove": "80%"}} | (spec or {})).obj
+    )
+    stored = EtcdDefragPolicyStatus.model_validate(status or {})
+    facts = {"samples": samples()} | facts
+    return decide(Situation(policy=policy, generation=1, status=stored, now=NOW, **facts))
+
+
+FAILED = last(Cause.SCHEDULE, "Failed") | {"failures": 1}
+TOO_FULL = last(Cause.NO_SPACE) | {"awaitsFreeSpace": True}
+CREATES = {
+    "a share is exceeded": {},
+    "another member was just defragmented": {
+        "status": {"members": [{"memberID": TWO, "defragmentedAt": ago(1)}]}
+    },
+    "space was freed": {"status": TOO_FULL, "samples": samples(no_space=True)},
+    "the failed run is not known": {"status": {"failures": 1}},
+}
+WAITS = {
+    "its own run is not over": {"runs": [run("Running"), run("Complete", "b")]},
+    "the cluster is not healthy": {"samples": samples(healthy=False)},
+    "there is one measurement": {"samples": samples()[:1]},
+    "the member is a learner": {"samples": samples(role=Role.LEARNER)},
+    "the member did not answer": {"samples": samples(role=None)},
+    "the operator has no place": {"room": False},
+    "the last run has failed": {"status": FAILED},
+    "the measurements are older than the last run": {
+        "status": last(Cause.SCHEDULE, completedAt=ago(0))
+    },
+    "NOSPACE is no trigger": {
+        "spec": {"when": {"noSpace": False, "quotaUsageAbove": "99%"}},
+        "samples": samples(no_space=True),
+    },
+    "a learner would keep the alarm": {
+        "status": TOO_FULL,
+        "samples": samples({"role": Role.LEARNER}, no_space=True),
+    },
+    "no size shows that space was freed": {
+        "status": TOO_FULL,
+        "samples": samples(db=0, used=0, no_space=True),
+    },
+    "freed space is no reason for a run on a share": {
+        "spec": {"when": {"noSpace": False, "quotaUsageAbove": "80%"}},
+        "status": TOO_FULL,
+        "samples": samples(no_space=True),
+    },
+}
+
+
+@pytest.mark.parametrize("scene", CREATES | WAITS)
+def test_whether_a_condition_creates_a_run(scene):
+    assert bool(decided(**(CREATES | WAITS)[scene]).run) is (scene in CREATES)
+
+
+def test_a_tick_comes_before_a_condition():
+    assert decided(HOURLY).run.cause is Cause.SCHEDULE
+    assert decided(HOURLY, FAILED).told.run.cause is Cause.SCHEDULE
+    assert decided(HOURLY, {"nextScheduleTime": ago(60)}, room=False).waits == START
+
+
+@pytest.mark.parametrize(
+    ("spec", "refusal", "withdrawn"),
+    [
+        ({}, None, ""),
+        ({"suspend": True}, None, "ab"),
+        ({"dryRun": True}, None, "ab"),
+        ({"suspend": True}, REFUSAL, ""),
+    ],
+)
+def test_only_real_runs_that_have_not_begun_are_withdrawn(spec, refusal, withdrawn):
+    runs = [run(""), run("Pending", "b"), run("Pending", "c", dry=True), run("Running", "d")]
+    assert [own.name for own in decided(spec, runs=runs, refusal=refusal).withdrawn] == [*withdrawn]
+
+
+@pytest.mark.parametrize(
+    ("spec", "refusal", "expired"),
+    [
+        ({"historyLimit": 1}, None, ["old"]),
+        ({"historyLimit": 3}, None, []),
+        ({"historyLimit": 0}, None, ["old", TICK]),
+        ({"historyLimit": 0}, REFUSAL, []),
+        ({"historyLimit": 0} | HOURLY, None, ["old"]),
+    ],
+)
+def test_only_the_oldest_finished_runs_expire(spec, refusal, expired):
+    """The run of a tick that is not recorded yet would be created again."""
+    runs = [run("Complete", TICK), run("Failed", "old", ended=9), run("Running")]
+    assert [own.name for own in decided(spec, runs=runs, refusal=refusal).expired] == expired
+
+
+def row(outcome="Skipped", **fields):
+    sizes = {"dbSizeBefore": 1900 * MIB, "quotaBytes": 2048 * MIB}
+    return {"name": "m", "memberID": ONE, "outcome": outcome, "finishedAt": ago(2)} | sizes | fields
+
+
+SHRUNK = row("Defragmented", name="n", memberID=TWO, dbSizeAfter=MIB)
+
+
+def after(finished, cause=Cause.QUOTA_USAGE, spec=None, **status):
+    before = last(cause, "Pending") | {"failures": 3, "active": [{"name": finished.name}]}
+    return decided(spec, before | status, runs=[finished], samples=()).status
+
+
+@pytest.mark.parametrize(
+    ("finished", "cause", "failures"),
+    [
+        (run("Complete", members=[SHRUNK, row()]), Cause.QUOTA_USAGE, 4),
+        (run("Complete", members=[SHRUNK, row(role="learner")]), Cause.QUOTA_USAGE, None),
+        (run("Complete", members=[row(reason="ExpiringKeys")]), Cause.QUOTA_USAGE, None),
+        (run("Complete", members=[row(reason="ExpiringKeys")], dry=True), Cause.QUOTA_USAGE, 4),
+        (run("Complete", "of a tick"), Cause.QUOTA_USAGE, None),
+        (run("Complete"), Cause.SCHEDULE, None),
+        (run("Complete", dry=True), Cause.SCHEDULE, 3),
+        (run("Complete"), Cause.NO_SPACE, 3),
+    ],
+)
+def test_only_a_run_that_has_helped_ends_the_back_off(finished, cause, failures):
+    assert after(finished, cause).failures == failures
+
+
+def test_only_members_that_were_defragmented_lately_are_spared():
+    old = [{"memberID": ONE, "defragmentedAt": ago(60 * 24 * 31)}]
+    status = after(run("Complete", members=[SHRUNK, row()]), members=old)
+    assert [member.member_id for member in status.members] == [2]
+
+
+@pytest.mark.parametrize(("member", "minutes"), [(ONE, 60), (TWO, 5)])
+def test_only_the_same_leader_is_skipped_for_twice_as_long(member, minutes):
+    skipped = {
+        "memberID": member,
+        "skippedAt": ago(50),
+        "retryAt": ago(20),
+        "dbSize": 1,
+        "dbSizeInUse": 1,
+    }
+    rows = [row(reason="ExpiringKeys", keysExpireAt=ago(0), dbSizeInUseBefore=MIB)]
+    again = after(run("Complete", members=rows), skippedLeader=skipped).skipped_leader
+    assert (again.retry_at - NOW, again.db_size_in_use) == (timedelta(minutes=minutes), MIB)
+
+
+def test_the_low_of_a_skipped_leader_is_its_own():
+    status = {"skippedLeader": {"memberID": ONE, "skippedAt": ago(50), "dbSize": 1}}
+    attempt = Attempt(
+        NewRun(name="a", cause=Cause.QUOTA_USAGE, shares={}), PolicyResult.CREATED, ""
+    )
+    for seen, low in ((samples({"db_size_in_use": 1}), 1000 * MIB), ((), None)):
+        assert (
+            decided(
+                None, status, attempt=attempt, samples=seen
+            ).status.skipped_leader.db_size_in_use
+            == low
+        )
+
+
+@pytest.mark.parametrize(
+    ("seen", "awaits"), [((), True), (samples(healthy=False), True), (samples(), None)]
+)
+def test_only_a_healthy_measurement_ends_the_wait_for_free_space(seen, awaits):
+    assert decided(None, TOO_FULL, samples=seen).status.awaits_free_space is awaits
