@@ -36,3 +36,7 @@ ba1b26f0:
   chart:
     - why: Not lost. This value is the chart's own version, and nobody sets it.
       gone: ["values | defaultsVersion=0.3.0"]
+b230bc8f:
+  chart:
+    - why: Not lost. This value is the chart's own version, and nobody sets it.
+      gone: ["values | defaultsVersion=0.4.0"]

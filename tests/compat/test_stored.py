@@ -20,7 +20,9 @@ from etcdmaint.errors import LockHeld
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.health._lease_sample import LeaseSampler
 from etcdmaint.health.observation import observe
+from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.kube.targets.clusters import Clusters
+from etcdmaint.storage import gateway_keys
 from tests.compat import outputs, setup_stories, stories, surface
 from tests.etcd.compacting import connect
 from tests.etcd.dialling import client_of
@@ -121,6 +123,22 @@ def test_a_skipped_leader_is_among_what_is_read():
     (stored,) = (each for each in objects if "skippedLeader" in each["status"])
     skipped = EtcdDefragPolicyStatus.of(stored).skipped_leader
     assert skipped.member_id == int(stored["status"]["skippedLeader"]["memberID"], 16)
+
+
+def test_a_run_that_has_begun_keeps_its_connection_where_etcdclusters_are_served():
+    objects = surface.stored("b230bc8f")["objects"]
+    (stored,) = (each for each in objects if "clusterKind" in each["status"])
+    assert stored["spec"]["clusterRef"]["kind"] == "EtcdCluster"
+    assert ClusterResolver().key(stored) == ("default", "etcd", "EtcdConnection")
+
+
+@pytest.mark.etcd
+@pytest.mark.parametrize("release", surface.releases_with("rewritten"))
+async def test_the_key_of_a_rewrite_still_asks_for_an_audit(release, etcd_cluster_factory):
+    stored, etcd = surface.stored(release)["rewritten"], etcd_cluster_factory(size=1)
+    revision = etcd.members[0].gateway.put(stored["key"].encode(), stored["value"].encode())
+    async with client_of(etcd.members[0]) as client:
+        assert (await gateway_keys.read_from(client, "/registry")).rewritten == revision
 
 
 @pytest.mark.parametrize("release", surface.releases_with("applied"))
