@@ -28,7 +28,7 @@ CRITICAL = 2.0
 """Seconds of history that must always be kept."""
 NOTICED_WITHIN = 5.0
 """The 15 s of the published rule, at the shorter pause between samples of `protecting`."""
-_OPEN_WAL = 128_000_000
+OPEN_WAL = 128_000_000
 # gRPC's asyncio client does not support event loops in two threads at once.
 _ONE_LOOP = threading.Lock()
 
@@ -94,7 +94,7 @@ class Scene:
 
     @property
     def volume(self):
-        return self.spare_disk and self.quota + _OPEN_WAL + self.spare_disk
+        return self.spare_disk and self.quota + OPEN_WAL + self.spare_disk
 
     @property
     def has_obstacle(self):
@@ -172,19 +172,23 @@ def seconds_to_absorb(compaction):
     return CRITICAL + 2 * compaction + NOTICED_WITHIN
 
 
+def on_volume(size, folder, stack):
+    """Return the `data_dirs` of one member on a volume. Where nobody may mount one, its size is only stated."""
+    (disk := folder / "disk").mkdir(parents=True)
+    mount = ["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", disk]
+    if not size or subprocess.run(mount, capture_output=True, check=False).returncode:
+        return {}
+    stack.callback(subprocess.run, ["umount", disk], check=True)
+    return {0: disk / "data"}
+
+
 def _start(scene, folder, stack):
-    arguments, data_dirs = ["--bcrypt-cost=4"], {}
+    arguments, data_dirs = ["--bcrypt-cost=4"], on_volume(scene.volume, folder, stack)
     if scene.compaction_seconds:
         flag = "--" if scene.version in ("3.6", "3.7") else "--experimental-"
         walked = scene.keys + 0.3 * scene.quota / file_bytes(scene.written_size)
         batch = max(2, int(walked * 0.011 / scene.compaction_seconds))
         arguments.append(f"{flag}compaction-batch-limit={batch}")
-    (disk := folder / "disk").mkdir(parents=True)
-    # Where nobody may mount one, the size of the volume is only stated.
-    mount = ["mount", "-t", "tmpfs", "-o", f"size={scene.volume}", "tmpfs", disk]
-    if scene.volume and not subprocess.run(mount, capture_output=True, check=False).returncode:
-        stack.callback(subprocess.run, ["umount", disk], check=True)
-        data_dirs[0] = disk / "data"
     options = {"version": scene.version, "quota_backend_bytes": scene.quota, "data_dirs": data_dirs}
     return stack.enter_context(EtcdCluster(folder, size=1, extra_arguments=arguments, **options))
 

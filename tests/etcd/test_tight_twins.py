@@ -1,0 +1,81 @@
+"""On a known volume, no compaction of a full etcd kills a member, and care does not leave etcd full."""
+
+import contextlib
+import re
+
+import pytest
+
+from etcdmaint.etcd.types import prefix_end
+from tests.controlplane.processes import wait_until
+from tests.etcd.commandline import endpoints
+from tests.etcd.compacting import compacted_to
+from tests.etcd.protecting import is_full, protect, wait_said
+from tests.etcd.tight_twins import FLOOD, TightScene
+from tests.etcd.twins import MIB
+
+pytestmark = pytest.mark.etcd
+
+
+@pytest.fixture
+def stack():
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+def guard(scene, cluster, stack):
+    """Fill an etcd that has tickets. Protection returns only then, so that it compacts nothing earlier."""
+    with protect(cluster) as first:
+        wait_said(first, "The rescue is on")
+    scene.fill(cluster)
+    regular = ["--keep=1s", "--compaction-interval=1s"] * scene.regular
+    return stack.enter_context(protect(cluster, f"--volume-size={scene.volume}", *regular))
+
+
+def test_a_flood_of_secrets_is_left_readable_and_healed_after_its_deletion(tmp_path, stack):
+    scene = TightScene(spare=16 * MIB, new=1, regular=True)
+    cluster = scene.start(tmp_path, stack)
+    (member,), service = cluster.members, guard(scene, cluster, stack)
+    wait_said(service, "Not rescued")
+    wait_said(service, "is not compacted: a compaction can need")
+    assert compacted_to(member) <= 1
+    member.gateway.delete(FLOOD, prefix_end(FLOOD))
+    wait_said(service, "Rescued:")
+    assert not is_full(cluster)
+
+
+def test_one_hot_object_beside_helms_secrets_is_rescued(tmp_path, stack):
+    """The volume has room for the larger of the two copies and the reserve, but not for both."""
+    scene = TightScene(spare=28 * MIB, new=0, helm=10 * MIB)
+    cluster = scene.start(tmp_path, stack)
+    wait_said(guard(scene, cluster, stack), "Rescued:")
+    assert not is_full(cluster)
+
+
+@pytest.mark.parametrize("new", [0, 1])
+def test_a_person_is_warned_only_of_copies_that_do_not_fit(tmp_path, stack, etcdmaint, new):
+    """The volume is larger than stated, since the command goes on."""
+    scene, stated = (TightScene(spare * MIB, new) for spare in (128, 16))
+    scene.fill(cluster := scene.start(tmp_path, stack))
+    said = etcdmaint("rescue", "--yes", f"--volume-size={stated.volume}", endpoints(cluster))
+    assert ("warning: a compaction can need" in said.everything) == bool(new)
+    assert compacted_to(cluster.members[0]) > 1
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(24))
+def test_no_rescue_kills_a_member_whose_twin_lives(seed, tmp_path, stack):
+    print(scene := TightScene.draw(seed))
+    twin, cluster = (scene.start(tmp_path / name, stack) for name in ("twin", "protected"))
+    scene.fill(twin)
+    assert is_full(twin), "the scene itself kills etcd"
+    (member,), service = cluster.members, guard(scene, cluster, stack)
+
+    def is_decided():
+        said = service.log_text()
+        had_round = not scene.regular or "not compacted" in said or compacted_to(member) > 1
+        return had_round and re.search("Rescued:|Not rescued", said)
+
+    wait_until(lambda: not member.server.running or is_decided(), "a decision", 120, pause=0.3)
+    assert member.server.running, service.log_text()
+    if not scene.new and 3 * (scene.helm + scene.size) < scene.spare:
+        wait_said(service, "Rescued:")
