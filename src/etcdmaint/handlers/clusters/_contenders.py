@@ -5,34 +5,23 @@ It writes neither a status nor an Event. The leader's controllers join the same 
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from functools import partial
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.compaction.compactor import Compactors
 from etcdmaint.errors import EtcdError
+from etcdmaint.handlers.clusters._compacting_controller import CompactingController, Contender
 from etcdmaint.handlers.clusters._compaction_interval import wanted_interval
 from etcdmaint.handlers.clusters.compaction import CompactionRequest
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.observability import metrics
 
 
-@dataclass(slots=True, eq=False, kw_only=True)
-class Contender(Tracked):
-    """An object that may ask for compaction."""
-
-    etcd: EtcdMonitor
-    compaction: CompactionRequest
-
-
-class ContenderController(Controller[Contender]):
+class ContenderController(CompactingController[Contender]):
     """Has the clusters of all objects of one kind compacted."""
-
-    polls = True
 
     def __init__(
         self, deps: Dependencies, compactors: Compactors, intervals: ConnectionIntervals
@@ -45,17 +34,11 @@ class ContenderController(Controller[Contender]):
     def track(self, ref: ObjectRef, obj: Json) -> Contender:
         """No connection is made yet."""
         etcd = EtcdMonitor(self._deps, ref, self._intervals)
-        is_wanted = partial(self._may_compact, ref.uid)
+        is_wanted = partial(self.may_compact, ref.uid)
         request = CompactionRequest(
             self._deps, self._compactors, ref, etcd, "", is_wanted, posts_events=False
         )
         return Contender(ref, obj, etcd=etcd, compaction=request)
-
-    async def _may_compact(self, uid: str) -> bool:
-        if not await self._is_wanted(uid):
-            return False
-        it = self._tracked[uid]
-        return it.compaction.is_current(it.obj)
 
     async def reconcile(self, it: Contender) -> float | None:
         """Stay connected, and in the election, for as long as the object asks for it."""
@@ -72,11 +55,6 @@ class ContenderController(Controller[Contender]):
         except EtcdError:  # the leader reports it
             it.etcd.distrust()
         return self._intervals.interval if it.etcd.client else self._intervals.retry
-
-    async def release(self, it: Contender) -> None:
-        """Leave the election, and close the connection."""
-        it.compaction.release()
-        await it.etcd.close()
 
     def show_metrics(self) -> None:
         """On a standby, show the one stall that the leader cannot see, because it trusts the key."""

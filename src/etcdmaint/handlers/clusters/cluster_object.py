@@ -15,10 +15,10 @@ from etcdmaint.compaction.election import wait_for_compaction
 from etcdmaint.errors import EtcdError, NamespaceNotAllowed, SpaceExceeded
 from etcdmaint.etcd.cluster import voters_of
 from etcdmaint.etcd.types import AlarmKind, format_id
+from etcdmaint.handlers.clusters._compacting_controller import CompactingController, Contender
 from etcdmaint.handlers.clusters.compaction import CompactionRequest
 from etcdmaint.handlers.clusters.etcd_monitor import PROBE_TIMEOUT, ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.policy import PolicyController
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter
 from etcdmaint.health.measurement import Measurement
@@ -30,20 +30,16 @@ _AT_ONCE = 32
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class ClusterObject(Tracked):
+class ClusterObject(Contender):
     """An object that leads to an etcd cluster, and what is kept of it between two measurements."""
 
-    etcd: EtcdMonitor
-    compaction: CompactionRequest
     measurement: Measurement | None = None
     fault: str = ""
     """What is wrong with the annotation that asks for compaction; of an EtcdConnection the CRD judges that."""
 
 
-class ClusterObjectController(Controller[ClusterObject]):
+class ClusterObjectController(CompactingController[ClusterObject]):
     """Measures the clusters of all objects of one kind, and has them compacted."""
-
-    polls = True
 
     def __init__(
         self,
@@ -65,15 +61,9 @@ class ClusterObjectController(Controller[ClusterObject]):
         )
         etcd = EtcdMonitor(self._deps, ref, self._intervals)
         reason = str((told or {}).get("reason"))
-        is_wanted = partial(self._may_compact, ref.uid)
+        is_wanted = partial(self.may_compact, ref.uid)
         compaction = CompactionRequest(self._deps, self._compactors, ref, etcd, reason, is_wanted)
         return ClusterObject(ref, obj, etcd=etcd, compaction=compaction)
-
-    async def _may_compact(self, uid: str) -> bool:
-        if not await self._is_wanted(uid):
-            return False
-        it = self._tracked[uid]
-        return it.compaction.is_current(it.obj)
 
     async def measure(self, it: ClusterObject) -> Measurement:
         """Measure the cluster of one object; at most 32 of a namespace are measured at the same time."""
@@ -88,11 +78,6 @@ class ClusterObjectController(Controller[ClusterObject]):
         if full and not paused and it.etcd.client and self._policies.awaits_free_space(it.ref):
             with suppress(EtcdError):
                 await wait_for_compaction(voters_of(it.etcd.client).values(), PROBE_TIMEOUT)
-
-    async def release(self, it: ClusterObject) -> None:
-        """Take part in the cluster's compaction no more, and close the connection."""
-        it.compaction.release()
-        await it.etcd.close()
 
     def show_metrics(self) -> None:
         """What was measured of each cluster and its members, and whether its compaction has stalled."""
