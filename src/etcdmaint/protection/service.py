@@ -16,8 +16,8 @@ from etcdmaint.defrag._cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.protection._copies import RoundCheck
 from etcdmaint.protection._floods.flood_watch import FloodWatch
+from etcdmaint.protection._rescue.copies import RoundCheck
 from etcdmaint.protection.protector import FindCause, Protection, Protector
 
 # Seconds.

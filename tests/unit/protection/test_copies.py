@@ -10,7 +10,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection import _copies
+from etcdmaint.protection._rescue import copies
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.protector import Protection
 from tests.unit.clock import FakeClock
@@ -45,9 +45,9 @@ def full(size, **metrics):
 async def test_values_are_counted_unless_all_bytes_in_use_fit(
     volume, values, snapshots, counted, fits
 ):
-    seen = await _copies.read_members(full(2 * GIB, snapshot_streams=snapshots), 5)
+    seen = await copies.read_members(full(2 * GIB, snapshot_streams=snapshots), 5)
     target, count = replace(TARGET, volume_size=volume * GIB), AsyncMock(return_value=values)
-    lacking = await _copies.lacking_for_copies(target, seen, count)
+    lacking = await copies.lacking_for_copies(target, seen, count)
     assert (count.called, not lacking) == (counted, fits)
 
 
@@ -74,10 +74,10 @@ def test_a_rescue_waits_until_the_large_values_are_gone_whatever_the_estimate_sa
 
 
 def test_a_regular_round_counts_again_only_after_deletions(monkeypatch):
-    monkeypatch.setattr(_copies, "read_compacted", AsyncMock(return_value=0))
+    monkeypatch.setattr(copies, "read_compacted", AsyncMock(return_value=0))
     member = FullMember((b"/app/flood/%d" % n, 200_000) for n in range(100))
     scene = full(20 * MIB), replace(TARGET, volume_size=30 * MIB), member
-    check = _copies.RoundCheck(FakeClock(), 5)
+    check = copies.RoundCheck(FakeClock(), 5)
 
     async def main():
         for _ in range(2):
@@ -92,11 +92,11 @@ def test_a_regular_round_counts_again_only_after_deletions(monkeypatch):
 
 
 async def test_a_regular_round_does_not_take_silence_for_room(monkeypatch):
-    monkeypatch.setattr(_copies, "read_compacted", AsyncMock(return_value=0))
+    monkeypatch.setattr(copies, "read_compacted", AsyncMock(return_value=0))
     cluster, target = full(GIB), replace(TARGET, volume_size=2 * GIB)
     cluster.statuses = AsyncMock(return_value={1: RPCTimeout("busy")})
     with pytest.raises(RPCTimeout):
-        await _copies.RoundCheck(FakeClock(), 5).require_room(cluster, target, Mock(), 5)
+        await copies.RoundCheck(FakeClock(), 5).require_room(cluster, target, Mock(), 5)
 
 
 @pytest.mark.parametrize(("nospace", "result"), [(False, Result.WON), (True, Result.ERROR)])

@@ -11,7 +11,7 @@ from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._copies import lacking_for_copies, read_members
+from etcdmaint.protection._rescue.copies import lacking_for_copies, read_members
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.target import Target
 

@@ -27,7 +27,7 @@ from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.observability.observers import forget_rounds
-from etcdmaint.protection._copies import RoundCheck
+from etcdmaint.protection._rescue.copies import RoundCheck
 from etcdmaint.quantities import format_duration
 
 STALLED: Final = "CompactionStalled"

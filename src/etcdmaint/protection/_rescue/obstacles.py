@@ -39,8 +39,8 @@ from etcdmaint.health._disk import disk_of
 from etcdmaint.health.observation import judge
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.versions import refused_releases
-from etcdmaint.protection._copies import Values, lacking_for_copies
 from etcdmaint.protection._reasons import NotProtected
+from etcdmaint.protection._rescue.copies import Values, lacking_for_copies
 from etcdmaint.protection._rescue.live_data import too_large
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.quantities import format_size
