@@ -54,6 +54,12 @@ def test_connect_finds_the_etcd_of_a_control_plane_host(connected: Node) -> None
     assert again.count("unchanged") == 3, again
 
 
+def test_the_job_has_waited_for_the_report_of_the_operator(connected: Node) -> None:
+    (job,) = connected.get("jobs", WHERE, "--selector=app.kubernetes.io/component=connect")["items"]
+    said = connected.run("kubectl", "logs", WHERE, f"job/{job['metadata']['name']}").stdout
+    assert "The operator reaches the etcd of EtcdConnection kube-system/kube-etcd" in said
+
+
 def renew(pki):
     """Replace the client's certificate by one that is valid for a day longer."""
     old = x509.load_pem_x509_certificate((pki / "healthcheck-client.crt").read_bytes())
