@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import random
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -54,7 +55,7 @@ def test_a_failed_copy_is_deleted_and_the_volume_enlarged(start, monkeypatch):
     """D24: the member and its files are real. The free space is a fake, since only root can mount a volume."""
     scene = start(quota=4)
     fill(scene.cluster, history)
-    (leftover := scene.first.db_file.with_name("db.tmp.7")).write_bytes(os.urandom(MIB))
+    (leftover := scene.first.db_file.with_name("db.tmp.7")).write_bytes(random.randbytes(MIB))
     with monkeypatch.context() as patch:
         full = SimpleNamespace(f_blocks=50_000, f_frsize=4096, f_bfree=0, f_bavail=0)
         patch.setattr(os, "statvfs", lambda _: full)
