@@ -6,8 +6,10 @@ identity Lease. Its Pod stays. An API server that no kubelet runs has no Pod.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
+from ipaddress import ip_address
 from typing import Final
 
 from etcdmaint.api.containers import containers_of, program_flags
@@ -37,6 +39,9 @@ class ServerPod:
     def host(self) -> str:
         """The address that it publishes, without the port; "" if the flags do not tell."""
         host = self.flags.get("--advertise-address", "")
+        with suppress(ValueError):
+            address = ip_address(host)
+            return "" if address.is_unspecified else str(address)
         return "" if "$" in host else host
 
 

@@ -37,6 +37,9 @@ _REFER: Final = (
     "For the control plane's etcd, create this object in kube-system with "
     "`clusterRef: {kind: EtcdConnection, name: kube-etcd}`. `etcdmaint connect` creates that connection"
 )
+_VERIFY: Final = (
+    "Only `etcdmaint storage verify-downgrade` can verify that no encrypted value is compressed"
+)
 _MIGRATE: Final = (
     "A stored object keeps its form until it is written. To rewrite them all, set "
     "`spec.migration.enabled: true`"
@@ -71,6 +74,8 @@ def migrated_by_command(seen: Observation, gateways: Condition | None) -> Condit
         return Condition(None, "GatewaysUnknown", "the keys of the gateways in etcd cannot be read")
     if step := _write_back(seen):
         return Condition(False, REWRITE_NEEDED, step)
+    if seen.readable:
+        return seen.readable
     left = _uncompressed(seen)
     if seen.audit is None and not seen.file.policy.compresses:
         left = None  # The markers tell only of what gateways have compressed.
@@ -144,8 +149,12 @@ def _remaining_step(seen: Observation) -> str:
     if seen.survives_upgrade and not seen.survives_upgrade.status:
         return seen.survives_upgrade.message
     had_frames = seen.fleet.framed or (seen.stored.migration and seen.stored.migration.compressed)
-    may_differ = seen.file.policy.compresses or had_frames
-    return _MIGRATE if may_differ and not seen.spec.migration.enabled else ""
+    if not seen.spec.migration.enabled:
+        return _MIGRATE if seen.file.policy.compresses or had_frames or audited_frames(seen) else ""
+    # The status need not know every earlier policy. Of those that it knows, Migrated says the same.
+    is_told = seen.stored.migration and seen.stored.migration.unverified
+    is_hidden = seen.audit and any("encrypted" in row.forms for row in seen.audit.resources)
+    return _VERIFY if is_hidden and not (is_told or seen.file.policy.compresses) else ""
 
 
 def _have_api_servers_begun(seen: Observation) -> bool:

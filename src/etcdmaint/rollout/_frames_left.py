@@ -30,7 +30,9 @@ def ever_selected(seen: Observation) -> dict[str, bool] | None:
         selected = dict(ANYTHING) if is_way_back and not stored.revision else {}
     if seen.fleet and files - {policy.hash}:
         # Another file is usually the last policy, and may have been written by hand.
-        if not any((selected or {}).values()):
+        counted = {each.hash for each in seen.stored.api_servers or ()}
+        is_new = stored.selected is None or files - counted - {policy.hash}
+        if is_new and not any((selected or {}).values()):
             selected = either(selected, ANYTHING)
         more = (name for name in seen.fleet.framed if not is_selected(selected, name))
         selected = either(selected, dict.fromkeys(more, True))

@@ -16,7 +16,7 @@ from etcdmaint.kube.auth.access import ApiAccess
 from etcdmaint.kube.client import Json, KubeApi, KubeError
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.rollout.fleet import LoadedPolicy
-from etcdmaint.rollout.kubeadm import kubeadm_compresses_again
+from etcdmaint.rollout.kubeadm import downgrade_warnings
 from etcdmaint.rollout.verification import ApiServer
 
 _METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
@@ -71,9 +71,8 @@ class ApiServerClient:
         """Say which API servers are down, and for a proof `of_all` resources, what kubeadm would undo."""
         try:
             missing = (await known_servers(self._api)).missing
-            return list(
-                filter(None, [missing, await kubeadm_compresses_again(self._api) if of_all else ""])
-            )
+            flags = await downgrade_warnings(self._api) if of_all else []
+            return list(filter(None, [missing, *flags]))
         except KubeError as error:
             return [f"the API servers and their flags cannot be listed: {error}"]
 

@@ -60,10 +60,16 @@ async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condit
     return kept if policy.compresses else None
 
 
-async def kubeadm_compresses_again(api: KubeApi) -> str:
-    """Say that kubeadm would give API servers a compression file; "" if it would not. Raises KubeError."""
+async def downgrade_warnings(api: KubeApi) -> list[str]:
+    """Name the flags of compression that kubeadm would give to older API servers. Raises KubeError."""
     settings = await read_kubeadm_settings(api) or KubeadmSettings()
-    return _STILL_SET if settings.flags.get(FILE_FLAG) else settings.fault
+    found = [_STILL_SET if settings.flags.get(FILE_FLAG) else settings.fault]
+    if "1.38" in settings.flags.get(VERSION_FLAG, ""):
+        found.append(
+            f"{KUBEADM_CONFIG} still has {VERSION_FLAG}=1.38, with which an older API server does not "
+            "start: remove it from apiServer.extraArgs before a downgrade"
+        )
+    return list(filter(None, found))
 
 
 def _find_missing(settings: KubeadmSettings, fleet: Fleet) -> Condition | None:

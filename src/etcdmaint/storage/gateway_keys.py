@@ -43,6 +43,7 @@ class GatewayKeys:
     records: tuple[GatewayRecord, ...] = ()
     marked: frozenset[str] = frozenset()
     rewritten: int = 0
+    revision: int = field(default=0, compare=False)
 
     @property
     def resources(self) -> list[str]:
@@ -83,7 +84,8 @@ async def read_from(
     """Read the keys from one member."""
     key, markers, records = policy_key(prefix), markers_prefix(prefix), records_prefix(prefix)
     root = key[: key.rindex(b"/") + 1]
-    kvs = (await member.range(root, prefix_end(root), serializable=serializable)).kvs
+    found = await member.range(root, prefix_end(root), serializable=serializable)
+    kvs = found.kvs
     parsed = (GatewayRecord.parse(kv.value) for kv in kvs if kv.key.startswith(records))
     keys = GatewayKeys(
         prefix,
@@ -91,6 +93,7 @@ async def read_from(
         records=tuple(filter(None, parsed)),
         marked=frozenset(shown(kv.key[len(markers) :]) for kv in kvs if kv.key.startswith(markers)),
         rewritten=next((kv.mod_revision for kv in kvs if kv.key == _rewritten_key(prefix)), 0),
+        revision=found.header.revision,
     )
     if keys.stored is not None:
         with suppress(InvalidInput):

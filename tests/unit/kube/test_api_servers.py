@@ -13,6 +13,7 @@ import pytest
 from etcdmaint.api.names import Resource
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.kube import api_servers
+from etcdmaint.kube._known_servers import KnownServers, ServerPod
 from etcdmaint.kube.api_servers import Routes, check_routes, dropped_by_upgrade
 from etcdmaint.kube.client import Forbidden, KubeApi, NotFound, Unavailable, format_micro_time
 from etcdmaint.kube.resources import CONFIG_MAPS, LEASES, PODS
@@ -219,6 +220,12 @@ async def test_a_host_that_is_down_counts_until_what_is_named_is_deleted(up):
         assert name in routes.fault
         del servers.objects[plural, "kube-system", name.split()[1]]
     assert await servers.check() == Routes(len(up), len(up))
+
+
+@pytest.mark.parametrize("flag", ["::", "fd00:0::A"])
+def test_a_host_that_publishes_another_text_than_its_flag_is_not_taken_for_down(flag):
+    pods = tuple(ServerPod(host, {"--advertise-address": host}) for host in ("fd00::1", flag))
+    assert not KnownServers(("[fd00::1]:6443", "[fd00::a]:6443"), ("a", "b"), pods, ()).missing
 
 
 async def test_the_lease_of_a_host_that_is_long_gone_is_not_counted() -> None:

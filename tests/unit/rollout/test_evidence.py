@@ -25,7 +25,7 @@ from etcdmaint.rollout.portions import FITS
 from tests.unit.compression import objects
 from tests.unit.handlers.compression.test_controller import V1_38
 from tests.unit.kube.fakes import EPOCH
-from tests.unit.rollout.test_advice import EMPTIED, SETTLED, audit, keys
+from tests.unit.rollout.test_advice import EMPTIED, SETTLED, audit, encrypted, keys
 from tests.unit.rollout.test_decision import (
     APPLIED,
     CONFIRMED,
@@ -164,6 +164,7 @@ COMPLETE = SETTLED | back_at("Complete", "Complete", pending=(), migrated_revisi
         (EMPTIED | with_frame("pods"), "RewriteNeeded"),
         (EMPTIED | with_frame("pods") | {"with_frames": ()}, "Complete"),
         (EMPTIED | with_frame("events"), "Complete"),
+        (EMPTIED | audit() | {"readable": Condition(None, "NotVerified", "")}, "NotVerified"),
     ],
 )
 def test_the_way_back_is_not_complete_while_a_frame_is_left(facts, expected):
@@ -217,6 +218,26 @@ def test_an_encrypted_resource_is_rewritten_if_a_loaded_policy_may_have_selected
     )
     assert {row.name for row in plan.rows} == rewritten
     assert selects_less(last, status.selected) is bool(rewritten)
+
+
+def test_a_file_that_is_known_to_compress_nothing_selects_nothing_after_an_edit():
+    status, idle = StorageCompressionStatus(migration=MigrationStatus(selected={})), installed()
+    for step in (idle, idle | policy("pods"), installed("pods")):
+        status = decided(SETTLED | step | {"stored": status}).report.status
+    assert status.migration.selected == {"pods": True}
+
+
+@pytest.mark.parametrize(
+    ("scene", "found", "step"),
+    [
+        (COMPLETE, encrypted("pods"), "verify-downgrade"),
+        (SETTLED | with_spec(resources=[], migration={}), with_frame("pods"), "spec.migration"),
+    ],
+)
+def test_ready_says_what_the_audit_leaves_open_on_the_way_back(scene, found, step):
+    """The status need not know every earlier policy: that of 0.4.0 knows none."""
+    assert step in decided(scene | found).report.conditions["Ready"].message
+    assert step not in decided(scene | audit()).report.conditions["Ready"].message
 
 
 def test_the_end_of_an_encrypted_way_back_says_what_can_verify_it():

@@ -7,7 +7,7 @@ import pytest
 
 from etcdmaint.kube.resources import CONFIG_MAPS
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
-from etcdmaint.rollout.kubeadm import survives_upgrade
+from etcdmaint.rollout.kubeadm import downgrade_warnings, survives_upgrade
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.kube.test_api_servers import GATEWAY, entry, put_pod
 from tests.unit.rollout.test_migration import policy
@@ -51,6 +51,21 @@ async def condition(configuration, release="v1.38.0", loaded="sha256:a", min_siz
 async def test_what_the_next_upgrade_would_drop_is_named(configuration, status, told):
     found = await condition(configuration)
     assert (found.status, told in found.message) == (status, True), found
+
+
+@pytest.mark.parametrize(
+    ("configuration", "flags"),
+    [
+        (SETTINGS, ["--storage-compression-config", "--min-compatibility-version"]),
+        (SETTINGS.replace("storage-compression-config", "v"), ["--min-compatibility-version"]),
+        (SETTINGS.replace("1.38", "1.37"), ["--storage-compression-config"]),
+        ("{}", []),
+    ],
+)
+async def test_each_flag_with_which_1_37_does_not_start_is_warned_of(configuration, flags):
+    api, metadata = FakeApi(), {"name": "kubeadm-config", "namespace": "kube-system"}
+    api.put(CONFIG_MAPS, {"metadata": metadata, "data": {"ClusterConfiguration": configuration}})
+    assert re.findall(r"--[a-z-]+", " ".join(await downgrade_warnings(api))) == flags
 
 
 async def test_a_later_release_needs_no_version_flag():

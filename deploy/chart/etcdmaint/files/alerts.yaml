@@ -503,7 +503,7 @@ groups:
       max by (cluster, namespace, name) (etcdmaint_storage_compression_condition{
         condition="Migrated", status="False",
         reason!~"Running|Paused|NotLoaded|FilesDiffer|BehindGateway|ApiServerUnknown",
-        reason!~"NoGateway|NotThroughGateways|GatewaysBehind|Encrypted|PolicyOwned|AuditOff"}) > 0
+        reason!~"NoGateway|NotThroughGateways|GatewaysBehind|Encrypted|PolicyOwned|AuditOff|NotVerified"}) > 0
     for: 30m
     keep_firing_for: 10m
     labels:

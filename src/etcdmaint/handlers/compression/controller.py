@@ -147,6 +147,9 @@ class CompressionController(Controller[TrackedConfiguration]):
                 with suppress(EtcdError):
                     keys = await read_keys(cluster, seen.target.kubernetes_prefix)
                     seen = replace(seen, gateway_keys=keys)
+                    if seen.audit and (seen.audit.first_revision or 0) > keys.revision:
+                        # etcd was restored, and has kept its ID.
+                        it.audits, seen = replace(it.audits, last=None), replace(seen, audit=None)
             if not hold_reason(seen) and (has_old_server(seen) or is_for_gateways(seen)):
                 seen = replace(seen, may_have_frames=may_have_frames(seen))
             while True:

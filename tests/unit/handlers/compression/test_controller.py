@@ -106,7 +106,7 @@ class World:
         monkeypatch.setattr(compression_fleet, "read_fleet", self._fleet)
         monkeypatch.setattr(compression_fleet, "read_records", self._no_gateways)
         monkeypatch.setattr(compression, "read_keys", self._keys)
-        self.rewritten = 0
+        self.rewritten, self.revision = 0, 1000
         self.other_servers: list[FleetServer] = []
         surroundings: Any = self
         self.controller = CompressionController(
@@ -155,7 +155,7 @@ class World:
         return []
 
     async def _keys(self, _, prefix):
-        return GatewayKeys(prefix, rewritten=self.rewritten)
+        return GatewayKeys(prefix, rewritten=self.rewritten, revision=self.revision)
 
     async def _unproven(self, *_: Any, **__: Any) -> str:
         return self.unproven
@@ -518,6 +518,16 @@ async def test_audits_that_never_reach_the_revision_of_a_rewrite_become_rare(wor
     await world.until(lambda: world.begun)
     await world.clock.advance(3000.0)
     assert len(world.begun) == 4
+
+
+async def test_an_audit_from_before_a_restore_is_made_again(world):
+    """Its frames would otherwise contradict each migration, and have etcd scanned without end."""
+    world.put(spec=AUDITED)
+    world.outcome.set_result(audit().model_copy(update={"first_revision": world.revision}))
+    await world.until(lambda: world.said("Audited") == ("True", "Consistent"))
+    world.outcome, world.revision = asyncio.get_running_loop().create_future(), 500
+    await world.until(lambda: len(world.begun) == 2)
+    assert world.said("Audited") == ("Unknown", "AuditPending")
 
 
 async def test_an_object_that_goes_takes_its_audit_along(world: World) -> None:
