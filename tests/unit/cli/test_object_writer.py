@@ -3,25 +3,27 @@
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
+import click
 import pytest
 
 from etcdmaint.api.names import Resource
 from etcdmaint.cli.compression import object_writer
 from etcdmaint.cli.source.scanning import Scope
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.kube.client import Unavailable
+from etcdmaint.kube.client import Conflict, Unavailable
 from etcdmaint.objects.definition import Definition
+from etcdmaint.rollout.checked_write import ChangedByWrite
 from etcdmaint.rollout.plan import PendingValue
-from tests.unit.compression.objects import entry
+from tests.unit.compression.objects import JSON, entry
 
 KEY = b"/registry/example.com/databases/shop/a"
 STORED = entry(KEY, b"k8s:enc:aesgcm:v1:k:xxxx")
 
 
-async def migrate(monkeypatch, generation, *, accept_changes=False, fault=None):
+async def migrate(monkeypatch, generation, *, accept_changes=False, fault=None, stored=STORED):
     """Return whether an encrypted object was written, and the reason if it is listed."""
     definition = generation and Definition.of({"metadata": {"generation": generation}})
-    answer = None, SimpleNamespace(kvs=[STORED])
+    answer = None, SimpleNamespace(kvs=[stored])
     run = AsyncMock(side_effect=fault)
     monkeypatch.setattr(object_writer, "read_definition", AsyncMock(return_value=definition))
     monkeypatch.setattr(object_writer, "ask_any", AsyncMock(return_value=answer))
@@ -45,6 +47,22 @@ async def test_an_unreadable_object_of_an_edited_crd_is_left_alone(monkeypatch):
 @pytest.mark.parametrize(("generation", "accept_changes"), [(None, False), (1, False), (2, True)])
 async def test_other_encrypted_objects_need_no_keys(monkeypatch, generation, accept_changes):
     assert await migrate(monkeypatch, generation, accept_changes=accept_changes) == (True, None)
+
+
+@pytest.mark.parametrize(("newer", "written"), [(0, True), (1, False)])
+async def test_a_readable_object_is_written_unless_it_has_changed(monkeypatch, newer, written):
+    stored = entry(KEY, JSON, revision=STORED.mod_revision + newer)
+    assert await migrate(monkeypatch, 2, stored=stored) == (written, None)
+
+
+async def test_a_conflict_without_a_change_does_not_count_as_migrated(monkeypatch):
+    assert await migrate(monkeypatch, 1, fault=Conflict("denied")) == (True, "denied")
+
+
+async def test_a_write_that_has_changed_an_object_ends_the_migration(monkeypatch):
+    with pytest.raises(ExceptionGroup) as raised:
+        await migrate(monkeypatch, 1, fault=ChangedByWrite("spec"))
+    assert raised.group_contains(click.ClickException, match="has stopped")
 
 
 async def test_a_failed_conversion_webhook_is_named_first(monkeypatch):

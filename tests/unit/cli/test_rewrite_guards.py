@@ -1,6 +1,6 @@
 """What `etcdmaint storage rewrite` and `gateway disable` check before they write. The servers are fakes."""
 
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -9,6 +9,7 @@ from etcdmaint.cli.compression import rewriting
 from etcdmaint.cli.compression.gateway_object import GatewayObject
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayPolicy, markers_prefix, policy_key
+from etcdmaint.errors import MemberUnreachable
 from etcdmaint.kube import _known_servers
 from etcdmaint.rollout import fleet
 from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane, key_of
@@ -125,6 +126,60 @@ def test_a_rewrite_stops_before_the_values_fill_etcd(plane, etcd):
     etcd.fill(0.6)
     assert "raise it first" in plane.run(*TO_BARE).err
     assert 0.65 * QUOTA < etcd.peak <= 0.9 * QUOTA
+
+
+def test_a_rewrite_goes_on_in_the_room_that_a_compaction_has_made(plane, etcd):
+    for value in [BARE] * 10 + [None]:
+        etcd.write(OTHER, value)
+    etcd.fill(0.895)
+    assert (plane.run(*TO_BARE).code, len(etcd.compactions)) == (0, 1)
+
+
+def test_earlier_history_is_compacted_first_if_its_copies_may_not_fit(plane, etcd):
+    for number in range(30):
+        etcd.write(POD + b"%d" % number, BARE)
+    etcd.fill(0.4, file=0.8)
+    assert (plane.run(*TO_BARE).code, len(etcd.compactions)) == (0, 1)
+
+
+@pytest.mark.parametrize(("failures", "value"), [(1, BARE), (999, FRAME)], ids=["once", "for good"])
+def test_a_failed_write_is_repeated_for_a_while(plane, etcd, failures, value):
+    etcd.before_txn = Mock(side_effect=[MemberUnreachable("down")] * failures + [None])
+    plane.run(*TO_BARE)
+    assert etcd.value(KEY) == value
+
+
+def test_a_frame_that_is_written_behind_the_scan_is_found(plane, etcd):
+    etcd.before_txn = lambda put: put.key == KEY and etcd.write(OTHER, FRAME)
+    assert "2 values were written" in plane.run(*TO_BARE).out
+
+
+def test_a_member_that_is_behind_hides_no_frame(plane, etcd):
+    etcd.lagging = {key: entry for key, entry in etcd.entries.items() if key != KEY}
+    assert "1 value of configmaps is compressed" in plane.run(*DISABLE).out
+    assert etcd.value(KEY) == BARE
+
+
+def test_values_are_written_back_only_after_the_operator_has_stopped_the_gateways(
+    plane, etcd, monkeypatch
+):
+    async def wait(_self, _obj, done):
+        assert not done(Mock(gateways=Mock(verified=["configmaps"]), conditions=()))
+        assert done(Mock(gateways=Mock(verified=["pods"])))
+        assert done(Mock(gateways=None))
+        assert etcd.value(KEY) == FRAME
+        compress(etcd)
+
+    compress(etcd, "configmaps")
+    GatewayObject.find.return_value = {"spec": {"gateway": {}}}
+    monkeypatch.setattr(GatewayObject, "deselect", AsyncMock())
+    monkeypatch.setattr(GatewayObject, "wait", wait)
+    assert (plane.run(*DISABLE).code, etcd.value(KEY)) == (0, BARE)
+
+
+def test_encrypted_values_are_not_said_to_be_uncompressed(plane, etcd):
+    etcd.write(OTHER, ENCRYPTED + bytes(40))
+    assert "No value in etcd is compressed by a gateway." in plane.run(*DISABLE).out
 
 
 def test_gateways_may_go_once_no_revision_has_a_frame(plane, etcd):

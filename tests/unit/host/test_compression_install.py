@@ -174,3 +174,13 @@ def test_the_way_back_removes_the_file_flag_and_keeps_the_compatibility_version(
     assert old.flags.keys() - flags_of(old.with_compression(None)) == {
         "--storage-compression-config"
     }
+
+
+def test_a_sidecar_stays_and_no_volume_is_added_twice(path):
+    pod, sidecar = manifest(path).with_compression(Path("/elsewhere/file")), {"command": ["kms"]}
+    pod["spec"]["containers"].insert(0, sidecar)
+    for file in (file_beside(path), Path(kubeadm.PKI, "file")):
+        spec = ApiServerManifest(path, b"", pod).with_compression(file)["spec"]
+        mounts = [each["mountPath"] for each in spec["containers"][1]["volumeMounts"]]
+        assert (spec["containers"][0], mounts.count(str(file.parent))) == (sidecar, 1)
+        assert len(spec["volumes"]) == len(pod["spec"]["volumes"])

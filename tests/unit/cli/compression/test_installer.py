@@ -111,7 +111,10 @@ def test_nothing_is_written_without_consent(host, flags):
 
 
 AT_ANY_TIME = {
-    "is not ready": lambda host: host.change("other", loaded=None, fault="is not ready"),
+    "an unknown release": lambda host: host.change("other", version={"gitVersion": "?"}),
+    "is not ready": lambda host: host.change(
+        "other", version={}, loaded=None, fault="is not ready"
+    ),
     "needs Kubernetes 1.38": lambda host: host.change("other", version={"gitVersion": "v1.37.0"}),
     "is not one of this cluster's": lambda host: host.change("server", address="192.0.2.3:6443"),
     "another API server's etcd": Host.become_another_cluster,
@@ -155,12 +158,39 @@ def test_a_second_command_on_the_host_is_refused(host):
 @pytest.mark.parametrize(("used", "down"), [(0.89, ()), (0.1, {3})])
 def test_values_that_may_not_fit_uncompressed_need_a_flag(host, used, down):
     host.etcd.write(key_of("jobs/shop/a"), encode(protobuf(size=300_000)))
+    host.create("configmaps/shop/shrinks", size=5000)
     assert "the current objects fit" in host.install("--dry-run").out
     host.etcd.fill(used)
     host.etcd.down = down
     assert "--accept-growth goes on anyway" in host.install().err
     assert host.is_untouched()
     assert host.install("--accept-growth").code == 0
+
+
+@pytest.mark.parametrize(
+    ("resource", "loaded", "is_refused"),
+    [("configmaps", FILE, False), ("configmaps", b"another", True), ("jobs.batch", FILE, True)],
+    ids=["the same file", "another file", "not selected"],
+)
+def test_encrypted_frames_may_grow_unless_this_file_has_written_them(
+    host, resource, loaded, is_refused
+):
+    for name in range(20):
+        host.create(f"{resource.partition('.')[0]}/shop/{name}", size=500, encrypted=True)
+    host.change("other", loaded=LoadedPolicy(file_hash(loaded), framed=frozenset({resource})))
+    host.etcd.fill(0.9)
+    assert ("--accept-growth" in host.install().err, host.is_untouched()) == (is_refused,) * 2
+
+
+@pytest.mark.parametrize("flag", ["--v=2", f"{COMMAND[1]}\n    - --secure-port=$(PORT)"])
+def test_a_manifest_without_an_address_is_refused(host, flag):
+    host.path.write_text(MANIFEST.replace(COMMAND[1], flag))
+    assert "has no --advertise-address" in host.install().err
+
+
+def test_the_manifest_of_another_program_is_refused(host):
+    host.path.write_text(MANIFEST.replace(COMMAND[0], "etcd"))
+    assert "whose command is kube-apiserver" in host.install().err
 
 
 @pytest.mark.parametrize(
@@ -178,7 +208,9 @@ def test_a_failed_restart_puts_the_old_files_back(host, monkeypatch, tmp_path, a
     host.file.parent.mkdir()
     host.file.write_text("old")
     monkeypatch.setattr(installer, "read_server", AsyncMock(side_effect=[answer] * 9))
-    assert host.install().code == 1
+    said = host.install()
+    assert said.code == 1
+    assert ("interrupted" if isinstance(answer, KubeError) else "With the old manifest") in said.err
     assert (host.path.read_text(), host.file.read_text()) == (MANIFEST, "old")
     assert {copy.read_text() for copy in tmp_path.glob("etcdmaint-backup/*/*")} == {MANIFEST, "old"}
     host.lease.release.assert_awaited_once()

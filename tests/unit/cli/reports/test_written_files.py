@@ -20,6 +20,7 @@ def test_an_export_is_private_and_needs_a_new_or_empty_folder(tmp_path):
     write_folder(EXPORT, folder, "json")
     modes = {each.name: each.stat().st_mode & 0o777 for each in tmp_path.rglob("*")}
     assert modes == {"new": 0o700} | dict.fromkeys(NAMES, 0o600)
+    assert (folder / NAMES[0]).read_text() == "{}\n"
     with pytest.raises(InvalidInput, match="is not empty"):
         check_folder(folder)
 

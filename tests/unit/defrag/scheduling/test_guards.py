@@ -55,7 +55,20 @@ def decided(spec=None, status=None, **facts):
 
 FAILED = last(Cause.SCHEDULE, "Failed") | {"failures": 1}
 TOO_FULL = last(Cause.NO_SPACE) | {"awaitsFreeSpace": True}
+BESIDE_A_RUN = {"samples": samples(no_space=True), "runs": [run("Pending")]}
 CREATES = {
+    "etcd is full beside a paused run": BESIDE_A_RUN
+    | {"only_paused": True, "status": last(Cause.SCHEDULE, "Pending")},
+    "the member was defragmented long ago": {
+        "status": {"members": [{"memberID": ONE, "defragmentedAt": ago(9999)}]}
+    },
+    "without a quota, half of the largest file is free": {
+        "status": TOO_FULL,
+        "samples": samples(
+            {"quota": None, "db_size": 900 * MIB, "db_size_in_use": 900 * MIB}, no_space=True
+        ),
+    },
+    "the last run has succeeded": {"status": last(Cause.SCHEDULE)},
     "a share is exceeded": {},
     "another member was just defragmented": {
         "status": {"members": [{"memberID": TWO, "defragmentedAt": ago(1)}]}
@@ -64,6 +77,13 @@ CREATES = {
     "the failed run is not known": {"status": {"failures": 1}},
 }
 WAITS = {
+    "etcd is full beside a run": BESIDE_A_RUN,
+    "the paused run was made for NOSPACE": BESIDE_A_RUN
+    | {"only_paused": True, "status": last(Cause.NO_SPACE, "Pending")},
+    "it has only a schedule": {"spec": {"when": None, "schedule": {"cron": "@daily"}}},
+    "an earlier release has skipped the leader": {
+        "status": {"skippedLeader": {"memberID": ONE, "skippedAt": ago(50), "dbSize": 1900 * MIB}}
+    },
     "its own run is not over": {"runs": [run("Running"), run("Complete", "b")]},
     "the cluster is not healthy": {"samples": samples(healthy=False)},
     "there is one measurement": {"samples": samples()[:1]},
@@ -97,6 +117,47 @@ WAITS = {
 @pytest.mark.parametrize("scene", CREATES | WAITS)
 def test_whether_a_condition_creates_a_run(scene):
     assert bool(decided(**(CREATES | WAITS)[scene]).run) is (scene in CREATES)
+
+
+@pytest.mark.parametrize(("no_space", "share"), [(False, "80%"), (True, "90%")])
+def test_a_run_gets_the_share_of_its_cause(no_space, share):
+    assert decided(samples=samples(no_space=no_space)).run.shares == {"quotaUsageAbove": share}
+
+
+@pytest.mark.parametrize(
+    ("reason", "generation", "is_made"),
+    [("Scheduled", 1, True), ("Scheduled", 0, False), ("Suspended", 1, False)],
+)
+def test_a_tick_from_before_an_edit_or_a_resumption_is_not_made_up_for(reason, generation, is_made):
+    status = {
+        "conditions": [{"type": "Active", "reason": reason, "observedGeneration": generation}]
+    }
+    assert bool(decided(HOURLY, status, samples=()).run) is is_made
+
+
+@pytest.mark.parametrize("spec", [{"suspend": True}, {"schedule": {"cron": "0 0 31 2 *"}}])
+def test_a_refusal_is_told_before_anything_about_the_spec(spec):
+    assert decided(spec, refusal=REFUSAL).conditions["Active"] == REFUSAL
+
+
+@pytest.mark.parametrize(("phase", "ticks"), [("Pending", 1), ("Complete", None)])
+def test_a_tick_counts_as_unsuccessful_until_its_run_is_complete(phase, ticks):
+    attempt = Attempt(decided(HOURLY).run, PolicyResult.CREATED, "")
+    decision = decided(HOURLY, attempt=attempt, runs=[run(phase, TICK)])
+    assert (decision.run, decision.status.unsuccessful_ticks) == (None, ticks)
+
+
+def test_the_last_tick_is_not_repeated_and_the_next_is_not_missed():
+    assert not decided(HOURLY, {"lastScheduleTime": ago(0)}, samples=()).run
+    dues = ({"nextScheduleTime": ago(minutes)} for minutes in (-30, -0.5, 1))
+    assert [decided(HOURLY, due, room=False).pause for due in dues] == [60, 30, 5]
+
+
+@pytest.mark.parametrize(("generation", "ticks"), [(1, 2), (0, None)])
+def test_an_edit_forgets_unsuccessful_ticks_and_a_failed_run_does_not(generation, ticks):
+    conditions = [{"type": "Active", "observedGeneration": generation}]
+    status = after(run("Failed"), unsuccessfulTicks=2, conditions=conditions)
+    assert (status.unsuccessful_ticks, status.last_successful_time) == (ticks, None)
 
 
 def test_a_tick_comes_before_a_condition():
@@ -169,6 +230,7 @@ def test_only_members_that_were_defragmented_lately_are_spared():
     old = [{"memberID": ONE, "defragmentedAt": ago(60 * 24 * 31)}]
     status = after(run("Complete", members=[SHRUNK, row()]), members=old)
     assert [member.member_id for member in status.members] == [2]
+    assert status.skipped_leader is None
 
 
 @pytest.mark.parametrize(("member", "minutes"), [(ONE, 60), (TWO, 5)])
