@@ -244,3 +244,29 @@ def test_a_cluster_full_of_history_is_healed_by_the_operator_alone(
     # What the key says is compacted right after it is said.
     until(partial(_reached, etcd.members[0], published), "compacted as published", 30)
     assert operator.complaints() == []
+
+
+def test_a_full_etcd_is_compacted_only_once_the_copies_fit_its_volume(
+    plane, namespace, start_operator, etcd_cluster_factory
+):
+    """The volume is only stated: the real disk has room."""
+    etcd = etcd_cluster_factory(size=1, quota_backend_bytes=16 * MIB)
+    (member,) = etcd.members
+    for number in range(40):
+        member.gateway.put(b"large/%d" % number, b"x" * 200_000)
+    fill_with_history(etcd)
+    until(lambda: "NOSPACE" in etcd.etcdctl("alarm", "list").stdout, "the alarm is armed")
+    volume = f"{member.status().db_size // MIB + 5}Mi"
+    connect(plane, namespace, etcd, compaction={"interval": "10s"}, volumeSize=volume)
+    start_operator(connection_intervals={"interval": 2.0, "retry": 2.0})
+
+    def told() -> dict[str, Any]:
+        return condition(connection(plane, namespace), "Compacting")
+
+    until(lambda: "Enlarge the volume" in told().get("message", ""), "refused")
+    assert told()["status"] == "False"
+    assert member.metric(COMPACTED) <= 0
+
+    etcd.etcdctl("del", "--prefix", "large/")
+    until(partial(_reached, member, member.status().revision), "compacted after the deletion")
+    until(lambda: compacting(plane, namespace) == "NoSpaceAlarm", "says so")
