@@ -49,6 +49,8 @@ def test_a_directory_counts_only_for_the_member_that_runs_on_it(
     assert disks.measure(status_of(cluster))
     member.stop()
     assert disks.measure(status) is None
+    member.start()
+    assert disks.measure(status_of(cluster))
 
 
 def test_a_failed_copy_is_deleted_and_the_volume_enlarged(start, monkeypatch):

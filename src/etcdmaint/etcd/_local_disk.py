@@ -82,12 +82,15 @@ class LocalDisks:
         self._proc = proc
         self._directories: dict[Path, _Directory] = {}
         self._searched_at = -math.inf
+        self._local: set[int] = set()
 
     def measure(self, status: MemberStatus) -> MeasuredDisk | None:
         """Return the disk of the member that gave this status; None if it is elsewhere, or cannot be read."""
         with suppress(OSError):
             if time.monotonic() - self._searched_at < _SEARCH_SECONDS:
-                return self._measure(status)
+                found = self._measure(status)
+                if found or status.header.member_id not in self._local:
+                    return found
         # The member may have restarted.
         with suppress(OSError):
             self._searched_at = time.monotonic()
@@ -97,7 +100,9 @@ class LocalDisks:
 
     def _measure(self, status: MemberStatus) -> MeasuredDisk | None:
         found = [each for each in self._directories.values() if each.belongs_to(status)]
-        return found[0].measure() if len(found) == 1 else None
+        if disk := found[0].measure() if len(found) == 1 else None:
+            self._local.add(status.header.member_id)
+        return disk
 
     def _search(self) -> Iterator[_Directory]:
         for process in self._proc.glob("[0-9]*"):

@@ -60,6 +60,8 @@ class Disk:
         now, then = (wal_size(self.status, self.metrics, more) for more in (0, max(0, writes)))
         # After a restart, a measured log can be larger than any estimate.
         logged = max(0, then - max(now, self.wal)) if self.wal else 0
+        if self.measured and self.metrics and (self.metrics.wal_bytes or 0) > self.wal:
+            logged = 0  # etcd removes old segments already, whatever its --snapshot-count is.
         return self.free - max(0, growth) - logged
 
     def taken_when_full(self, quota: int, writes: int) -> int:

@@ -240,7 +240,12 @@ def wal_size(status: MemberStatus, metrics: MemberMetrics | None, more: int = 0)
     entry = written / writes if writes >= _TELLING_WRITES else 0
     between_snapshots = 10_000 if (parse_version(status.version) or (0,)) >= (3, 6) else 100_000
     # The counters begin when the process starts. Earlier writes may have had other sizes.
-    earlier = min(entry * max(0, status.header.revision - writes), status.db_size)
+    unseen = max(0, status.header.revision - writes)
+    if metrics and writes < _TELLING_WRITES <= min(unseen, status.raft_index):
+        # A full etcd takes no writes after a restart. What it holds was logged, unless it was restored.
+        entry = max(0, status.db_size_in_use - written) / unseen
+        unseen = min(unseen, status.raft_index)
+    earlier = min(entry * unseen, status.db_size)
     ever = earlier + written + more
     kept = min(ever, max(_FULL_SEGMENTS * _WAL_SEGMENT, entry * between_snapshots))
     return _with_open_segments(kept)

@@ -94,3 +94,12 @@ def test_measured_room_is_compared_with_the_copy_alone():
 def test_one_measurement_says_nothing_of_other_members():
     assert unknown_disks(volume(free=0), observation()) == ["m2", "m3"]
     assert unknown_disks(volume(8192), observation()) == []
+
+
+@pytest.mark.parametrize(("wal", "grows"), [(1100, True), (366, False)])
+def test_a_measured_log_that_etcd_has_shortened_is_not_expected_to_grow(wal, grows):
+    """With kubeadm's --snapshot-count, etcd 3.5 keeps a tenth of the writes that the estimate assumes."""
+    told = status(1, version="3.5.21", raft_index=40_000)
+    metrics = MemberMetrics(wal_bytes=1000 * MIB, puts=40_000)
+    disk = disk_of(volume(free=900, wal=wal), told, metrics)
+    assert (disk.free_after(0, 1200 * MIB) < 0) is grows

@@ -84,3 +84,11 @@ def test_the_wal_counts_unless_the_volume_cannot_be_holding_it():
     assert "write-ahead log" in lacking_room(member, 350 * MIB, wal=192_000_000)
     assert lacking_room(member, 230 * MIB, wal=192_000_000) is None
     assert lacking_room(member, 2 * GIB, wal=25 * GIB) is None
+
+
+@pytest.mark.parametrize(("raft_index", "segments"), [(680, 4), (5, 2)], ids=["kept", "restored"])
+def test_a_restart_resets_the_counters_and_not_the_wal(raft_index, segments):
+    """A real etcd 3.7 with this file had four segments."""
+    one = status(1, db_size=160 * MIB, db_size_in_use=160 * MIB)
+    one = replace(one, raft_index=raft_index, header=replace(one.header, revision=670))
+    assert room.wal_size(one, MemberMetrics(wal_bytes=500, puts=0)) == segments * 64_000_000
