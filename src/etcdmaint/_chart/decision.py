@@ -106,7 +106,7 @@ def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> Object
         wanted=it,
         record=_record(given, wanted, undone, inherited, overridden),
         taken=_taken(given, inherited, contested),
-        applied=_applied(given, wanted, required, inherited),
+        applied=_applied(given, wanted, asked, inherited),
         result={path: value for path, value in (it.live | wanted).items() if value is not None},
         conflicts=_conflicts(given, contested, overridden),
         returned=returned,
@@ -157,7 +157,7 @@ def _required(given: _Inputs, base: Fields) -> Fields:
         removed.append("rule")  # it excludes the thresholds
     elif it.live.get("rule.all") or base.get("rule.all"):
         removed += ["rule.all"] * any(v for p, v in it.values.items() if is_below(p, "rule"))
-    required |= {path: None for path in (*it.live, *base, *it.preset) if is_below(path, *removed)}
+    required |= {p: None for p in (*it.live, *base, *it.preset, *required) if is_below(p, *removed)}
     return required | {path: value for path, value in it.values.items() if value != ""}
 
 
@@ -248,7 +248,7 @@ def _taken(given: _Inputs, inherited: Fields, contested: Fields) -> dict[str, se
     return taken | {path: owners(it.before, path) for path in contested}
 
 
-def _applied(given: _Inputs, wanted: Fields, required: Fields, inherited: Fields) -> Fields:
+def _applied(given: _Inputs, wanted: Fields, asked: Fields, inherited: Fields) -> Fields:
     """The fields that the Job owns afterwards. It gives up the rest."""
     live = given.it.live
     applied = {p: v for p, v in wanted.items() if v is not None and p not in inherited}
@@ -256,17 +256,18 @@ def _applied(given: _Inputs, wanted: Fields, required: Fields, inherited: Fields
     return applied | {
         path: live[path]
         for path in given.others
-        if given.found.get(path) == live[path] and is_below(path, *ACCESS) and path not in required
+        if given.found.get(path) == live[path] and is_below(path, *ACCESS) and path not in asked
     }
 
 
 def _undone(given: _Inputs, required: Fields, contested: Fields, restored: Fields) -> Fields:
     """What the fields that change their owner become when the mode and the values are removed."""
-    taken = {
-        path: value if given.turns_on and path in PROTECTION else given.it.live[path]
-        for path, value in contested.items()
-    }
-    return taken | {path: None if path in required else value for path, value in restored.items()}
+    undone = {path: given.it.live[path] for path in contested}
+    undone |= {path: None if path in required else value for path, value in restored.items()}
+    if given.turns_on:
+        # connect.policy asks only once, so the next Job would take the protection for a removed value.
+        undone |= {p: required.get(p) for p in PROTECTION if p in given.others or p in restored}
+    return undone
 
 
 def _record(

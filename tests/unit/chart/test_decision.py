@@ -100,6 +100,9 @@ def test_the_mode_of_a_policy(steps, mode, expected):
     ("steps", "expected"),
     [
         ([job(policy=False)], {}),
+        ([job(policy=False), connect(ON), job()], ON),
+        ([job(policy=False), connect(ON), job("off"), job()], ON),
+        ([job("", {"metricsPort": ""}, flags={"metricsPort": 2381})], ON),
         ([job(), job(policy=False)], ON),
         ([job("protect"), job(policy=False)], ON),
         ([job(), job("off"), job(policy=False)], {}),
@@ -198,6 +201,13 @@ def test_a_patch_after_an_unchanged_value_stays_until_it_is_removed(kind, sync, 
 )
 def test_only_a_value_that_is_unchanged_and_was_applied_yields_to_a_patch(steps, expected):
     check(Connection(*steps[:-1]), steps[-1], expected)
+
+
+def test_what_connect_has_set_against_an_applied_value_stays_at_every_sync():
+    found, sync = {"tls.serverName": "host"}, job("", {"tls.serverName": "mine"})
+    connection = Connection(sync, connect(found))
+    connection.found = HOST | found
+    check(connection, sync, ON | found)
 
 
 def test_off_records_the_owner_that_it_overrides_and_gives_the_field_back():
