@@ -7,12 +7,14 @@ import pytest
 from etcdmaint.cli.commands import gateway_disable
 from etcdmaint.cli.compression import rewriting
 from etcdmaint.cli.compression.gateway_object import GatewayObject
+from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayPolicy, markers_prefix, policy_key
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.kube import _known_servers
 from etcdmaint.rollout import fleet
 from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane, key_of
+from tests.unit.compression.encryption import files
 from tests.unit.compression.objects import DAMAGED_CHECKSUM, protobuf
 from tests.unit.compression.policies import gateway_policy
 from tests.unit.storage.fake_etcd import QUOTA
@@ -67,7 +69,7 @@ def test_keys_outside_of_the_prefix_or_the_resource_stay(plane, etcd):
     for key in (POD, tenant):
         etcd.write(key, FRAME)
     compress(etcd, "configmaps", "pods")
-    plane.run(*TO_BARE, "--resource=/registry/configmaps/shop/")
+    plane.run(*TO_BARE, "--resource=/registry/configmaps/shop/", "--resource=jobs")
     assert (etcd.value(KEY), etcd.value(POD)) == (BARE, FRAME)
     assert GatewayPolicy.parse(etcd.value(POLICY)).compress == ("pods",)
     plane.run(*TO_BARE)
@@ -180,6 +182,29 @@ def test_values_are_written_back_only_after_the_operator_has_stopped_the_gateway
 def test_encrypted_values_are_not_said_to_be_uncompressed(plane, etcd):
     etcd.write(OTHER, ENCRYPTED + bytes(40))
     assert "No value in etcd is compressed by a gateway." in plane.run(*DISABLE).out
+
+
+def test_with_the_keys_encrypted_frames_are_written_back_too(plane, etcd, tmp_path):
+    provider, config = files.keyed("aesgcm", "a"), tmp_path / "keys"
+    config.write_bytes(files.document(files.entry([provider], "configmaps")))
+    chain = EncryptionChain(files.configured(provider)).for_resource("", "secrets")
+    etcd.write(OTHER, chain.to_storage(FRAME, OTHER))
+    assert "2 values of configmaps" in plane.run(*DISABLE, f"--encryption-config={config}").out
+    assert chain.decrypt(etcd.value(OTHER), OTHER).plaintext == BARE
+
+
+def test_written_bytes_count_toward_the_rate(plane, etcd):
+    for number in range(15):
+        etcd.write(KEY + b"%d" % number, FRAME)
+    times = []
+    etcd.before_txn = lambda _: times.append(plane.clock.time)
+    plane.run(*TO_BARE, "--limit-rate=10Ki")
+    assert times[-1] - times[0] > 60
+
+
+def test_a_finished_way_back_can_be_run_again_in_a_full_etcd(plane):
+    plane.etcd.fill(0.95)
+    assert "No value in etcd is compressed. " in plane.run(*DISABLE).out
 
 
 def test_gateways_may_go_once_no_revision_has_a_frame(plane, etcd):

@@ -160,6 +160,21 @@ def test_an_edit_forgets_unsuccessful_ticks_and_a_failed_run_does_not(generation
     assert (status.unsuccessful_ticks, status.last_successful_time) == (ticks, None)
 
 
+def test_an_alarm_that_was_measured_before_a_run_ended_does_not_count_against_it():
+    status = last(Cause.NO_SPACE, completedAt=ago(0))
+    assert decided(None, status, samples=samples(no_space=True)).status.failures is None
+
+
+def test_each_share_is_judged_by_its_own_measure():
+    spec = {"when": {"quotaUsageAbove": "99%", "fragmentationAbove": "40%"}}
+    assert decided(spec).run.cause is Cause.FRAGMENTATION
+
+
+def test_a_run_counts_after_its_condition_was_removed():
+    status = after(run("Complete"), spec=HOURLY | {"when": None})
+    assert (status.failures, format_time(status.last_successful_time)) == (None, ago(1))
+
+
 def test_a_tick_comes_before_a_condition():
     assert decided(HOURLY).run.cause is Cause.SCHEDULE
     assert decided(HOURLY, FAILED).told.run.cause is Cause.SCHEDULE
