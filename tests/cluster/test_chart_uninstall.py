@@ -194,7 +194,9 @@ def test_under_argo_cd_the_hook_acts_only_once_the_deployment_is_deleted(plane, 
 
     plane.api.request("DELETE", DEPLOYMENT)
     for each in filter(None, yaml.safe_load_all(release.hooks)):
-        assert {"post-delete", "PostDelete"} & set(each["metadata"]["annotations"].values())
+        phases, written = {"post-delete", "PostDelete"}, each["metadata"]["annotations"].values()
+        assert phases & set(map(str.strip, written)), "Argo CD 3.4 would not run it"
+        assert not phases & set(written), "Argo CD 3.2 would never finish the deletion"
     assert f"EtcdDefrag team-a/argo-{keep}" in release.run_hook()
 
 

@@ -12,14 +12,19 @@ Helm removes a release although its post-delete hook fails, as it does with a wr
 an operator. Images before 0.5.0 always scale --stop-deployment, so the flag names a Deployment that does not exist.
 */}}
 {{- $stopped := $name }}
-{{- $hook := dict "helm.sh/hook" "post-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- /*
+Keep the space after post-delete and PostDelete. Argo CD before 3.4 never finishes a delete hook that has a
+ClusterRole: it looks for the role in a namespace, and fails to create it again. The space hides the hook from
+Argo CD up to 3.3.2. Helm and later releases of Argo CD trim it.
+*/}}
+{{- $hook := dict "helm.sh/hook" "post-delete " "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- if not .Values.crds.keep }}
 {{- /*
 A finalizer holds the CRD, and `helm uninstall --wait` waits for that before a post-delete hook. Argo CD deletes no
 CRD. With both annotations it runs the Job twice, and only the second run acts.
 */}}
 {{- $stopped = $operator }}
-{{- $hook = merge (dict "helm.sh/hook" "pre-delete" "argocd.argoproj.io/hook" "PostDelete") $hook }}
+{{- $hook = merge (dict "helm.sh/hook" "pre-delete" "argocd.argoproj.io/hook" "PostDelete ") $hook }}
 {{- end }}
 {{- $first := merge (dict "helm.sh/hook-weight" "-5") $hook }}
 apiVersion: v1

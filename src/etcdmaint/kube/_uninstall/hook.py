@@ -48,8 +48,8 @@ class UninstallHook:
             if "f:template" in part_of(entry, "fieldsV1", "f:spec")
         ]
         by_argo = any(each.startswith("argocd") for each in creators)
-        post_delete = annotations.get("helm.sh/hook") == "post-delete" or (
-            by_argo and annotations.get("argocd.argoproj.io/hook") == "PostDelete"
+        post_delete = annotations.get("helm.sh/hook", "").strip() == "post-delete" or (
+            by_argo and annotations.get("argocd.argoproj.io/hook", "").strip() == "PostDelete"
         )
         return cls(
             job=job,
