@@ -437,6 +437,8 @@ def test_what_is_stored_is_counted_and_damage_is_told_without_a_name(
         {"provider": "kms:v2", "keyName": "vault", "values": 2},
     ]
     assert policies.says("Damaged") == ("True", "DamagedValues")
+    policies.wait("Readable", "Unknown", "ApiServerUnknown")
+    assert "watchNamespaces" in policies.message("Ready")
     until(lambda: "DamagedValues" in events_of(plane, namespace, "policy"), "told")
     told = json.dumps(policies.get()) + operator.log.read_text() + operator.metrics()
     assert "top-secret" not in told

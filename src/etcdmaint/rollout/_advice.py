@@ -29,7 +29,7 @@ GRANT_RIGHTS: Final = (
     "the operator lacks the rights for compression: upgrade its Helm release with "
     "`--reuse-values --set features.storageCompression=true`"
 )
-_WATCH_ALL: Final = (
+WATCH_ALL: Final = (
     "the operator may not check the API servers while it watches single namespaces: leave the chart's "
     "watchNamespaces empty"
 )
@@ -109,11 +109,11 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
         return replace(ready, message=f"{ready.message}. {_make_readable(seen)}")
     match ready.reason:
         case "ApiServerUnknown" if seen.namespaced and seen.fleet and not seen.fleet.servers:
-            message = _WATCH_ALL
+            message = WATCH_ALL
         case "NoGateway" | "NotThroughGateways" if only_wildcards:
             message = f"gateways ignore wildcards: {_enable_first(seen)}"
         case "NotThroughGateways" if seen.namespaced and gateways and not gateways.api_servers:
-            message = _WATCH_ALL
+            message = WATCH_ALL
         case "NotThroughGateways" if gateways and gateways.through_gateways != gateways.api_servers:
             message = (
                 f"{ready.message}. For the flags that API servers need, {_run(seen, 'status')}"

@@ -104,6 +104,7 @@ STEPS = {
         Followed("test_a_learner_is_promoted_and_then_defragmented", "defrag --member"),
     ],
     "gateways.at_risk": [FRAMES, FRAMES],
+    "gateways._make_readable": [FRAMES, FRAMES],
     "gateways.in_use": [FRAMES],
     "gateways.in_file": [FRAMES],
     "majority.WAYS_OUT": [

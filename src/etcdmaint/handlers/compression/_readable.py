@@ -14,6 +14,7 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.quantities import format_list
+from etcdmaint.rollout._advice import WATCH_ALL
 from etcdmaint.rollout._frames_left import given_to_api_servers, has_old_server
 from etcdmaint.rollout._readers import old_servers, probe, readable
 from etcdmaint.rollout.observation import Observation
@@ -65,6 +66,10 @@ class ReadableCheck:
     async def _judge(
         self, seen: Observation, cluster: ClusterClient, bypassed: dict[str, Routes]
     ) -> Condition | None:
+        if seen.namespaced:
+            return Condition(
+                None, "ApiServerUnknown", f"etcd holds compressed values, and {WATCH_ALL}"
+            )
         others = await probe(self._checker, cluster, seen.with_frames or ())
         return readable(bypassed | others, await old_servers(self._deps.api))
 
