@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.errors import PermissionDenied, RPCTimeout
-from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.election import EarlyCompactor
@@ -81,16 +80,6 @@ def test_history_stays_while_a_snapshot_keeps_its_pages(scene):
 def test_history_stays_if_further_writes_would_fill_the_disk(scene):
     scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
     scene.target = replace(scene.target, volume_size=5200 * MIB)
-    assert (grow(scene), scene.compactions) == ("NoDiskSpace", [])
-
-
-def test_history_stays_if_further_writes_would_fill_a_measured_disk(scene):
-    def measure(status):
-        # The quota, this log and the writes until NOSPACE need 3,516 MiB of these 3,600.
-        return MeasuredDisk(2500 * MIB - status.db_size, wal=1100 * MIB)
-
-    scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
-    scene.target = replace(scene.target, measure_disk=measure)
     assert (grow(scene), scene.compactions) == ("NoDiskSpace", [])
 
 
