@@ -105,3 +105,12 @@ def test_only_values_near_the_deleted_ones_are_copied():
 )
 def test_the_records_of_removals_need_room_too(in_use, spare, needed):
     assert tombstones_need_portions(QuotaUsage(in_use, 1000, spare), 60) is needed
+
+
+@pytest.mark.parametrize("are_owners", [False, True])
+def test_the_dependents_of_an_owner_may_lie_beside_any_value(are_owners):
+    store = Store(0.94, earlier=[bytes(500_000)] * 3)
+    store.objects = [each._replace(has_dependents=are_owners) for each in store.objects[:5]]
+    store.read_neighbors = lambda _: asyncio.sleep(0)  # no value lies beside the objects themselves
+    store.purge()
+    assert sum(store.rounds) == (0 if are_owners else 5)
