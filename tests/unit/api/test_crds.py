@@ -128,6 +128,7 @@ def test_lists_in_a_status_are_keyed(crd: str) -> None:
             "migration.incomplete": None,
             "migration.migrated": None,
             "migration.pending": None,
+            "migration.unverified": None,
             "lastAudit.forms": None,
             "lastAudit.encryption": None,
             "lastAudit.resources": None,
