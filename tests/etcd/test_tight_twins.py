@@ -24,7 +24,7 @@ def stack():
 
 def guard(scene, cluster, stack):
     """Fill an etcd that has tickets. Protection returns only then, so that it compacts nothing earlier."""
-    with protect(cluster) as first:
+    with protect(cluster, "--volume-size=8Gi") as first:  # It only writes the tickets.
         wait_said(first, "The rescue is on")
     scene.fill(cluster)
     regular = ["--keep=1s", "--compaction-interval=1s"] * scene.regular
