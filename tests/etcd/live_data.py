@@ -20,7 +20,7 @@ def fill_with_live_data(cluster, write):
     """Call `write` with a new number until NOSPACE is armed, and few pages of the only member are free."""
     (member,), numbers = cluster.members, itertools.count()
     for _ in range(8):
-        with pytest.raises((GatewayError, ApiError), match="space exceeded"):  # noqa: PT012
+        with pytest.raises((GatewayError, ApiError), match="space exceeded"):  # noqa: PT012  # any may be the last
             for number in numbers:
                 write(number)
         if share_in_use(member) >= DENSE:
