@@ -1,6 +1,8 @@
 """Takes part in the compaction election in every replica, with or without the Lease.
 
 It writes neither a status nor an Event. The leader's controllers join the same compactors, and report.
+They must join too: they are released classes that also compact without a contender. The leader still holds one
+round an interval, and reads the object twice before it.
 """
 
 from __future__ import annotations
