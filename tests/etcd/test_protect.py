@@ -66,6 +66,26 @@ def test_it_heals_names_the_cause_and_shows_metrics(etcd_cluster_factory, versio
     )
 
 
+def test_the_usage_of_a_stated_volume_includes_the_whole_log(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1)
+    (member,) = cluster.members
+    for _ in range(90):
+        member.gateway.put(b"/service/state", b"x" * 1_000_000)
+    logged = sum(each.stat().st_size for each in (member.db_file.parents[1] / "wal").iterdir())
+    assert logged > 150_000_000, "the log has only the two segments of a new member"
+    with protect(cluster, "--listen-address=127.0.0.1:0", "--volume-size=500M") as service:
+        wait_said(service, "port=")
+        port = re.search(r"port=(\d+)", service.log_text())[1]
+
+        def shows_file_and_log():
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as answer:
+                shown = re.search(r"volume_usage_ratio\{.* (\S+)", answer.read().decode())
+            taken = member.gateway.status().db_size + logged
+            return shown and float(shown[1]) == pytest.approx(taken / 500e6, abs=0.02)
+
+        wait_until(shows_file_and_log, "the gauge shows the file and the log", timeout=60)
+
+
 def test_live_data_stops_every_copy_until_it_fits(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1, version="3.6", quota_backend_bytes=QUOTA)
     (member,) = cluster.members

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from datetime import datetime
 
 from etcdmaint.api import _stored_text as stored_text
@@ -10,6 +10,7 @@ from etcdmaint.api.brake import BrakeScope
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import Incident, IncidentCause
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, format_id
 from etcdmaint.health._disk import Volumes, disk_of
 from etcdmaint.observability import metrics
@@ -63,11 +64,16 @@ def mark_brake(scope: BrakeScope, now: datetime, *labels: str) -> None:
     _last_brakes[labels] = scope, now
 
 
-def show_volumes(sampler: Sampler, volumes: Volumes, *labels: str) -> None:
-    """Show how full the volumes are that end before the quota."""
+def show_volumes(
+    sampler: Sampler,
+    volumes: Volumes,
+    *labels: str,
+    pages: Mapping[int, MemberMetrics | None] | None = None,
+) -> None:
+    """Show how full the volumes are that end before the quota. `pages` are the members' /metrics."""
     seen = sampler.observation
     for member_id, sizes in sampler.sizes.items():
-        disk = disk_of(volumes, seen.status(member_id), seen.metrics.get(member_id))
+        disk = disk_of(volumes, seen.status(member_id), (pages or seen.metrics).get(member_id))
         if disk and disk.ends_before(sizes.quota):
             metrics.MEMBER_VOLUME_USAGE.show(disk.usage, *labels, format_id(member_id))
 

@@ -16,6 +16,7 @@ from etcdmaint.defrag._cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.protection._floods.flood_watch import FloodWatch
 from etcdmaint.protection._rescue.copies import RoundCheck
 from etcdmaint.protection.protector import FindCause, Protection, Protector
@@ -23,12 +24,14 @@ from etcdmaint.protection.protector import FindCause, Protection, Protector
 # Seconds.
 _RETRY = 5.0
 _REFRESH = 60.0
+_SCRAPE = 30.0
 
 
 class ProtectionService:
     """Runs until `deps.stop` is set. An etcd that is away is waited for.
 
     `interval`: seconds between two regular compactions, 0 for none.
+    `metrics`: the members' latest /metrics, if their logs are estimated for a volume of a stated size.
     """
 
     def __init__(
@@ -43,6 +46,7 @@ class ProtectionService:
     ) -> None:
         self.protector = Protector(deps, find_cause, connect)
         self.watch = FloodWatch(deps.clock)
+        self.metrics: dict[int, MemberMetrics | None] = {}
         self._deps = deps
         self._allowed = allowed
         self._compactors = compactors
@@ -62,10 +66,23 @@ class ProtectionService:
         async with self._connection, asyncio.TaskGroup() as group:
             compacting = group.create_task(self._compactors.run())
             watching = group.create_task(self._watch_for_floods())
+            scraping = group.create_task(self._scrape())
             while not self._deps.stop.is_set():
                 await wait_for_event(self._deps.clock, await self._step(), self._deps.stop)
             compacting.cancel()
             watching.cancel()
+            scraping.cancel()
+
+    async def _scrape(self) -> None:
+        """Read /metrics beside the protector's steps, so that a slow page delays no rescue."""
+        while True:
+            await self._deps.clock.sleep(_SCRAPE if self.metrics else _RETRY)
+            with contextlib.suppress(EtcdmaintError):
+                if (await self._deps.environment.look()).volume_size and (cluster := self.cluster):
+                    self.metrics = {
+                        each.id: await cluster.metrics(each.id) or self.metrics.get(each.id)
+                        for each in cluster.members
+                    }
 
     async def _watch_for_floods(self) -> None:
         while True:
