@@ -24,14 +24,14 @@ _EXPIRED = "1"
 class WatchGuard:
     """A middleware for kopf's session. `on_gap` is given the plural of each kind that kopf lists again.
 
-    It is also given each kind whose permissions are taken away, or given back.
+    It is also given each kind whose permissions or CRD are taken away, or given back.
     """
 
     def __init__(self, api: KubeApi, server: str, on_gap: Callable[[str], None]) -> None:
         self._api = api
         self._prefix = URL(server).path.rstrip("/")
         self._on_gap = on_gap
-        self._forbidden: set[str] = set()
+        self._refused: set[str] = set()
         self._resumable: dict[str, bool] = {}
         """For each path that was watched since its last list: whether the API has answered all along."""
 
@@ -40,9 +40,16 @@ class WatchGuard:
     ) -> aiohttp.ClientResponse:
         """Send the request; a watch that may have missed something is sent so that it expires."""
         response, path = await self._send(request, handler), request.url.path
-        if (response.status == HTTPStatus.FORBIDDEN) != (path in self._forbidden):
-            self._forbidden ^= {path}
+        # Lists and watches have a query. Discovery has none, and expects a 404.
+        is_gone = response.status == HTTPStatus.NOT_FOUND and bool(request.url.query)
+        if (is_gone or response.status == HTTPStatus.FORBIDDEN) != (path in self._refused):
+            self._refused ^= {path}
             self._on_gap(path.rpartition("/")[2])
+        if is_gone:
+            # A 404 ends kopf. After this error, it asks again until the CRD is back or it sees the deletion.
+            response.close()
+            self._resumable[path] = False
+            raise aiohttp.ClientConnectionError("the CRD of this kind is not installed")
         return response
 
     async def _send(

@@ -52,3 +52,19 @@ async def test_a_kind_is_listed_once_when_its_permissions_go_and_once_when_they_
     for status, lists in (200, 0), (403, 1), (403, 1), (200, 2), (200, 2):
         await send(WATCH, status)
         assert gaps == ["etcdconnections"] * lists
+
+
+@pytest.mark.parametrize("query", [WATCH, "limit=100"])
+async def test_a_kind_whose_crd_is_gone_is_asked_for_again(query):
+    send, gaps, _ = guarded(900)
+    for _ in range(2):
+        with pytest.raises(aiohttp.ClientConnectionError, match="CRD"):
+            await send(query, 404)
+    assert gaps == ["etcdconnections"]
+    assert (await send(WATCH), len(gaps)) == ("1", 2)
+
+
+async def test_discovery_is_told_that_a_group_is_gone():
+    send, gaps, _ = guarded(900)
+    await send("", 404)
+    assert gaps == []
