@@ -1,5 +1,9 @@
 """A real API server before 1.38 meets a frame, as after a downgrade. The test writes the frame to etcd."""
 
+import json
+import re
+import shlex
+
 import pytest
 
 from etcdmaint.compression.frame import encode
@@ -7,7 +11,9 @@ from etcdmaint.storage import inventory
 from etcdmaint.storage.usage import Usage
 from tests.cluster.compressing import OBJECT, PATHS, PREFIXES, compressing
 from tests.cluster.objects import condition, create
+from tests.cluster.operators import until
 from tests.controlplane.kubeapi import ApiError
+from tests.etcd.gateways import GatewayProcess
 
 pytestmark = [pytest.mark.cluster, pytest.mark.etcd, pytest.mark.timeout(600)]
 
@@ -24,6 +30,11 @@ def test_an_unreadable_frame_is_reported_until_the_advice_is_followed(
 
         def diagnosis():
             return " ".join(it.etcdmaint("diagnose", "--command-timeout=30s").split())
+
+        def step(text):
+            said = it.etcdmaint("diagnose", "--command-timeout=30s", "-o", "json")
+            (command,) = re.findall(rf'{text}:",\s*"command": (".*?")', said)
+            return shlex.split(json.loads(command))[1:]
 
         it.fill("widgets", range(2))
         door, key = etcd.leader().gateway, PREFIXES["widgets"] + b"o1"
@@ -55,3 +66,26 @@ def test_an_unreadable_frame_is_reported_until_the_advice_is_followed(
         it.operator.start()
         assert condition(it.wait("Ready", "NotVerified"), "Ready")["status"] == "Unknown"
         assert it.operator.forbidden() == []
+
+        # The steps of the diagnosis need no operator.
+        it.operator.kill()
+        door.delete(b"/registry/example.com/gears/default/a")
+        door.put(key, encode(door.get_value(key)))
+        said = etcdmaint(*step("or write the values back uncompressed"), "--yes")
+        assert said.code == 0, said.everything
+        assert it.request("GET", f"{PATHS['widgets']}/o1")["spec"]
+
+        # A gateway runs, and the API server lacks its flags.
+        door.put(key, encode(door.get_value(key)))
+        manifests = it.pod.manifest.parent
+        monkeypatch.setattr("etcdmaint.cli.compression.gateway_flags.MANIFESTS", manifests)
+        with GatewayProcess(tmp_path, etcd) as gateway:
+            until(lambda: gateway.record(etcd).name, "the gateway reports")
+            said = etcdmaint(*step("see which flags it needs"), f"--gateway={gateway.urls[0]}")
+            flags = re.findall("^- (--etcd-servers.*)", said.out, re.MULTILINE)
+            assert flags, said.everything
+            words = it.plane.server.arguments
+            words[:] = [each for each in words if "--etcd-servers" not in str(each)] + flags
+            it.plane.restart()
+            assert len(it.contents("widgets")) == 2
+            assert "read the compressed" not in diagnosis()

@@ -50,6 +50,7 @@ DIFFERENT = Followed("test_a_member_with_other_data_is_named_and_removed")
 SMALLER = Followed("test_a_smaller_quota_and_then_an_alarm_that_outlives_its_member")
 HISTORY = Followed("test_history_is_blamed_on_its_bytes_and_not_on_the_latest_writer")
 STOPPED = Followed("test_endpoints_of_two_clusters_and_of_none")
+NO_READER = Followed("test_an_unreadable_frame_is_reported_until_the_advice_is_followed")
 FRAMES = Followed("test_compressed_values_without_a_gateway_are_written_back")
 
 LOOK = "It asks a person to look at a log, a host, a network or a file, and names no change."
@@ -104,7 +105,7 @@ STEPS = {
         Followed("test_a_learner_is_promoted_and_then_defragmented", "defrag --member"),
     ],
     "gateways.at_risk": [FRAMES, FRAMES],
-    "gateways._make_readable": [FRAMES, FRAMES],
+    "gateways._make_readable": [NO_READER, NO_READER],
     "gateways.in_use": [FRAMES],
     "gateways.in_file": [FRAMES],
     "majority.WAYS_OUT": [
