@@ -67,6 +67,9 @@ class Operator:
         )
         self.monkeypatch = monkeypatch
         self.answer(compression_routes, "check_routes", lambda: self.routes)
+        self.answer(
+            compression_frames, "old_servers", lambda: [] if self.api.version == V1_38 else ["a"]
+        )
         self.answer(compression_frames, "unproven_reason", lambda: self.unproven)
         self.answer(
             compression_frames, "read_fleet", lambda: Fleet((FleetServer("a", self.api.version),))
@@ -132,7 +135,7 @@ async def test_frames_without_an_object_are_reported_until_the_last_is_gone(
 
     door.delete(RECORD)
     operator = Operator(etcd, monkeypatch)
-    operator.routes = Routes(1, 0, "it reads past", bypassed=True)
+    operator.routes = Routes(1, 0, "it reads past", bypassed=True, direct=("a",))
     assert await operator.faults() == {"Compressing", "Readable"}
     for number in range(16):
         door.put(KEY + b"%d" % number, encode(PLAIN))
@@ -147,6 +150,23 @@ async def test_frames_without_an_object_are_reported_until_the_last_is_gone(
     with pytest.raises(ClusterNotFound):
         await operator.faults()
     assert operator.shown(metrics.GATEWAY_RESOURCES) == {}
+
+
+@pytest.mark.parametrize(
+    ("routes", "is_reported"),
+    [
+        (Routes(2, 1, "one is down"), True),
+        (Routes(fault="they may not be listed"), True),
+        (Routes(2, 2, "the next upgrade removes the flags"), True),
+        (Routes(2, 1, "it reads past", bypassed=True, direct=("of 1.38",)), False),
+    ],
+)
+async def test_frames_without_an_object_need_a_proof_for_each_old_api_server(
+    etcd, door, monkeypatch, routes, is_reported
+):
+    operator = Operator(etcd, monkeypatch)
+    operator.routes = routes
+    assert ("Readable" in await operator.faults()) is is_reported
 
 
 async def test_a_policy_is_withdrawn_only_if_its_object_is_certainly_gone(etcd, door, monkeypatch):
@@ -174,7 +194,10 @@ async def test_a_policy_is_withdrawn_only_if_its_object_is_certainly_gone(etcd, 
 async def test_the_watch_ends_when_api_servers_of_1_38_have_taken_over(etcd, door, monkeypatch):
     """G25."""
     operator = Operator(etcd, monkeypatch)
-    operator.api.version, operator.routes = V1_38, Routes(1, 0, "it reads past", bypassed=True)
+    operator.api.version, operator.routes = (
+        V1_38,
+        Routes(1, 0, "it reads past", bypassed=True, direct=("a",)),
+    )
     assert await operator.faults() == {"Compressing"}
     door.delete(RECORD)
     assert await operator.faults() == set()

@@ -17,11 +17,11 @@ from typing import Final
 from etcdmaint.api.names import Resource
 from etcdmaint.compression.gateway_policy import PROBE
 from etcdmaint.compression.resources import named
+from etcdmaint.kube._known_servers import KnownServers, known_servers
 from etcdmaint.kube._known_servers import api_server_addresses as api_server_addresses
 from etcdmaint.kube._known_servers import api_server_hosts as api_server_hosts
 from etcdmaint.kube._known_servers import api_server_processes as api_server_processes
 from etcdmaint.kube._known_servers import identity_leases as identity_leases
-from etcdmaint.kube._known_servers import known_servers
 from etcdmaint.kube._known_servers import published_addresses as published_addresses
 from etcdmaint.kube._kubeadm_flags import KubeadmSettings as KubeadmSettings
 from etcdmaint.kube._kubeadm_flags import dropped_by_upgrade as dropped_by_upgrade
@@ -60,13 +60,19 @@ class Routes:
 
 
 async def check_routes(
-    api: KubeApi, group: str, plural: str, prefix: bytes, probes: Probes
+    api: KubeApi,
+    group: str,
+    plural: str,
+    prefix: bytes,
+    probes: Probes,
+    known: KnownServers | None = None,
 ) -> Routes:
     """Ask every API server for an object of this resource, whose keys begin with `prefix`.
 
+    They are listed unless they are `known`.
     Raises KubeError where it cannot be known how many there are, and what `probes` raises.
     """
-    known = await known_servers(api)
+    known = known or await known_servers(api)
     # Where none is published, there is the one that this client knows.
     addresses = known.addresses or ("",)
     resource = await served_resource(api, group, plural)

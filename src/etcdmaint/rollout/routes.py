@@ -14,6 +14,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import prefix_end
+from etcdmaint.kube._known_servers import KnownServers, known_servers
 from etcdmaint.kube.api_servers import (
     Routes,
     api_server_processes,
@@ -50,7 +51,7 @@ class RouteChecker:
         reporting what it has seen.
         """
         now, processes = self._clock.monotonic(), frozenset[str]()
-        # `check_routes` says so where they may not be read.
+        # `_check_all` says so where they may not be read.
         with suppress(Forbidden):
             processes = await api_server_processes(self._api)
         fresh = self.checked_at and now < self._due and processes == self._processes
@@ -60,26 +61,36 @@ class RouteChecker:
             and not any(r.fault for r in self.routes.values())
         ):
             return False
+        routes = await self._check_all(cluster, names, compressed)
+        self.routes, self._processes = routes, processes
+        self.checked_at, self._due = self._clock.now(), now + self._every
+        return True
+
+    async def _check_all(
+        self, cluster: ClusterClient, names: Sequence[str], compressed: Collection[str]
+    ) -> dict[str, Routes]:
+        try:
+            known = await known_servers(self._api)
+        except Forbidden as error:
+            return dict.fromkeys(names, Routes(fault=str(error)))
         try:
             dropped = await dropped_by_upgrade(self._api)
         except Forbidden as error:
             dropped = str(error)
         routes = {}
         for name in names:
-            found = await self._check(cluster, name)
+            found = await self._check(cluster, name, known)
             if found.bypassed and name in compressed:
-                found = await self._check(cluster, name)
+                found = await self._check(cluster, name, known)
             routes[name] = replace(found, fault=found.fault or dropped)
-        self.routes, self._processes = routes, processes
-        self.checked_at, self._due = self._clock.now(), now + self._every
-        return True
+        return routes
 
-    async def _check(self, cluster: ClusterClient, name: str) -> Routes:
+    async def _check(self, cluster: ClusterClient, name: str, known: KnownServers) -> Routes:
         plural, _, group = name.partition(".")
         probes = partial(count_probes, cluster, self.prefix)
         try:
             prefix = Keyspace(self.prefix.encode()).prefix(*stored_resource(name))
-            found = await check_routes(self._api, group, plural, prefix, probes)
+            found = await check_routes(self._api, group, plural, prefix, probes, known)
         except (InvalidInput, Forbidden) as error:
             return Routes(fault=str(error))
         if found.bypassed and (fault := await reporting_fault(cluster)):

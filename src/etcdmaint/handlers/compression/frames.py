@@ -42,6 +42,7 @@ from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.quantities import format_list
+from etcdmaint.rollout._readers import old_servers, probe, readable
 from etcdmaint.rollout.fleet import read_fleet
 from etcdmaint.rollout.policy import can_compress, read_version
 from etcdmaint.rollout.report import reversible
@@ -222,11 +223,13 @@ class FrameController(Controller[FrameState]):
             it.checker = RouteChecker(
                 self._deps.api, self._deps.clock, keys.prefix, self._intervals.routes
             )
-        await it.checker.refresh(cluster, sorted(names))
-        faults = dict.fromkeys(each.fault for each in it.checker.routes.values() if each.fault)
-        if faults and not await self._api_servers_read_frames():
-            message = f"etcd holds compressed values, and {'; '.join(faults)}"
-            return {"Readable": Condition(False, "NotThroughGateways", message)}
+        routes = await probe(it.checker, cluster, sorted(names))
+        is_bypassed = any(each.direct for each in routes.values())
+        old = await old_servers(self._deps.api) if is_bypassed else ()
+        found = readable(routes, old, lasting=True)
+        if found and not await self._api_servers_read_frames():
+            # Alerts go by this status and reason, also where an API server is only not proven.
+            return {"Readable": Condition(False, "NotThroughGateways", found.message)}
         return {"Readable": Condition(True, "Readable", "every API server can read them")}
 
     def show_metrics(self) -> None:
