@@ -1,0 +1,95 @@
+"""What `etcdmaint connect` may overwrite. The API server and etcd are fakes."""
+
+import base64
+from unittest.mock import AsyncMock, Mock
+
+import click
+import pytest
+
+from etcdmaint.cli.connect import store
+from etcdmaint.kube.client import NotFound
+from etcdmaint.kube.resources import FIELD_MANAGER
+from tests.controlplane.certificates import CertificateAuthority
+from tests.unit.kube.fakes import FakeApi
+
+
+class Applying(FakeApi):
+    """It stores what is applied as it is, without merging."""
+
+    async def apply(self, resource, _namespace, obj):
+        self.writes.append(obj["metadata"]["name"])
+        return self.put(resource, obj)
+
+
+def holding(*objects):
+    api = Applying()
+    for each in objects:
+        api.put(store.KINDS[each["kind"]], each)
+    return api
+
+
+def made(kind, name="etcd", **content):
+    return {"kind": kind, "metadata": {"namespace": "ns", "name": name}, **content}
+
+
+def secrets(ca, days):
+    certificate = base64.b64encode(CertificateAuthority(days=days).certificate).decode()
+    return [
+        made("Secret", "ca", data={"ca.crt": ca}),
+        made("Secret", "client", data={"tls.crt": certificate}),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("ca", "days", "used", "written"),
+    [
+        pytest.param("old", 30, "client", ["ca", "client"], id="renewed"),
+        pytest.param("old", 10, "client", ["ca"], id="this host is not renewed yet"),
+        pytest.param("new", 10, "client", ["ca", "client"], id="another CA"),
+        pytest.param("old", 30, "own", ["ca"], id="another Secret is used"),
+    ],
+)
+async def test_a_renewal_keeps_the_certificate_that_works_for_longer(ca, days, used, written):
+    api = holding(*secrets("old", 20))
+    tls = {"caSecretRef": {"name": "ca"}, "clientCertSecretRef": {"name": used}}
+    await store.renew_secrets(api, {"spec": {"tls": tls}}, secrets(ca, days))
+    assert api.writes == written
+
+
+async def test_an_existing_policy_is_not_written():
+    api = holding(made("EtcdDefragPolicy", spec={"suspend": True}))
+    await store.store(api, made("EtcdDefragPolicy", spec={}))
+    assert api.writes == []
+
+
+@pytest.mark.parametrize(
+    ("owner", "given", "applied"),
+    [
+        (FIELD_MANAGER, (), {"metricsPort": 1}),
+        ("kubectl", (), {}),
+        ("kubectl", ("metricsPort",), {"metricsPort": 2}),
+    ],
+)
+async def test_an_existing_connection_keeps_its_settings_and_gets_no_new_powers(
+    owner, given, applied
+):
+    before = made("EtcdConnection", spec={"metricsPort": 1})
+    before["metadata"]["managedFields"] = [
+        {"manager": owner, "operation": "Apply", "fieldsV1": {"f:spec": {"f:metricsPort": {}}}}
+    ]
+    spec = {
+        "metricsPort": 2,
+        "quotaProtection": {},
+        "maxTurn": "1m",
+        "controlPlane": {"renewDeadline": "10s", "enforce": True},
+    }
+    after, _ = await store.store(holding(before), made("EtcdConnection", spec=spec), given=given)
+    assert after["spec"] == applied | {"controlPlane": {"renewDeadline": "10s"}}
+
+
+@pytest.mark.parametrize(("doubt", "why"), [("another UID", "not proven"), ("", "the chart first")])
+async def test_no_key_is_stored_in_another_cluster_or_without_the_crd(monkeypatch, doubt, why):
+    monkeypatch.setattr(store, "unproven_reason", AsyncMock(return_value=doubt))
+    api = Mock(schema=AsyncMock(side_effect=NotFound("no kind")))
+    with pytest.raises(click.ClickException, match=why):
+        await store.require_own_etcd(api, AsyncMock(), Mock(), "/registry")

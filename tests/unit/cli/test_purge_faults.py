@@ -1,0 +1,43 @@
+"""A fault during `etcdmaint storage purge` does not make it delete more. The servers are fakes."""
+
+import pytest
+
+from etcdmaint.errors import RevisionCompacted
+from etcdmaint.kube.client import Unavailable
+from tests.unit.cli.fake_plane import FakePlane
+
+
+@pytest.fixture
+def plane(etcdmaint, monkeypatch):
+    return FakePlane(etcdmaint, monkeypatch)
+
+
+def test_an_object_that_a_resumed_count_has_missed_stays(plane):
+    plane.create("configmaps/shop/counted")
+    stream = plane.etcd.range_stream
+
+    async def compacted_once(*span, **flags):
+        plane.etcd.range_stream = stream
+        async for entries in stream(*span, **flags):
+            yield entries
+        plane.create("configmaps/shop/behind")
+        raise RevisionCompacted("compacted")
+
+    plane.etcd.range_stream = compacted_once
+    assert "1 of 1 " in plane.run("storage", "purge", "cm").out
+    assert plane.deleted == ["counted"]
+    assert "configmaps/shop/behind" in plane.objects
+
+
+def test_under_nospace_an_object_stays_if_its_finalizers_cannot_be_read(plane):
+    plane.create("configmaps/shop/a", encrypted=True)
+    document = plane.document
+
+    async def without_objects(path, *accept):
+        if "/namespaces/" in path:
+            raise Unavailable("busy")
+        return await document(path, *accept)
+
+    plane.document, plane.etcd.nospace = without_objects, True
+    assert "NOSPACE is armed" in plane.run("storage", "purge", "cm").out
+    assert not plane.deleted
