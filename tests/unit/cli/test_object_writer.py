@@ -10,7 +10,8 @@ from etcdmaint.api.names import Resource
 from etcdmaint.cli.compression import object_writer
 from etcdmaint.cli.source.scanning import Scope
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.kube.client import Conflict, Unavailable
+from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
+from etcdmaint.kube.resources import PODS
 from etcdmaint.objects.definition import Definition
 from etcdmaint.rollout.checked_write import ChangedByWrite
 from etcdmaint.rollout.plan import PendingValue
@@ -69,3 +70,27 @@ async def test_a_failed_conversion_webhook_is_named_first(monkeypatch):
     cause = "conversion webhook for example.com/v1, Kind=Database failed: no answer"
     fault = Unavailable(f"get /x: StorageError: corrupt object, Code: 7: {cause}", status=500)
     assert (await migrate(monkeypatch, 1, fault=fault))[1] == f"the {cause}"
+
+
+SILENCE = Unavailable("no answer")
+
+
+@pytest.mark.parametrize(
+    ("faults", "tried", "left"),
+    [
+        ([SILENCE] * 8, 4, 8),
+        ([SILENCE, SILENCE, SILENCE, None] * 2, 8, 6),
+        ([Forbidden("denied")] * 8, 8, 8),
+        ([Unavailable('failed calling webhook "a"')] * 8, 8, 8),
+    ],
+)
+async def test_only_four_unanswered_writes_in_a_row_end_the_attempts(
+    monkeypatch, faults, tried, left
+):
+    run = AsyncMock(side_effect=faults)
+    monkeypatch.setattr(object_writer.CheckedWrite, "run", run)
+    monkeypatch.setattr("etcdmaint.rollout.migrations._RETRY_FOR", 0)
+    plane = SimpleNamespace(api=None, scope=Scope(Keyspace()))
+    writer = object_writer.ObjectWriter(plane, None, PODS, accept_changes=False)
+    await writer.write([PendingValue(1, b"/registry/pods/shop/%d" % n, 1) for n in range(8)])
+    assert (run.call_count, writer.left.count) == (tried, left)

@@ -137,6 +137,30 @@ def test_a_rewrite_goes_on_in_the_room_that_a_compaction_has_made(plane, etcd):
     assert (plane.run(*TO_BARE).code, len(etcd.compactions)) == (0, 1)
 
 
+def test_a_batch_is_not_begun_after_a_compaction_that_made_room_for_only_a_part(plane, etcd):
+    for number in range(2):
+        etcd.write(KEY + b"%d" % number, FRAME)
+    etcd.fill(0.88)
+    assert "raise it first" in plane.run(*TO_BARE).err
+    assert (etcd.value(KEY), len(etcd.compactions)) == (FRAME, 1)
+
+
+def test_a_nearly_full_etcd_is_compacted_again_after_a_small_part_of_its_quota(plane, etcd):
+    """Other clients keep the rest of the room."""
+    etcd.quota = 10 * QUOTA
+    for number in range(100):
+        etcd.write(KEY + b"%d" % number, FRAME)
+    etcd.fill(7.1)
+    assert (plane.run(*TO_BARE).code, len(etcd.compactions)) == (0, 2)
+
+
+def test_no_compaction_is_made_for_the_room_of_a_few_values(plane, etcd):
+    etcd.write(KEY, encode(protobuf(size=2000)))
+    etcd.fill(0.91, file=0.94)
+    assert "raise it first" in plane.run(*TO_BARE).err
+    assert etcd.compactions == []
+
+
 def test_earlier_history_is_compacted_first_if_its_copies_may_not_fit(plane, etcd):
     for number in range(30):
         etcd.write(POD + b"%d" % number, BARE)

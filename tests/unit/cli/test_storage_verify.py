@@ -7,11 +7,13 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
 from etcdmaint.cli.compression import downgrade
 from etcdmaint.cli.source.scanning import ClusterReading
+from etcdmaint.compression.frame import encode
 from etcdmaint.kube.auth import access
 from etcdmaint.rollout import api_server
 from etcdmaint.rollout.api_server import ListExpired
@@ -180,3 +182,22 @@ def test_the_namespace_that_proves_it_may_not_be_missing(etcd: Etcd, verified: V
     code, found, _ = verified()
     assert code == 15
     assert "cannot be read, which would prove" in found["faults"][0]
+
+
+def test_one_frame_among_clean_resources_is_not_verified(etcd, verified):
+    etcd.put(b"/registry/pods/ns/framed", encode(objects.protobuf()))
+    assert verified()[0] == 15
+
+
+def test_the_etcd_of_another_cluster_proves_nothing(etcd, verified, monkeypatch):
+    monkeypatch.setattr(Server, "cluster_uid", AsyncMock(return_value="another"))
+    code, found, _ = verified()
+    assert (code, "does not use this etcd" in found["faults"][0]) == (15, True)
+
+
+@pytest.mark.parametrize(("has_objects", "code"), [(True, 15), (False, 0)])
+def test_frames_may_be_left_in_a_second_etcd(etcd, verified, monkeypatch, has_objects, code):
+    facts = ApiServer("a", "v1.38.0", "", framed=frozenset({"events"}))
+    monkeypatch.setattr(Server, "facts", AsyncMock(return_value=facts))
+    monkeypatch.setattr(Server, "has_objects", AsyncMock(return_value=has_objects), raising=False)
+    assert (verified()[0], verified("--resource=pods")[0]) == (code, 0)

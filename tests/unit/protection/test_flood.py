@@ -14,6 +14,7 @@ from etcdmaint.kube.creators import creations_in
 from etcdmaint.protection._floods import braking
 from etcdmaint.protection._floods.flood import Change, Flood, Inflow, Source, source_of
 from etcdmaint.protection._floods.late_brake import FloodSize, disarm_limit, latest_source
+from tests.sampling import soak
 
 QUOTA, SIZE, REPORTS = 2 << 30, 20_000, "reports.example.com"
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -45,7 +46,7 @@ def test_a_flood_is_proven_at_any_pace_with_few_counts_and_ends_when_it_stops(se
     assert not inflow.rate(now + 61 + 4 * seconds)
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", [0, 16, *soak(*range(1, 16), 17, 18, 19)])
 @pytest.mark.parametrize("sees_deletions", [True, False])
 def test_objects_that_only_replace_others_are_no_flood(seed, sees_deletions):
     chance = random.Random(seed)

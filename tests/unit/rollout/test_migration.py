@@ -188,3 +188,15 @@ async def test_earlier_history_is_compacted_first_if_its_copies_need_the_room(hi
 async def test_values_that_cannot_fit_end_the_migration_before_etcd_is_full():
     with pytest.raises(ClusterNotHealthy, match="raise --quota-backend-bytes"):
         await migrate_in_portions([PendingValue(n, KEY, 3 * MIB) for n in range(50)], Store(50))
+
+
+async def test_a_compaction_that_fails_for_another_reason_than_room_starts_no_defragmentation():
+    class Unhealthy(Store):
+        async def compact(self):
+            raise ClusterNotHealthy("MemberUnreachable", "one is down")
+
+    store = Unhealthy(10)
+    store.file = 99 * MIB
+    with pytest.raises(ClusterNotHealthy, match="one is down"):
+        await migrate_in_portions([PendingValue(1, KEY, MIB)], store)
+    assert store.file == 99 * MIB

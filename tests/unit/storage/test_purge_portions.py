@@ -1,6 +1,7 @@
 """The portions of a purge, against a stand-in that counts bytes. tests/cluster has the real etcd."""
 
 import asyncio
+import math
 
 import pytest
 
@@ -114,3 +115,90 @@ def test_the_dependents_of_an_owner_may_lie_beside_any_value(are_owners):
     store.read_neighbors = lambda _: asyncio.sleep(0)  # no value lies beside the objects themselves
     store.purge()
     assert sum(store.rounds) == (0 if are_owners else 5)
+
+
+class Finalizing(Store):
+    """An object is removed `delay(number)` seconds after its deletion. Until then its last revision stays."""
+
+    def __init__(self, share, delay):
+        super().__init__(share)
+        self.clock, self._delay, self._due = FakeClock(), delay, {}
+        self._live, self.terminating_at_compactions = len(self.objects), []
+
+    @property
+    def terminating(self):
+        return sum(due > self.clock.time for due in self._due.values())
+
+    async def write(self, objects):
+        await super().write(objects)
+        self._due |= {each: self.clock.time + self._delay(each.revision) for each in objects}
+
+    async def is_removed(self, deleted):
+        return self._due[deleted] <= self.clock.time
+
+    async def compact(self):
+        self.in_use = (self._live - len(self._due) + self.terminating) * SIZE
+        self.terminating_at_compactions.append(self.terminating)
+        self.rounds.append(0)
+
+    def purge(self):
+        return asyncio.run(PortionedPurge(self.objects, self, self.clock, 5.0, 60.0).run())
+
+
+def test_a_round_waits_for_quick_finalizers_before_it_compacts():
+    store = Finalizing(0.94, lambda number: 1 + number % 3)
+    assert store.purge() is PurgeEnd.DONE
+    assert {*store.terminating_at_compactions, store.terminating} == {0}
+
+
+def test_a_full_etcd_waits_for_slow_finalizers_and_compacts_what_they_remove():
+    store = Finalizing(0.94, lambda number: 20 + 10 * (number % 2))
+    assert store.purge() is PurgeEnd.DONE
+    assert store.terminating_at_compactions[1:3] == [store.rounds[1], 0]
+    assert store.rounds[2] == 0
+    assert store.file < 0.97 * QUOTA
+
+
+def test_some_objects_that_are_never_removed_do_not_hold_up_the_others():
+    store = Finalizing(0.94, lambda number: 0 if number % 4 else math.inf)
+    assert store.purge() is PurgeEnd.DONE
+    assert store.rounds[-2] > 5 * store.rounds[1]
+    assert store.file < 0.97 * QUOTA
+
+
+def test_a_purge_ends_when_removals_stop_after_some_objects():
+    store = Finalizing(0.94, lambda number: 0 if number < 3 else math.inf)
+    assert store.purge() is PurgeEnd.NOT_REMOVED
+    assert store.file < 0.97 * QUOTA
+
+
+@pytest.mark.parametrize(("share", "waits"), [(0.2, False), (0.7, True)])
+def test_with_room_for_them_objects_that_stay_are_all_deleted(share, waits):
+    store = Finalizing(share, lambda _: math.inf)
+    assert (store.purge(), store.terminating) == (PurgeEnd.DONE, len(store.objects))
+    assert bool(store.clock.time) is waits
+
+
+def test_what_others_write_during_the_scan_counts_before_the_first_deletion():
+    class Filling(Store):
+        async def read_neighbors(self, neighbors):
+            self.file = self.in_use = int(0.999 * QUOTA)
+
+    store = Filling(0.9)
+    assert (store.purge(), sum(store.rounds)) == (PurgeEnd.NO_ROOM, 0)
+
+
+@pytest.mark.parametrize(
+    ("uses_free_pages", "deleted", "percent"), [(True, 10, 2), (True, 11, 3), (False, 10, 3)]
+)
+def test_the_reserve_shrinks_only_if_freed_pages_are_used_and_rounds_do_not_grow(
+    uses_free_pages, deleted, percent
+):
+    purge = PortionedPurge([], None, FakeClock(), 1.0, 1.0)
+    purge._usage, purge._deleted, purge._uses_free_pages = (
+        QuotaUsage(80, 100, 4),
+        10,
+        uses_free_pages,
+    )
+    purge._plan_round(reserve=3)
+    assert purge._next_reserve(deleted) == percent

@@ -579,3 +579,23 @@ async def test_a_published_draft_is_corrected_also_while_the_policy_is_refused(w
     assert list(written["data"].values()) == ([] if rewrite else [render(entries).decode()])
     status = world.api.objects[COMPRESSIONS.plural, "ns", "policy"]["status"]
     assert status.get("hash") == (None if rewrite else file_hash(render(entries)))
+
+
+@pytest.mark.parametrize(
+    ("metadata", "said"), [({}, CONFLICT), ({"deletionTimestamp": LATER}, PUBLISHED)]
+)
+async def test_any_object_of_the_control_plane_comes_first_until_it_is_deleted(
+    world, metadata, said
+):
+    world.put("first", AUDITED, namespace="kube-system", **metadata)
+    world.put(spec=AUDITED)
+    await world.until(lambda: world.said("Published")[0])
+    assert world.said("Published") == said
+
+
+async def test_no_file_is_written_for_an_object_that_has_gone_unnoticed(world):
+    world.put()
+    await world.until(lambda: world.maps)
+    world.api.objects.clear()
+    await world.a_few_rounds()
+    assert world.maps == {}

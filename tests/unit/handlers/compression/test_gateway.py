@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from etcdmaint.api.compression import COMPRESSIONS, GatewaysStatus, StorageCompressionSpec
 from etcdmaint.api.conditions import Condition
+from etcdmaint.errors import LeadershipLost
 from etcdmaint.handlers.compression import controller as compression
 from tests.unit.api.compression_cases import entry
 from tests.unit.handlers.compression.test_controller import V1_38, World
+from tests.unit.kube.fakes import FakeLeadership
 
 CONFIGMAPS = entry(resources=["configmaps"])
 ETCD = {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
@@ -120,3 +123,10 @@ async def test_a_reconcile_dials_once_for_the_proof_the_gateways_and_the_api_ser
     world.connections.clear()
     await world.until(lambda: world.said("Fits") == ("True", "Fits"))
     assert [each.closed for each in world.connections] == [True]
+
+
+async def test_the_policy_is_not_written_without_the_lease(world, policies, monkeypatch):
+    monkeypatch.setattr(FakeLeadership, "assert_held", Mock(side_effect=LeadershipLost("lost")))
+    policies.clear()
+    await world.a_few_rounds()
+    assert not policies

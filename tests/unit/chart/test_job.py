@@ -1,0 +1,242 @@
+"""What the chart's Job checks before it writes. The API server is a fake that only records the writes."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from etcdmaint._chart.fields import flatten, nest
+from etcdmaint._chart.job import EtcdObjects, apply_values
+from etcdmaint._chart.model import AppliedValues, ChartValues
+from etcdmaint._chart.off import turn_off
+from etcdmaint._chart.writes import KINDS
+from etcdmaint.errors import ClusterNotReady, InvalidInput
+from etcdmaint.kube.client import Conflict, Forbidden, Rejected
+from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, JOBS
+from tests.unit.chart.history import (
+    CRON,
+    HOST,
+    INTERVAL,
+    NIGHTLY,
+    ON,
+    Connection,
+    Policy,
+    job,
+    patch,
+)
+from tests.unit.kube.fakes import FakeApi, merged
+
+REVISION = {"namespace": "ns", "name": "x", "hash": "new"}
+
+
+def made(history, name="main"):
+    header = {"apiVersion": "etcdmaint.io/v1alpha1", "kind": history.kind}
+    spec = nest(history.preset | (history.found or {}))
+    return header | {"metadata": {"namespace": "ns", "name": name}, "spec": spec}
+
+
+class Cluster(FakeApi):
+    """`applied` has what the Job has applied, by kind and name. The CRDs reject the kinds in `invalid`."""
+
+    def __init__(self, *histories):
+        super().__init__()
+        self.applied, self.invalid = {}, ()
+        for each in histories:
+            self.add(each)
+
+    def add(self, history, name="main"):
+        self.put(KINDS[history.kind], merged(made(history, name) | {"spec": {}}, history.stored()))
+
+    def release(self, config_map, deployment, jobs):
+        self.put(CONFIG_MAPS, {"metadata": {"name": "x-connect"}, "data": {"hash": config_map}})
+        labels = {"etcdmaint.io/connect-hash": deployment}
+        self.put(DEPLOYMENTS, {"metadata": {"name": "x", "labels": labels}})
+        spec = {"template": {"spec": {"serviceAccountName": "x-connector"}}}
+        for number in range(jobs):
+            self.put(JOBS, {"metadata": {"namespace": "kube-system", "name": number}, "spec": spec})
+
+    async def create(self, *_):
+        return {"status": {"userInfo": {"username": "system:serviceaccount:ns:x-connector"}}}
+
+    async def get(self, resource, namespace, name):
+        if resource.kind in self.forbidden:
+            raise Forbidden("no")
+        return await super().get(resource, namespace, name)
+
+    async def merge(self, ref, change, *, dry_run=False):
+        if ref.resource.kind in self.invalid:
+            raise Rejected("the CRD rejects it")
+        return {} if dry_run else await super().merge(ref, change)
+
+    async def apply(self, resource, namespace, body, *, manager="", dry_run=False):
+        name, version = body["metadata"]["name"], body["metadata"].get("resourceVersion")
+        if resource.kind in self.invalid:
+            raise Rejected("the CRD rejects it")
+        if not dry_run:
+            self.disturb()
+            if (
+                version
+                and version != self._find(resource, namespace, name)["metadata"]["resourceVersion"]
+            ):
+                raise Conflict("changed")
+            self.writes.append(("apply", name, body))
+            self.applied[resource.kind, name] = flatten(body.get("spec", {}))
+        return {"spec": {}} | body
+
+    async def run(self, events_id=None, **values):
+        main, events = (
+            EtcdObjects(made(Connection, name), made(Policy, name), {}, cluster_id)
+            for name, cluster_id in (("main", 7), ("events", events_id))
+        )
+        await apply_values(self, Mock(), ChartValues(**{"policy": True} | values), main, events)
+
+    async def turn_off(self):
+        objects = [made(Connection), made(Policy), made(Policy, "events")]
+        await turn_off(self, Mock(), ChartValues(policy=True, mode="off"), objects)
+
+
+CONNECTION, POLICY = (Connection.kind, "main"), (Policy.kind, "main")
+FOR_EVENTS = {(Connection.kind, "events"), (Policy.kind, "events")}
+
+
+@pytest.mark.parametrize(
+    ("is_upgrade", "values", "written"),
+    [
+        (False, {}, {CONNECTION, POLICY}),
+        (False, {"policy": False}, {CONNECTION}),
+        (False, {"policy": False, "defragPolicy": nest(NIGHTLY)}, {CONNECTION}),
+        (False, {"mode": "off", "defragPolicy": nest(NIGHTLY)}, {CONNECTION}),
+        (False, {"events_id": 8}, {CONNECTION, POLICY, *FOR_EVENTS}),
+        (True, {"events_id": 8}, {CONNECTION}),
+        (True, {"events_id": 8, "mode": "protect"}, {CONNECTION, POLICY, *FOR_EVENTS}),
+        (True, {"defragPolicy": nest(NIGHTLY)}, {CONNECTION, POLICY}),
+    ],
+)
+async def test_an_absent_object_is_created_only_if_the_values_ask_for_it(
+    is_upgrade, values, written
+):
+    cluster = Cluster(*[Connection(job())] * is_upgrade)
+    await cluster.run(**values)
+    assert cluster.applied.keys() == written
+
+
+async def test_only_the_last_write_records_that_the_policy_was_created():
+    cluster = Cluster()
+    await cluster.run()
+    records = [(body["kind"], AppliedValues.of(body).policy) for _, _, body in cluster.writes]
+    assert records == [(Connection.kind, None), (Policy.kind, True), (Connection.kind, True)]
+
+
+async def test_the_etcd_for_events_does_not_get_the_address_of_the_main_one():
+    cluster = Cluster()
+    await cluster.run(
+        8, connection=nest({"endpoints": ["https://main.example:2379"], INTERVAL: "9m"})
+    )
+    assert cluster.applied[Connection.kind, "events"] == HOST | ON | {INTERVAL: "9m"}
+
+
+@pytest.mark.parametrize(
+    ("invalid", "values", "why"),
+    [
+        ((), {"connection": nest({INTERVAL: "9m"})}, "person"),
+        ((), {"defragPolicy": nest({CRON: "99 3 * * *"})}, "no setting is changed"),
+        ([Connection.kind], {}, "the CRD rejects it"),
+    ],
+)
+async def test_one_bad_value_keeps_every_object_as_it_is(invalid, values, why):
+    cluster = Cluster(Connection(job(), patch({INTERVAL: "1h"})), Policy(job()))
+    cluster.invalid = invalid
+    with pytest.raises(InvalidInput, match=why):
+        await cluster.run(**values)
+    assert cluster.writes == []
+
+
+async def test_a_patch_between_the_decision_and_the_write_is_not_overwritten():
+    cluster = Cluster(Connection(job()))
+    cluster.disturb = lambda: cluster.add(Connection(job(), patch({INTERVAL: "1h"})))
+    with pytest.raises(InvalidInput, match="person"):
+        await cluster.run(connection=nest({INTERVAL: "9m"}))
+
+
+async def test_another_object_that_changes_this_etcd_prevents_only_a_trial():
+    cluster = Cluster()
+    cluster.add(Connection(job()), "by-hand")
+    with pytest.raises(InvalidInput, match="by-hand"):
+        await cluster.run(mode="observe")
+    assert cluster.writes == []
+    await cluster.run(mode="off")
+    assert cluster.applied == {CONNECTION: HOST}
+
+
+@pytest.mark.parametrize(
+    ("config_map", "deployment", "mode", "writes"),
+    [("new", "new", "", True), ("newer", "new", "", False), ("new", "old", "off", True)],
+)
+async def test_only_the_job_of_the_present_revision_writes(config_map, deployment, mode, writes):
+    cluster = Cluster()
+    cluster.release(config_map, deployment, jobs=1)
+    await cluster.run(revision=REVISION, mode=mode)
+    assert bool(cluster.writes) is writes
+
+
+@pytest.mark.parametrize(("mode", "jobs"), [("", 1), ("off", 2)])
+async def test_the_values_of_an_incomplete_upgrade_are_not_applied(mode, jobs):
+    cluster = Cluster()
+    cluster.release("new", "old", jobs)
+    with pytest.raises(ClusterNotReady):
+        await cluster.run(revision=REVISION, mode=mode)
+    cluster.forbidden = {"ConfigMap"}
+    with pytest.raises(Forbidden):
+        await cluster.run(revision=REVISION, mode=mode)
+    assert cluster.writes == []
+
+
+async def test_off_removes_only_what_acts_and_creates_nothing():
+    cluster = Cluster(Connection(job(), patch({"maxTurn": "9m"})), Policy(job()))
+    await cluster.turn_off()
+    assert cluster.applied == {CONNECTION: HOST, POLICY: NIGHTLY | {"suspend": True}}
+
+
+async def test_off_does_not_write_what_is_off_already():
+    cluster = Cluster(Connection(job("off")), Policy(job(), patch({"suspend": True})))
+    await cluster.turn_off()
+    assert cluster.writes == []
+
+
+async def test_off_records_the_owner_of_a_field_in_the_write_that_takes_it():
+    cluster = Cluster(Connection(job(), patch({INTERVAL: "1h"})))
+    await cluster.turn_off()
+    verb, _, first = cluster.writes[0]
+    assert (verb, AppliedValues.of(first).overridden[INTERVAL].value) == ("merge", "1h")
+
+
+async def test_off_reports_a_failure_after_it_has_stopped_the_other_objects():
+    cluster = Cluster(Connection(job()), Policy(job()))
+    cluster.invalid = [Policy.kind]
+    with pytest.raises(Rejected):
+        await cluster.turn_off()
+    assert cluster.applied == {CONNECTION: HOST}
+
+
+OLD_HOST = HOST | {"tls.caSecretRef.name": "a", "quotaBackendBytes": 1}
+
+
+@pytest.mark.parametrize(
+    ("edit", "host", "after"),
+    [
+        ({}, HOST, HOST | {"quotaBackendBytes": 1}),
+        (
+            {},
+            OLD_HOST | {"tls.caSecretRef.name": "b", "maxTurn": "9m"},
+            OLD_HOST | {"tls.caSecretRef.name": "b"},
+        ),
+        ({}, OLD_HOST | {"metricsPort": 2381}, OLD_HOST | {"metricsPort": 2381}),
+        ({"tls.caSecretRef.name": None, "quotaBackendBytes": None}, OLD_HOST, HOST),
+    ],
+)
+def test_only_a_change_on_the_host_removes_or_adds_a_field_of_a_connection(edit, host, after):
+    connection = Connection()
+    connection.found = OLD_HOST
+    job()(connection)
+    patch(edit)(connection)
+    connection.found = host
+    assert job()(connection).result == after | ON

@@ -1,0 +1,156 @@
+"""What `compression enable`, `disable` and `migrate` check before any change. The servers are fakes."""
+
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.cli.compression import downgrade
+from tests.unit.cli.fake_operator import CLUSTER, COMPLETE, FakeOperator, deflate, servers
+from tests.unit.cli.fake_plane import ENCRYPTED
+from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, POD
+from tests.unit.rollout.test_policy import V1_37
+
+ENABLE, DISABLE = ("compression", "enable", "pods"), ("compression", "disable", "configmaps")
+MIGRATE = "compression", "migrate"
+each_command = pytest.mark.parametrize("command", [ENABLE, DISABLE, MIGRATE], ids=lambda c: c[1])
+
+
+@pytest.fixture
+def operator(etcdmaint, monkeypatch):
+    verified = downgrade.Verification((), verified=True)
+    monkeypatch.setattr(downgrade, "verify_cluster", AsyncMock(return_value=verified))
+    operator = FakeOperator(etcdmaint, monkeypatch)
+    operator.configure(deflate("configmaps"))
+    return operator
+
+
+def refusal(operator, *command):
+    said = operator.run(*command)
+    assert said.code
+    assert (operator.writes, operator.story) == ([], [])
+    return said.err
+
+
+@each_command
+def test_a_migration_begins_only_with_consent(operator, command):
+    operator.plane.agrees = False
+    assert (operator.run(*command).code, operator.writes) == (0, [])
+    assert operator.run(*command, "--yes").code == 0
+    assert (operator.spec["migration"], operator.story) == ({"enabled": True}, ["Complete"])
+
+
+@each_command
+def test_every_api_server_must_be_up_and_new_and_use_this_etcd(operator, command):
+    operator.fleet = servers(version=V1_37)
+    assert "needs Kubernetes 1.38" in refusal(operator, *command)
+    operator.fleet = servers(missing="one is down")
+    assert "one is down" in refusal(operator, *command)
+    operator.fleet = servers()
+    operator.plane.become_another_cluster()
+    assert "another API server's etcd" in refusal(operator, *command)
+
+
+@each_command
+def test_an_edit_during_the_question_stays(operator, command):
+    operator.plane.while_asking = lambda: operator.configure(deflate("jobs.batch"))
+    assert "another client has changed the policy" in refusal(operator, *command)
+
+
+@each_command
+def test_a_file_that_no_object_describes_is_not_replaced(operator, command):
+    operator.objects.clear()
+    operator.fleet = servers("sha256:by-hand")
+    assert "no StorageCompressionConfiguration" in refusal(operator, *command)
+
+
+@pytest.mark.parametrize("command", [ENABLE, DISABLE[:2]])
+def test_the_first_command_creates_the_object(operator, command):
+    operator.objects.clear()
+    assert (operator.run(*command).code, operator.spec["clusterRef"]) == (0, CLUSTER)
+
+
+def test_only_the_oldest_object_of_this_etcd_is_edited(operator):
+    operator.configure(name="younger", created="2027-01-01T00:00:00Z")
+    operator.configure(name="other", created="2025-01-01T00:00:00Z", clusterRef={"name": "other"})
+    operator.run(*ENABLE)
+    assert [name for _, name, _ in operator.writes] == ["kube-etcd"]
+
+
+@pytest.mark.parametrize(
+    ("command", "why"),
+    [
+        ((*ENABLE, "wigdets.example.com"), "serves no wigdets"),
+        ((*DISABLE, "wigdets.example.com"), "does not serve it"),
+        ((*ENABLE, "--min-size=1"), "the policy cannot be used"),
+    ],
+)
+def test_a_mistyped_argument_changes_nothing(operator, command, why):
+    assert why in refusal(operator, *command)
+
+
+EXCEPTED = {"resources": ["configmaps"], "algorithm": "None"}
+
+
+@pytest.mark.parametrize(
+    ("before", "command", "after"),
+    [
+        (deflate("configmaps"), ENABLE, [deflate("pods"), deflate("configmaps")]),
+        (deflate("*.*", minSize="4Ki"), ENABLE, [deflate("*.*", minSize="4Ki")]),
+        (deflate("pods"), (*ENABLE, "--min-size=2Ki"), [deflate("pods", minSize="2Ki")]),
+        (deflate("configmaps", "pods"), DISABLE, [deflate("pods")]),
+        (deflate("*.*"), DISABLE, [EXCEPTED, deflate("*.*")]),
+        (deflate("*.*"), DISABLE[:2], []),
+        (deflate("gone.example.com"), (*DISABLE[:2], "gone.example.com"), []),
+        (deflate("pods"), DISABLE, [deflate("pods")]),
+    ],
+)
+def test_only_the_named_resources_change(operator, before, command, after):
+    operator.configure(before)
+    operator.fleet = servers("sha256:earlier")
+    assert (operator.run(*command).code, operator.spec["resources"]) == (0, after)
+
+
+@pytest.mark.parametrize("command", [ENABLE, DISABLE])
+@pytest.mark.parametrize(
+    ("value", "down", "why"),
+    [
+        (FRAME, (), "has no room"),
+        (FRAME, {3}, "not known whether the uncompressed values fit"),
+        (ENCRYPTED + bytes(400), (), "give --encryption-config"),
+    ],
+    ids=["too large", "a member is down", "encrypted"],
+)
+def test_values_may_grow_only_where_they_are_shown_to_fit(operator, command, value, down, why):
+    operator.configure()
+    operator.etcd.write(KEY, value)
+    operator.etcd.fill(0.895)
+    operator.etcd.down, operator.fleet = down, servers("sha256:earlier", framed=["configmaps"])
+    operator.plane.agrees = False
+    assert why in refusal(operator, *command)
+    assert (operator.run(*command, "--accept-growth").code, operator.plane.questions) == (0, 1)
+
+
+def test_disable_leaves_gateways_alone_until_api_servers_have_taken_over(operator):
+    operator.configure(deflate("configmaps"), gateway={"compress": ["configmaps"]})
+    assert "use `etcdmaint gateway disable`" in refusal(operator, *DISABLE)
+    operator.fleet = servers("sha256:earlier")
+    assert (operator.run(*DISABLE).code, "gateway" in operator.spec) == (0, False)
+
+
+@pytest.mark.parametrize(("denied", "code"), [((), 0), ({POD}, 1)])
+def test_gateways_are_switched_off_only_after_a_whole_migration(operator, denied, code):
+    operator.configure(deflate("pods"), gateway={"compress": ["pods"]})
+    operator.etcd.write(POD, BARE)
+    operator.denied, operator.reports = denied, [COMPLETE] * 2
+    assert (operator.run(*ENABLE).code, "gateway" in operator.spec) == (code, bool(denied))
+
+
+@pytest.mark.parametrize(
+    ("verified", "denied", "code"), [(True, (), 0), (False, (), 15), (True, {KEY}, 1)]
+)
+def test_the_way_back_succeeds_only_if_it_is_whole_and_verified(operator, verified, denied, code):
+    downgrade.verify_cluster.return_value = downgrade.Verification((), verified)
+    operator.etcd.write(KEY, FRAME)
+    operator.denied, operator.reports = denied, [COMPLETE] * 2
+    assert operator.run(*DISABLE).code == code
+    assert operator.etcd.value(KEY) == (FRAME if denied else BARE)

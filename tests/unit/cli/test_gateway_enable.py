@@ -1,0 +1,85 @@
+"""What `gateway enable` checks before it compresses, compacts and defragments. The servers are fakes."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from etcdmaint.cli import console
+from tests.unit.cli.fake_operator import FakeOperator, deflate
+from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, POD, compress
+
+ENABLE = "gateway", "enable", "configmaps"
+
+
+def report(reason, message="", **status):
+    condition = {"type": "Converged", "status": str(reason == "Converged"), "reason": reason}
+    return {"status": {"conditions": [condition | {"message": message}], **status}}
+
+
+def gateways(*revisions, proven="configmaps"):
+    rows = [{"name": f"g{each}", "version": "1", "policyRevision": each} for each in revisions]
+    return {"policyRevision": 7, "proven": [proven], "gateways": rows}
+
+
+@pytest.fixture
+def operator(etcdmaint, monkeypatch):
+    operator = FakeOperator(etcdmaint, monkeypatch)
+    operator.configure(deflate("pods"), gateway={"compress": ["pods"]})
+    operator.reports = [report("Converged")]
+    compress(operator.etcd, "configmaps", "pods")
+    for key in (KEY, POD):
+        operator.etcd.write(key, BARE)
+    return operator
+
+
+@pytest.mark.parametrize("consents", [0, 1, 2])
+def test_the_rewrite_and_the_compaction_each_need_consent(operator, monkeypatch, consents):
+    monkeypatch.setattr(console, "confirm", Mock(side_effect=[True] * consents + [False]))
+    assert operator.run(*ENABLE).code == 0
+    assert (operator.etcd.value(KEY), operator.etcd.value(POD)) == (
+        FRAME if consents else BARE,
+        BARE,
+    )
+    assert operator.story[1:] == (["compact", "defragment"] if consents == 2 else [])
+
+
+def test_verifying_compresses_nothing(operator):
+    assert operator.run(*ENABLE, "--verify", "--yes").code == 0
+    assert (operator.spec["gateway"], operator.etcd.value(KEY)) == ({"compress": ["pods"]}, BARE)
+
+
+def test_a_second_run_does_not_defragment(operator):
+    operator.etcd.write(KEY, FRAME)
+    assert (operator.run(*ENABLE).code, operator.story) == (0, ["report"])
+
+
+def test_a_rewrite_that_is_not_complete_fails(operator):
+    operator.etcd.before_txn = lambda _: operator.etcd.write(KEY, BARE)
+    assert (operator.run(*ENABLE).code, operator.story) == (1, ["report"])
+
+
+def test_nothing_is_compressed_before_the_resource_is_proven_and_all_gateways_follow(operator):
+    operator.plane.agrees = False
+    operator.reports = [
+        report("Converged", observedGeneration=0),
+        report("NoGateway"),
+        report("NotThisCluster", gateways=gateways(7)),
+        report("Encrypted", gateways=gateways()),
+        report("NotThroughGateways", gateways=gateways(7, proven="pods")),
+        report("NotThroughGateways", gateways=gateways(7, 6)),
+        report("NotThroughGateways", gateways=gateways(7)),
+    ]
+    assert operator.run(*ENABLE, "--yes").code == 0
+    assert operator.story == ["report"] * 7 + ["compact", "defragment"]
+
+
+@pytest.mark.parametrize("reason", ["InvalidSpec", "Encrypted"])
+def test_a_refused_resource_leaves_the_policy_as_it_was(operator, reason):
+    before, operator.reports = operator.spec, [report(reason, "not configmaps, sorry")]
+    assert "sorry" in operator.run(*ENABLE).err
+    assert (operator.spec, operator.etcd.value(KEY)) == (before, BARE)
+
+
+def test_a_mistyped_resource_is_not_selected(operator):
+    assert "serves no wigdets" in operator.run("gateway", "enable", "wigdets.example.com").err
+    assert operator.writes == []

@@ -1,0 +1,112 @@
+"""When `compression migrate` writes and compacts, and what it tells the operator. The servers are fakes."""
+
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.cli.compression import migration
+from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.storage.scan import Scanner
+from tests.unit.cli.fake_operator import COMPLETE, FakeOperator, deflate
+from tests.unit.cli.fake_plane import ENCRYPTED, key_of
+from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, OTHER, POD
+
+WAITING, MIGRATING = {"phase": "Waiting"}, {"phase": "Migrating"}
+BLOCKED = {"phase": "Blocked", "revision": 10, "pending": ["configmaps"]}
+COMPACTING = {"phase": "Compacting", "migratedRevision": 20}
+LEFT = {"phase": "Failed", "reason": "ObjectsLeft", "revision": 10, "incomplete": ["configmaps"]}
+
+
+@pytest.fixture
+def operator(etcdmaint, monkeypatch):
+    operator = FakeOperator(etcdmaint, monkeypatch)
+    operator.configure(deflate("configmaps", "events", "widgets.example.com"))
+    operator.etcd.write(KEY, BARE)
+    return operator
+
+
+def migrate(operator, *reports):
+    operator.reports = list(reports)
+    return operator.run("compression", "migrate", "--history=9s")
+
+
+def test_the_command_acts_once_in_each_of_its_turns_and_not_during_a_pause(operator):
+    turn = BLOCKED, WAITING, BLOCKED, BLOCKED
+    assert migrate(operator, WAITING, MIGRATING, *turn, COMPACTING, COMPACTING, COMPLETE).code == 0
+    assert " ".join(operator.story) == (
+        "Waiting Migrating Blocked Waiting Blocked write 10/configmaps Blocked "
+        "Compacting compact Compacting Complete"
+    )
+    assert [seconds for _, seconds in operator.etcd.compactions] == [9]
+
+
+@pytest.mark.parametrize(
+    ("report", "why"),
+    [
+        ({"metadata": {"generation": 2}}, "another client has changed the policy"),
+        (BLOCKED | {"hash": "sha256:other"}, "use the same release"),
+        ({"phase": "Failed", "message": "repair it"}, "repair it"),
+    ],
+)
+def test_nothing_is_written_under_another_policy_or_after_a_failure(operator, report, why):
+    assert why in migrate(operator, report).err
+    assert operator.etcd.value(KEY) == BARE
+
+
+def test_a_report_about_an_earlier_spec_gives_no_turn(operator):
+    operator.etcd.write(KEY, FRAME)
+    migrate(operator, {"status": {"observedGeneration": 0, "migration": COMPACTING}}, COMPLETE)
+    assert operator.story == ["report", "Complete"]
+
+
+def test_a_denied_object_does_not_count_as_migrated(operator):
+    operator.denied = {KEY}
+    assert "were not rewritten: configmaps (1)" in migrate(operator, BLOCKED, BLOCKED, LEFT).err
+    assert operator.story[2:] == ["write", "10/configmaps/incomplete", "Failed"]
+
+
+def test_objects_that_an_earlier_run_has_left_are_tried_again(operator):
+    assert migrate(operator, LEFT, LEFT, BLOCKED, BLOCKED, COMPLETE).code == 0
+    assert operator.story[:3] == ["Failed", "10//retry", "Failed"]
+
+
+def test_only_stale_values_that_the_operator_has_missed_are_written_at_the_end(operator):
+    """An Event that is written again lives longer."""
+    operator.configure(deflate("configmaps", "events", "jobs.batch"))
+    others = {OTHER: FRAME, POD: BARE, key_of("events/shop/a"): BARE}
+    others[key_of("jobs/shop/a")] = ENCRYPTED + bytes(4000)
+    for key, value in others.items():
+        operator.etcd.write(key, value)
+    assert migrate(operator, COMPLETE, COMPLETE).code == 0
+    assert operator.story[2:] == ["write", "compact"]
+    assert [operator.etcd.value(key) for key in (KEY, *others)] == [FRAME, *others.values()]
+
+
+@pytest.mark.parametrize(("plural", "code"), [(b"widgets", 0), (b"gadgets", 1)])
+def test_a_resource_that_is_not_served_fails_the_command_if_frames_stay(operator, plural, code):
+    operator.etcd.write(KEY, None)
+    operator.etcd.write(b"/registry/example.com/%s/shop/a" % plural, FRAME if code else BARE)
+    said = migrate(operator, COMPLETE)
+    assert (said.code, "write" in operator.story) == (code, False)
+    assert ("were not rewritten" in said.err) is bool(code)
+
+
+def test_a_compaction_without_room_is_not_repeated(operator, monkeypatch):
+    refusal = AsyncMock(side_effect=ClusterNotHealthy("NoRoom", "no room for copies"))
+    monkeypatch.setattr(migration, "compact_until_now", refusal)
+    assert "no room for copies" in migrate(operator, COMPACTING).err
+
+
+def test_nothing_is_written_after_a_failed_defragmentation(operator):
+    operator.etcd.fill(0.5, file=0.99)
+    operator.defrag_phase = "Failed"
+    assert "EtcdDefrag run: Failed" in migrate(operator, *[BLOCKED] * 9).err
+    assert [each for each in operator.story if each != "Blocked"] == ["compact", "defragment"]
+
+
+def test_a_portion_waits_for_the_maintenance_lock_and_for_the_rate(operator, monkeypatch):
+    for name in ("wait_for_lock", "spend"):
+        note = AsyncMock(side_effect=lambda *_, name=name: operator.story.append(name))
+        monkeypatch.setattr(Scanner, name, note)
+    migrate(operator, BLOCKED, BLOCKED, COMPLETE)
+    assert "Blocked wait_for_lock spend write" in " ".join(operator.story)

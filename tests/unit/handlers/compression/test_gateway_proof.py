@@ -1,0 +1,99 @@
+"""Which proof the gateways' policy needs. etcd and the probes of the API servers are fakes."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.api.compression import StorageCompressionSpec
+from etcdmaint.compression.gateway_policy import GatewayPolicy
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.handlers.compression import gateway
+from etcdmaint.kube.api_servers import Routes
+from etcdmaint.rollout import routes
+from tests.unit.cli.fake_plane import ENCRYPTED
+from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, POLICY
+from tests.unit.clock import FakeClock
+from tests.unit.compression.policies import gateway_policy
+from tests.unit.handlers.compression.test_gateway import WITHOUT
+from tests.unit.storage.fake_etcd import FakeEtcd
+
+PROVEN, DOWN = Routes(2, 2), Routes(2, 1, "one is down")
+BYPASSED = Routes(2, 1, "one reads etcd directly", bypassed=True)
+
+
+class Scene:
+    def __init__(self, monkeypatch):
+        self.etcd, self.clock = FakeEtcd(), FakeClock()
+        self.etcd.lease_keep_alive = AsyncMock(return_value=gateway.POLICY_SECONDS)
+        api = AsyncMock(get=AsyncMock(return_value={"metadata": {"uid": "ours"}}))
+        self.publisher = gateway.GatewayPublisher(api, self.clock, "/registry", 600)
+        monkeypatch.setattr(MemberClient, "put", FakeEtcd.put)
+        for name in ("check_routes", "api_server_processes", "dropped_by_upgrade"):
+            monkeypatch.setattr(routes, name, AsyncMock(return_value=""))
+
+    async def compresses(self, *probes, wanted=("configmaps",)):
+        """Reconcile with these results of probes. The last one stays."""
+        routes.check_routes.side_effect = [*probes, probes[-1]]
+        spec = StorageCompressionSpec.model_validate(WITHOUT | {"gateway": {"compress": [*wanted]}})
+        await self.publisher.converge(self.etcd, spec)
+        return "configmaps" in GatewayPolicy.parse(self.etcd.value(POLICY)).compress
+
+
+@pytest.fixture
+def scene(monkeypatch):
+    return Scene(monkeypatch)
+
+
+@pytest.mark.parametrize("probe", [DOWN, BYPASSED])
+async def test_compression_begins_only_with_a_new_proof_for_every_api_server(scene, probe):
+    scene.etcd.write(KEY, FRAME)
+    assert not await scene.compresses(PROVEN, wanted=())
+    assert not await scene.compresses(probe)
+    assert await scene.compresses(PROVEN)
+
+
+async def test_compression_does_not_begin_if_an_upgrade_would_remove_the_gateways(scene):
+    routes.dropped_by_upgrade.return_value = "kubeadm drops the flags"
+    assert not await scene.compresses(PROVEN)
+
+
+async def test_compression_does_not_begin_for_encrypted_values(scene):
+    scene.etcd.write(KEY, ENCRYPTED + bytes(40))
+    assert not await scene.compresses(PROVEN)
+
+
+@pytest.mark.parametrize(
+    ("probes", "has_frames", "nospace", "goes_on"),
+    [
+        ([DOWN], True, False, True),
+        ([DOWN], False, False, False),
+        ([BYPASSED], True, False, False),
+        ([BYPASSED, PROVEN], True, False, True),
+        ([BYPASSED], True, True, True),
+    ],
+)
+async def test_once_frames_exist_only_a_certain_bypass_stops_it(
+    scene, probes, has_frames, nospace, goes_on
+):
+    assert await scene.compresses(PROVEN)
+    scene.etcd.write(KEY, FRAME if has_frames else BARE)
+    scene.etcd.nospace, scene.clock.time = nospace, 700
+    assert await scene.compresses(*probes) is goes_on
+
+
+async def test_a_proof_ends_when_an_api_server_restarts(scene):
+    await scene.compresses(PROVEN)
+    revision = scene.etcd.revision
+    assert (await scene.compresses(BYPASSED), scene.etcd.revision) == (True, revision)
+    routes.api_server_processes.return_value = {"restarted"}
+    assert not await scene.compresses(BYPASSED)
+
+
+@pytest.mark.parametrize("owner", ["ours", "theirs"])
+async def test_only_its_own_cluster_replaces_or_removes_a_policy(scene, owner):
+    stored = replace(gateway_policy("pods"), owner=owner).render()
+    scene.etcd.write(POLICY, stored)
+    assert await scene.compresses(PROVEN) is (owner == "ours")
+    await scene.publisher.withdraw(scene.etcd)
+    assert scene.etcd.value(POLICY) == (None if owner == "ours" else stored)

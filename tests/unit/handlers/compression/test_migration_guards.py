@@ -1,0 +1,215 @@
+"""What each action of the operator's migration checks. The API server and etcd are fakes."""
+
+import json
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.api.compression import COMPRESSIONS, MigrationStatus
+from etcdmaint.api.names import Resource
+from etcdmaint.errors import ClusterNotHealthy, LeadershipLost
+from etcdmaint.handlers.compression import migration
+from etcdmaint.handlers.compression.rollout import RolloutCache
+from etcdmaint.rollout import fleet, migrations
+from etcdmaint.rollout.decision import Action
+from etcdmaint.rollout.observation import child_name
+from tests.unit.cli.fake_operator import deflate, servers
+from tests.unit.cli.fake_plane import ENCRYPTED, key_of
+from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, POD
+from tests.unit.handlers.compression.test_migration import MigrationsApi
+from tests.unit.rollout.test_decision import APPLIED, FILE, an_object, with_spec
+from tests.unit.storage.fake_etcd import FakeEtcd
+
+WIDGETS = Resource("example.com", "v1", "widgets", "Widget")
+STATUS = MigrationStatus(revision=10, pending=("widgets.example.com",), migrated_revision=20)
+
+
+class Scene(MigrationsApi):
+    def __init__(self):
+        super().__init__()
+        self.etcd, self.deps = (
+            FakeEtcd(),
+            Mock(api=self, clock=self.clock, leadership=Mock(unsafe=True)),
+        )
+        self.cache, self.seen = (
+            RolloutCache(self.deps, 600),
+            replace(APPLIED, may_create_migrations=True),
+        )
+
+    async def act(self, action, **status):
+        return await self.cache.act(action, self.seen, STATUS.model_copy(update=status), self.etcd)
+
+    def add(self, plural, generation=1, **body):
+        metadata = {"name": "a", "generation": generation}
+        self.put(Resource("", "", plural, ""), {"metadata": metadata, **body})
+
+    def start(self, *resources):
+        for each in resources:
+            name = child_name(APPLIED.obj, STATUS, each)
+            self.migrations[name] = migrations.migration(name, "", each)
+
+    @property
+    def running(self):
+        return [each["spec"]["resource"]["resource"] for each in self.migrations.values()]
+
+
+@pytest.fixture
+def scene(monkeypatch):
+    async def served(_api, _group, plural):
+        return None if plural == "jobs" else WIDGETS
+
+    monkeypatch.setattr(migration, "served_resource", served)
+    return Scene()
+
+
+@pytest.mark.parametrize(
+    "action",
+    [
+        Action.START_MIGRATION,
+        Action.STOP_MIGRATION,
+        Action.DELETE_STALE_MIGRATIONS,
+        Action.START_DEFRAG,
+    ],
+)
+async def test_nothing_is_created_or_deleted_without_the_lease(scene, action):
+    scene.start("pods", *STATUS.pending)
+    scene.deps.leadership.assert_held.side_effect = LeadershipLost("lost")
+    with pytest.raises(LeadershipLost):
+        await scene.act(action)
+    assert (len(scene.running), scene.writes) == (2, [])
+
+
+async def test_a_deferred_migration_is_withdrawn_unless_it_is_next(scene):
+    """Kubernetes would retry it in the room of the others."""
+    scene.start(*"abcd")
+    await scene.act(Action.DELETE_STALE_MIGRATIONS, pending=tuple("abc"), deferred=tuple("ac"))
+    assert scene.running == ["a", "b"]
+
+
+@pytest.mark.parametrize("action", [Action.DELETE_STALE_MIGRATIONS, Action.START_DEFRAG])
+@pytest.mark.parametrize("is_named", [True, False])
+async def test_only_the_object_that_the_chart_names_deletes_migrations(scene, action, is_named):
+    scene.start("pods")
+    scene.seen = replace(scene.seen, may_create_migrations=is_named)
+    await scene.act(action, pending=(), migrated=("pods",))
+    assert scene.running == ([] if is_named else ["pods"])
+
+
+@pytest.mark.parametrize(
+    ("now", "generation", "holds"),
+    [
+        (servers(FILE.hash), 1, True),
+        (servers(FILE.hash), 2, False),
+        (servers("sha256:other"), 1, False),
+        (servers(FILE.hash, missing="one is down"), 1, False),
+    ],
+)
+async def test_the_spec_and_the_api_servers_are_read_again_to_confirm(
+    scene, monkeypatch, now, generation, holds
+):
+    monkeypatch.setattr(fleet, "read_fleet", AsyncMock(side_effect=[servers(FILE.hash), now]))
+    scene.seen = await scene.cache.observe(replace(scene.seen, generation=1), ask=True)
+    scene.put(COMPRESSIONS, an_object())["metadata"]["generation"] = generation
+    assert (await scene.act(Action.CONFIRM)).confirmed is holds
+
+
+async def test_events_are_not_planned_and_only_harmless_resources_begin_beside_the_next(scene):
+    scene.seen = replace(scene.seen, **with_spec(resources=[deflate("events"), deflate("*.*")]))
+    for key in (KEY, POD, key_of("events/shop/a"), key_of("jobs/shop/a")):
+        scene.etcd.write(key, BARE)
+    seen, names = await scene.act(Action.PLAN), ["configmaps", "jobs.batch", "pods"]
+    assert (sorted(row.name for row in seen.plan), seen.served) == (names, {"configmaps", "pods"})
+    seen = await scene.act(Action.FIND_COMPANIONS, pending=("next", *names), deferred=("pods",))
+    assert [row.name for row in seen.candidates] == ["configmaps"]
+
+
+@pytest.mark.parametrize(("in_use", "fits"), [(0.5, True), (0.895, False)])
+@pytest.mark.parametrize(
+    "sign", [{"compressed": ("jobs.batch",)}, {"selected": {"jobs.batch": True}}]
+)
+async def test_frames_that_the_policy_no_longer_selects_must_fit(scene, sign, in_use, fits):
+    scene.etcd.write(key_of("jobs/shop/a"), FRAME)
+    scene.etcd.fill(in_use)
+    assert (await scene.act(Action.CHECK_FITS, **sign)).fits.status is fits
+
+
+@pytest.mark.parametrize(
+    ("revision", "failing", "begins"),
+    [
+        (20, "", True),
+        (19, "", False),
+        (20, "require_same_data", False),
+        (20, "wait_for_compaction", False),
+    ],
+)
+async def test_the_defragmentation_waits_until_every_member_has_compacted(
+    scene, monkeypatch, revision, failing, begins
+):
+    monkeypatch.setattr(migration, "read_compacted", AsyncMock(return_value=revision))
+    for name in ("require_same_data", "wait_for_compaction"):
+        fault = ClusterNotHealthy("Failed", name) if name == failing else None
+        monkeypatch.setattr(migration, name, AsyncMock(side_effect=fault))
+    assert (await scene.act(Action.CHECK_COMPACTED)).compacted is begins
+
+
+@pytest.mark.parametrize("is_webhook", [True, False])
+@pytest.mark.parametrize(
+    ("change", "matches"),
+    [
+        ({}, True),
+        ({"operations": ["*"], "apiGroups": ["*"], "resources": ["*/*"]}, True),
+        ({"operations": ["CREATE"]}, False),
+        ({"apiGroups": [""]}, False),
+        ({"resources": ["widgets/status"]}, False),
+    ],
+)
+async def test_admission_that_may_mutate_an_update_is_a_risk(scene, is_webhook, change, matches):
+    rule = {"operations": ["UPDATE"], "apiGroups": ["example.com"], "resources": ["widgets"]}
+    rules = [rule | {"resources": ["gadgets"]}, rule | change]
+    if is_webhook:
+        scene.add("mutatingwebhookconfigurations", webhooks=[{"rules": rules}])
+    else:
+        scene.add("mutatingadmissionpolicies", spec={"matchConstraints": {"resourceRules": rules}})
+    assert bool((await scene.act(Action.FIND_RISK)).risk) is matches
+
+
+async def test_admission_that_may_not_be_listed_is_a_risk(scene):
+    scene.forbidden = {"mutatingadmissionpolicies"}
+    assert (await scene.act(Action.FIND_RISK)).risk.reason == "MutatingAdmission"
+
+
+def widget(version, field):
+    header = {"apiVersion": f"example.com/{version}", "kind": "Widget", "metadata": {"name": "a"}}
+    return json.dumps(header | {field: 1}).encode()
+
+
+LOSES = "MayLoseFields"
+# The stored value, the CRD's storage version, conversion and generation, and the risk.
+STORED = {
+    "harmless": (widget("v1", "size"), "v1", "Webhook", 2, None),
+    "only apiVersion changes": (widget("v0", "size"), "v1", "None", 2, None),
+    "through another version": (widget("v0", "size"), "v0", "None", 2, "PreferredVersionNotStored"),
+    "a webhook converts it": (widget("v0", "size"), "v1", "Webhook", 2, LOSES),
+    "a field of the old version": (widget("v0", "v0"), "v1", "None", 2, LOSES),
+    "encrypted": (ENCRYPTED + bytes(40), "v1", "None", 1, None),
+    "encrypted, and the CRD was edited": (ENCRYPTED + bytes(40), "v1", "None", 2, LOSES),
+}
+
+
+@pytest.mark.parametrize("row", STORED.values(), ids=STORED)
+async def test_a_write_that_may_lose_a_field_is_a_risk(scene, row):
+    value, storage, strategy, generation, reason = row
+    versions = [
+        {
+            "name": name,
+            "storage": name == storage,
+            "schema": {"openAPIV3Schema": {"type": "object", "properties": {"size": {}, name: {}}}},
+        }
+        for name in ("v0", "v1")
+    ]
+    spec = {"versions": versions, "conversion": {"strategy": strategy}}
+    scene.add("customresourcedefinitions", generation, spec=spec)
+    scene.etcd.write(b"/registry/example.com/widgets/shop/a", value)
+    seen = await scene.act(Action.FIND_RISK)
+    assert (seen.risk and seen.risk.reason, seen.migration_error) == (reason, None)
