@@ -10,7 +10,7 @@ import time
 from urllib.parse import urlencode
 
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.kube._known_servers import known_servers
+from etcdmaint.kube._known_servers import KnownServers, known_servers
 from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.auth.access import ApiAccess
 from etcdmaint.kube.client import Json, KubeApi, KubeError
@@ -38,6 +38,7 @@ class ApiServerClient:
         access = access.at(url)
         self.url = access.server
         self._api = KubeApi(access, timeout=60.0)
+        self._known: KnownServers | None = None
 
     async def close(self) -> None:
         """Close the connections."""
@@ -62,15 +63,15 @@ class ApiServerClient:
     async def known_servers(self) -> int | None:
         """Count the API servers, also those that are down; None if that is not known."""
         try:
-            known = await known_servers(self._api)
+            known = self._known = await known_servers(self._api)
         except KubeError:
             return None
         return known.count if known.hosts else None
 
     async def warnings(self, *, of_all: bool) -> list[str]:
-        """Say which API servers are down, and for a proof `of_all` resources, what kubeadm would undo."""
+        """Say which of the counted API servers are down, and for a proof `of_all`, what kubeadm would undo."""
         try:
-            missing = (await known_servers(self._api)).missing
+            missing = (self._known or await known_servers(self._api)).missing
             flags = await downgrade_warnings(self._api) if of_all else []
             return list(filter(None, [missing, *flags]))
         except KubeError as error:
