@@ -202,11 +202,11 @@ class Kubernetes:
         return self._loaded[0]
 
     @asynccontextmanager
-    async def api(self) -> AsyncIterator[KubeApi]:
-        """Open a client, and close it at the end. Raises InvalidInput."""
+    async def api(self, timeout: float = 10.0) -> AsyncIterator[KubeApi]:
+        """Open a client, and close it at the end. `timeout` is in seconds. Raises InvalidInput."""
         from etcdmaint.kube.client import KubeApi
 
-        api = KubeApi(await self.access())
+        api = KubeApi(await self.access(), timeout=timeout)
         try:
             yield api
         finally:

@@ -20,7 +20,7 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace, named
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.kube._known_servers import known_servers
+from etcdmaint.kube._known_servers import ServerPod, known_servers
 from etcdmaint.kube.api_servers import (
     api_server_processes,
     probes_seen,
@@ -90,6 +90,8 @@ class Fleet:
 
     servers: tuple[FleetServer, ...] = ()
     missing: str = ""
+    pods: tuple[ServerPod, ...] = field(default=(), compare=False)
+    """Also those of the API servers that are down."""
 
     @property
     def fault(self) -> str:
@@ -122,7 +124,7 @@ async def read_fleet(api: KubeApi) -> Fleet:
         return Fleet(missing=f"the API servers cannot be listed: {error}")
     # One after the other: each page of metrics has megabytes.
     servers = [await read_server(api, address) for address in known.addresses or (api.address,)]
-    return Fleet(tuple(servers), known.missing)
+    return Fleet(tuple(servers), known.missing, known.pods)
 
 
 async def read_server(api: KubeApi, address: str) -> FleetServer:

@@ -50,7 +50,7 @@ class FakePlane:
         self.before_delete = lambda path: None
         self.create("namespaces//kube-system")
         monkeypatch.setattr(ConnectionOptions, "open", self._open)
-        monkeypatch.setattr(Kubernetes, "api", lambda _: nullcontext(self))
+        monkeypatch.setattr(Kubernetes, "api", lambda *_: nullcontext(self))
         monkeypatch.setattr(MemberClient, "put", FakeEtcd.put)
         monkeypatch.setattr(console, "confirm", self._confirm)
         for name in ("sleep", "monotonic"):

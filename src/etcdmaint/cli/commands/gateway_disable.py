@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from etcdmaint.cli import console
+from etcdmaint.cli.compression._gateway_api import REQUEST_TIMEOUT, refuse_after_the_move
 from etcdmaint.cli.compression.gateway_object import GatewayObject, condition_of
 from etcdmaint.cli.compression.object import RESOURCE
 from etcdmaint.cli.compression.rewriting import (
@@ -75,11 +76,9 @@ async def _disable(
     from etcdmaint.storage.quota_usage import measured_usage
 
     async with reading_cluster(connection, scope, serializable=False) as etcd:
-        async with connection.kubernetes.api() as api:
+        async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
             await check_etcd(connection, etcd.cluster, api, scope.keyspace)
-            await GatewayObject(api, connection.object_name).refuse_after_the_move(
-                f"disable {name}"
-            )
+        await refuse_after_the_move(connection.kubernetes, f"disable {name}")
         count = await count_frames(scope, etcd)
         frames, growth = count.frames, count.growth
         console.print_line(
@@ -99,7 +98,7 @@ async def _disable(
     )
     if not yes and not console.confirm(f"Stop compressing {name}, and write its values back?"):
         return ExitCode.DONE
-    async with connection.kubernetes.api() as api:
+    async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
         switch = GatewayObject(api, connection.object_name)
         if await switch.find() is not None:
             await switch.wait(await switch.deselect(name), partial(_is_disabled, name))

@@ -9,6 +9,7 @@ import click
 
 from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.cli import console
+from etcdmaint.cli.compression._gateway_api import REQUEST_TIMEOUT, refuse_after_the_move
 from etcdmaint.cli.compression.gateway_flags import print_flags, with_gateway_url
 from etcdmaint.cli.compression.gateway_object import (
     GatewayObject,
@@ -85,12 +86,12 @@ async def _enable(
     from etcdmaint.kube.api_servers import served_resource
 
     name = named(*resource)
-    async with connection.kubernetes.api() as api:
+    async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
         if await served_resource(api, *resource) is None:
             # Gateways would never converge, for any resource.
             raise click.ClickException(f"the API server serves no {name}")
         switch = GatewayObject(api, connection.object_name)
-        await switch.refuse_after_the_move(f"enable {name}")
+        await refuse_after_the_move(connection.kubernetes, f"enable {name}")
         known = await switch.find()
         if not compress and name in compressed(known):
             console.print_note(
@@ -137,7 +138,7 @@ async def _enable(
         )
     ):
         await compact_until_now(connection, history)
-        async with connection.kubernetes.api() as api:
+        async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
             console.print_line(await GatewayObject(api, connection.object_name).defragment())
         after = await file_size(connection)
         console.print_line(f"etcd's file: {format_size(before)} before, {format_size(after)} now")

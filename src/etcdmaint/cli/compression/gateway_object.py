@@ -6,7 +6,6 @@ Only the operator writes the policy to etcd, after it has checked the object.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -52,27 +51,6 @@ class GatewayObject(CompressionObject):
     async def deselect(self, resource: str) -> Json:
         """Have gateways leave this resource as it is; the object."""
         return await self._edit(lambda spec: _remove(spec, resource))
-
-    async def refuse_after_the_move(self, command: str) -> None:
-        """Raise ClickException if an API server has a compression file, also one that is down."""
-        from etcdmaint.host.api_server_manifest import FILE_FLAG
-        from etcdmaint.kube._known_servers import server_pods
-        from etcdmaint.kube.client import Forbidden
-        from etcdmaint.rollout.fleet import read_fleet
-
-        fleet = await read_fleet(self._api)
-        has_file = bool(fleet.files)
-        if fleet.fault:
-            with suppress(Forbidden):
-                has_file |= any(pod.flags.get(FILE_FLAG) for pod in await server_pods(self._api))
-        if has_file:
-            raise click.ClickException(
-                f"the API servers of this cluster compress by themselves: use `etcdmaint compression {command}`"
-            )
-        if fleet.fault:
-            console.print_note(
-                f"it is not known whether an API server compresses by itself: {fleet.fault}"
-            )
 
     async def _edit(self, change: Callable[[Json], None]) -> Json:
         """From Kubernetes 1.38 on, spec.migration without spec.gateway says that API servers compress."""
