@@ -41,7 +41,7 @@ class FakeOperator(Api):
         self.etcd, self.run, self.document = self.plane.etcd, self.plane.run, self.plane.document
         self.fleet, self.version, self.defrag_phase = servers(), V1_38, "Complete"
         self.reports, self.story, self.denied = [COMPLETE], [], set()
-        monkeypatch.setattr(Kubernetes, "api", lambda _: nullcontext(self))
+        monkeypatch.setattr(Kubernetes, "api", lambda *_: nullcontext(self))
         monkeypatch.setattr(ObjectWriter, "write", lambda writer, each: self._rewrite(writer, each))
         monkeypatch.setattr(plan, "_keys_of_host", lambda _: None)
         monkeypatch.setattr(gateway_enable, "print_flags", lambda *_: None)
