@@ -5,6 +5,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.cli.compression import downgrade
+from etcdmaint.rollout.fleet import Fleet
 from tests.unit.cli.fake_operator import CLUSTER, COMPLETE, FakeOperator, deflate, servers
 from tests.unit.cli.fake_plane import ENCRYPTED
 from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, POD
@@ -154,3 +155,23 @@ def test_the_way_back_succeeds_only_if_it_is_whole_and_verified(operator, verifi
     operator.denied, operator.reports = denied, [COMPLETE] * 2
     assert operator.run(*DISABLE).code == code
     assert operator.etcd.value(KEY) == (FRAME if denied else BARE)
+
+
+def test_the_file_of_one_api_server_is_enough_to_keep_enable_from_replacing_it(operator):
+    operator.objects.clear()
+    operator.fleet = Fleet(servers().servers + servers("sha256:by-hand").servers)
+    assert "no StorageCompressionConfiguration" in refusal(operator, *ENABLE)
+
+
+def test_the_status_remembers_encrypted_frames_that_restarted_api_servers_have_not_read(operator):
+    operator.configure()["status"] = {"migration": {"compressed": ["configmaps"]}}
+    operator.etcd.write(KEY, ENCRYPTED + bytes(400))
+    operator.etcd.fill(0.895)
+    assert "may not fit" in refusal(operator, *DISABLE)
+    operator.plane.agrees = False
+    assert "warning: the uncompressed size" in operator.run(*MIGRATE).err
+
+
+def test_an_old_crd_that_drops_the_migration_is_not_waited_for(operator):
+    operator.replace = AsyncMock(return_value=operator.configure())
+    assert "upgrade the chart" in refusal(operator, *ENABLE)

@@ -110,3 +110,10 @@ def test_a_portion_waits_for_the_maintenance_lock_and_for_the_rate(operator, mon
         monkeypatch.setattr(Scanner, name, note)
     migrate(operator, BLOCKED, BLOCKED, COMPLETE)
     assert "Blocked wait_for_lock spend write" in " ".join(operator.story)
+
+
+def test_the_command_outlasts_a_restart_of_the_api_server(operator):
+    operator.etcd.write(KEY, FRAME)
+    operator.disturb = lambda: setattr(operator, "outages", 1)
+    said = migrate(operator, COMPLETE, {"status": {"migration": None}}, COMPLETE)
+    assert (said.code, operator.reports, "does not answer" in said.err) == (0, [], True)

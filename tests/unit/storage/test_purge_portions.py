@@ -202,3 +202,9 @@ def test_the_reserve_shrinks_only_if_freed_pages_are_used_and_rounds_do_not_grow
     )
     purge._plan_round(reserve=3)
     assert purge._next_reserve(deleted) == percent
+
+
+def test_the_reserve_is_half_of_what_the_first_compaction_has_left():
+    store = Store(0.93, copies=[0.035])
+    assert store.purge() is PurgeEnd.DONE
+    assert store.file < 0.985 * QUOTA

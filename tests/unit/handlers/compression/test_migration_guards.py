@@ -213,3 +213,15 @@ async def test_a_write_that_may_lose_a_field_is_a_risk(scene, row):
     scene.etcd.write(b"/registry/example.com/widgets/shop/a", value)
     seen = await scene.act(Action.FIND_RISK)
     assert (seen.risk and seen.risk.reason, seen.migration_error) == (reason, None)
+
+
+async def test_only_the_stuck_migration_is_stopped(scene):
+    scene.start("a", "b")
+    await scene.act(Action.STOP_MIGRATION, pending=("a", "b"))
+    assert scene.running == ["b"]
+
+
+@pytest.mark.parametrize("action", [Action.PLAN, Action.READ_PROGRESS, Action.SCAN_RESOURCE])
+async def test_the_revision_to_compact_to_includes_the_last_write(scene, action):
+    scene.etcd.write(KEY, FRAME)
+    assert (await scene.act(action)).revision == scene.etcd.revision
