@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint._chart.fields import flatten, nest
+from etcdmaint._chart.fields import flatten, nest, owners
 from etcdmaint._chart.job import EtcdObjects, apply_values
 from etcdmaint._chart.model import AppliedValues, ChartValues
 from etcdmaint._chart.off import turn_off
@@ -138,7 +138,7 @@ async def test_the_etcd_for_events_does_not_get_the_address_of_the_main_one():
     ("invalid", "values", "why"),
     [
         ((), {"connection": nest({INTERVAL: "9m"})}, "person"),
-        ((), {"defragPolicy": nest({CRON: "99 3 * * *"})}, "no setting is changed"),
+        ((), {"defragPolicy": nest(NIGHTLY | {CRON: "99 3 * * *"})}, "no setting is changed"),
         ([Connection.kind], {}, "the CRD rejects it"),
     ],
 )
@@ -240,3 +240,42 @@ def test_only_a_change_on_the_host_removes_or_adds_a_field_of_a_connection(edit,
     patch(edit)(connection)
     connection.found = host
     assert job()(connection).result == after | ON
+
+
+async def test_off_reaches_every_object_that_exists_also_if_its_etcd_is_away():
+    cluster = Cluster(Connection(job()), Policy(job()))
+    cluster.add(Connection(job()), "events")
+    await cluster.run(mode="off")
+    assert cluster.applied[Connection.kind, "events"] == HOST
+    assert cluster.applied[POLICY]["suspend"]
+
+
+async def test_without_a_policy_a_new_connection_does_not_change_etcd():
+    cluster = Cluster()
+    cluster.forbidden = {Policy.kind}
+    await cluster.run(policy=False)
+    assert cluster.applied == {CONNECTION: HOST}
+
+
+@pytest.mark.parametrize(
+    "values", [{"policy": True}, {"mode": "off"}, {"defragPolicy": nest(NIGHTLY)}]
+)
+async def test_values_for_a_policy_that_may_not_be_read_fail_the_job(values):
+    cluster = Cluster()
+    cluster.forbidden = {Policy.kind}
+    with pytest.raises(Forbidden):
+        await cluster.run(**{"policy": False} | values)
+
+
+async def test_an_invalid_new_policy_keeps_the_connection_from_being_created():
+    cluster = Cluster()
+    cluster.invalid = [Policy.kind]
+    with pytest.raises(InvalidInput):
+        await cluster.run()
+    assert cluster.writes == []
+
+
+async def test_after_off_a_field_goes_back_to_its_owner():
+    cluster = Cluster(Policy(job(), patch({"suspend": False}), job("off")))
+    await cluster.run(mode="protect")
+    assert owners(await cluster.get(KINDS[Policy.kind], "ns", "main"), "suspend") == {"person"}

@@ -155,3 +155,12 @@ async def test_only_what_the_operator_kept_up_to_date_becomes_unknown(before, af
     assert (status["protected"], status["members"]) == (after, [{"name": "a"}])
     assert [each["status"] for each in status["conditions"]] == ["Unknown", "Unknown", "True"]
     assert [name for _, name, _ in scene.writes] == ["x"]
+
+
+@pytest.mark.parametrize(("manager", "said"), [("kubectl", NO_HOOK), (ARGO, STAYS)])
+async def test_a_second_manager_of_the_job_does_not_make_it_a_hook_of_helm(manager, said):
+    scene = Scene(manager, PRE, RELEASED)
+    entries = scene.the(JOBS)["metadata"]["managedFields"]
+    entries.append(entries[0] | {"manager": "a-queue"})
+    assert said in await scene.run()
+    assert (scene.scaled, scene.writes) == (False, [])
