@@ -1,15 +1,16 @@
 """What `etcdmaint connect` may overwrite. The API server and etcd are fakes."""
 
 import base64
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock
 
-import click
 import pytest
 
-from etcdmaint.cli.connect import store
+from etcdmaint.cli.connect import facts, store
+from etcdmaint.cli.options import Kubernetes
 from etcdmaint.kube.client import NotFound
 from etcdmaint.kube.resources import FIELD_MANAGER
 from tests.controlplane.certificates import CertificateAuthority
+from tests.unit.cli.fake_plane import FakePlane
 from tests.unit.kube.fakes import FakeApi
 
 
@@ -29,7 +30,7 @@ def holding(*objects):
 
 
 def made(kind, name="etcd", **content):
-    return {"kind": kind, "metadata": {"namespace": "ns", "name": name}, **content}
+    return {"kind": kind, "metadata": {"namespace": "ns", "name": name, "uid": name}, **content}
 
 
 def secrets(ca, days):
@@ -87,9 +88,19 @@ async def test_an_existing_connection_keeps_its_settings_and_gets_no_new_powers(
     assert after["spec"] == applied | {"controlPlane": {"renewDeadline": "10s"}}
 
 
-@pytest.mark.parametrize(("doubt", "why"), [("another UID", "not proven"), ("", "the chart first")])
-async def test_no_key_is_stored_in_another_cluster_or_without_the_crd(monkeypatch, doubt, why):
-    monkeypatch.setattr(store, "unproven_reason", AsyncMock(return_value=doubt))
-    api = Mock(schema=AsyncMock(side_effect=NotFound("no kind")))
-    with pytest.raises(click.ClickException, match=why):
-        await store.require_own_etcd(api, AsyncMock(), Mock(), "/registry")
+@pytest.mark.parametrize("flag", ["--policy", "--renew", "--values={}"])
+@pytest.mark.parametrize(("is_own", "why"), [(False, "not proven"), (True, "the chart first")])
+def test_nothing_is_stored_in_another_cluster_or_without_the_crd(
+    etcdmaint, monkeypatch, flag, is_own, why
+):
+    plane = FakePlane(etcdmaint, monkeypatch)
+    plane.objects["etcdconnections/kube-system/kube-etcd"] = made("EtcdConnection", spec={})
+    plane.schema, plane.apply = AsyncMock(side_effect=NotFound("no kind")), AsyncMock()
+    plane.create = AsyncMock()  # the Event of a failed Job
+    monkeypatch.setattr(Kubernetes, "access", AsyncMock())
+    monkeypatch.setattr(facts, "gather_facts", AsyncMock(return_value=facts.ConnectionFacts([])))
+    if not is_own:
+        plane.become_another_cluster()
+    said = plane.run("connect", flag)
+    assert why in said.err
+    assert (said.code, plane.apply.await_count) == (1, 0)

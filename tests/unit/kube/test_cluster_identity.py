@@ -5,14 +5,18 @@ from __future__ import annotations
 import json
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdmaint.compression.frame import encode
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.kube import cluster_identity
 from etcdmaint.kube.client import Forbidden, NotFound
 from etcdmaint.kube.cluster_identity import stored_uid, unproven_reason
+from tests.unit.storage.fake_etcd import FakeEtcd
 
 UID = "0f62e595-83a5-46f2-86e0-7a09056f92cf"
 
@@ -111,3 +115,18 @@ async def test_what_the_api_says_of_the_namespace_decides(answer: Any, reason: s
     unproven = await unproven_reason(cluster, api, "/registry", timeout=1.0)
     assert bool(unproven) is bool(reason)
     assert reason in unproven
+
+
+@pytest.mark.parametrize(("offsets", "is_proven"), [([0], True), ([1], False), ([], False)])
+async def test_an_encrypted_etcd_is_proven_only_by_the_revision_of_an_identity_lease(
+    monkeypatch, offsets, is_proven
+):
+    """etcd is a fake. Another cluster whose host has the same name has a Lease of the same name."""
+    etcd = FakeEtcd()
+    for key in (b"namespaces/kube-system", b"leases/kube-system/apiserver-a"):
+        etcd.write(b"/registry/" + key, b"k8s:enc:aesgcm:v1:k:")
+    versions = (str(etcd.revision + offset) for offset in offsets)
+    leases = [{"metadata": {"name": "apiserver-a", "resourceVersion": each}} for each in versions]
+    monkeypatch.setattr(cluster_identity, "identity_leases", AsyncMock(return_value=leases))
+    monkeypatch.setattr(MemberClient, "range", FakeEtcd.range)
+    assert (await unproven_reason(etcd, None, "/registry", timeout=5) == "") is is_proven

@@ -1,0 +1,67 @@
+"""When a purge, a rewrite or a migration compacts. etcd and the compaction's steps are fakes."""
+
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.cli.runs import _stepping
+from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable
+from etcdmaint.storage.scan import MOST_FAILURES
+from tests.unit.clock import FakeClock
+from tests.unit.storage.fake_etcd import FakeEtcd
+
+HISTORY = 75
+DIFFER = ClusterNotHealthy("MembersDiffer", "the members differ")
+
+
+class Steps:
+    """Each attempt moves on by `gain` revisions, and raises the next of `faults`."""
+
+    def __init__(self):
+        self.clock, self.compare = FakeClock(), AsyncMock()
+        self.compacted, self.gain, self.faults, self.attempts = 0, 0, [], []
+        self.is_done = AsyncMock(return_value=False)
+
+    async def run(self):
+        self.attempts.append(self.clock.time)
+        self.compacted += self.gain
+        if self.faults:
+            raise self.faults.pop()
+
+
+@pytest.fixture
+def steps(monkeypatch):
+    steps = Steps()
+    monkeypatch.setattr(_stepping, "SteppedCompaction", lambda *_: steps)
+    monkeypatch.setattr(_stepping, "SystemClock", lambda: steps.clock)
+    monkeypatch.setattr(_stepping, "require_same_data", steps.compare)
+    return steps
+
+
+async def compact():
+    target = Mock(kubernetes_prefix="/registry", quota_bytes=None)
+    await _stepping.compact_after(Mock(command_timeout=5, target=target), FakeEtcd(), HISTORY)
+
+
+async def test_a_fault_during_the_wait_does_not_shorten_the_history(steps):
+    steps.is_done.side_effect = [MemberUnreachable("down"), *[False] * HISTORY]
+    await compact()
+    assert steps.attempts == [HISTORY]
+
+
+@pytest.mark.parametrize("answers", [[DIFFER, None], [None, DIFFER, None]], ids=["before", "after"])
+async def test_members_that_differ_before_or_after_the_wait_are_not_compacted(steps, answers):
+    steps.compare.side_effect = answers
+    with pytest.raises(ClusterNotHealthy):
+        await compact()
+    assert not steps.attempts
+
+
+async def test_failed_steps_are_repeated_for_as_long_as_they_make_progress(steps):
+    faults = [MemberUnreachable("down")] * 2 * MOST_FAILURES
+    steps.faults, steps.gain = list(faults), 1
+    await compact()
+    assert not steps.faults
+    steps.faults, steps.gain = list(faults), 0
+    with pytest.raises(MemberUnreachable):
+        await compact()

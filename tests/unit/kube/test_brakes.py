@@ -1,0 +1,63 @@
+"""When a brake is replaced, set again, or taken to be in force. The API server is a fake."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.api.brake import BRAKE_POLICY, Brake, BrakeScope
+from etcdmaint.kube.brakes import is_in_force, read_policy, set_after_rescue, set_brake
+from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
+from tests.unit.clock import START, FakeClock
+
+BRAKE = Brake("shop-events", BrakeScope("events", "shop"), START)
+AUTOMATIC = replace(BRAKE, automatic=True)
+EXISTS, BUSY = Conflict("it exists"), Unavailable("busy")
+DENIED = Forbidden(f"Policy '{BRAKE_POLICY}' denied it: {BRAKE.name}")
+NO_RIGHT = Forbidden(f"the user may not create {BRAKE.name}")
+
+
+def creating(answers):
+    api = AsyncMock()
+    api.create.side_effect = answers
+    api.get.return_value = {"metadata": {"resourceVersion": "7", "labels": {"team": "shop"}}}
+    return api
+
+
+@pytest.mark.parametrize("answer", [EXISTS, DENIED])
+async def test_a_person_replaces_the_version_that_was_read_except_in_a_dry_run(answer):
+    await set_brake(api := creating(answer), BRAKE, dry_run=True)
+    assert (api.create.await_args.kwargs, api.replace.await_count) == ({"dry_run": True}, 0)
+    await set_brake(api, BRAKE)
+    metadata = api.replace.await_args.args[2]["metadata"]
+    assert (metadata["resourceVersion"], metadata["labels"]) == ("7", {"team": "shop"})
+
+
+@pytest.mark.parametrize(("brake", "answer"), [(AUTOMATIC, EXISTS), (BRAKE, NO_RIGHT)])
+async def test_neither_the_operator_nor_a_refused_person_replaces_a_brake(brake, answer):
+    with pytest.raises(type(answer)):
+        await set_brake(api := creating(answer), brake)
+    api.replace.assert_not_awaited()
+
+
+@pytest.mark.parametrize("last", [None, EXISTS], ids=["created", "an answer was lost"])
+async def test_after_a_rescue_a_busy_api_server_is_asked_again(last):
+    await set_after_rescue(api := creating([BUSY, BUSY, last]), AUTOMATIC, FakeClock())
+    assert api.create.await_count == 3
+
+
+async def test_after_a_rescue_an_api_server_that_stays_away_is_given_up():
+    with pytest.raises(Unavailable):
+        await set_after_rescue(creating([BUSY] * 1000), AUTOMATIC, FakeClock())
+
+
+@pytest.mark.parametrize("answer", [DENIED, EXISTS, BUSY, NO_RIGHT, None])
+async def test_only_a_denial_by_the_policy_proves_a_brake(answer):
+    assert await is_in_force(creating(answer), BRAKE, FakeClock(), 1) is (answer is DENIED)
+
+
+@pytest.mark.parametrize("action", ["Deny", "Warn"])
+async def test_a_policy_counts_only_if_its_binding_denies(action):
+    api = AsyncMock()
+    api.get.side_effect = [{}, {"spec": {"validationActions": [action]}}]
+    assert bool(await read_policy(api)) is (action == "Deny")
