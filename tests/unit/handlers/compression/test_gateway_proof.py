@@ -12,7 +12,7 @@ from etcdmaint.handlers.compression import gateway
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout import routes
 from tests.unit.cli.fake_plane import ENCRYPTED
-from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, POLICY
+from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, MARKER, POLICY
 from tests.unit.clock import FakeClock
 from tests.unit.compression.policies import gateway_policy
 from tests.unit.handlers.compression.test_gateway import WITHOUT
@@ -32,11 +32,11 @@ class Scene:
         for name in ("check_routes", "api_server_processes", "dropped_by_upgrade"):
             monkeypatch.setattr(routes, name, AsyncMock(return_value=""))
 
-    async def compresses(self, *probes, wanted=("configmaps",)):
+    async def compresses(self, *probes, wanted=("configmaps",), edited=False):
         """Reconcile with these results of probes. The last one stays."""
         routes.check_routes.side_effect = [*probes, probes[-1]]
         spec = StorageCompressionSpec.model_validate(WITHOUT | {"gateway": {"compress": [*wanted]}})
-        await self.publisher.converge(self.etcd, spec)
+        self.condition, self.status = await self.publisher.converge(self.etcd, spec, edited=edited)
         return "configmaps" in GatewayPolicy.parse(self.etcd.value(POLICY)).compress
 
 
@@ -50,6 +50,7 @@ async def test_compression_begins_only_with_a_new_proof_for_every_api_server(sce
     scene.etcd.write(KEY, FRAME)
     assert not await scene.compresses(PROVEN, wanted=())
     assert not await scene.compresses(probe)
+    assert scene.status.proven == ()
     assert await scene.compresses(PROVEN)
 
 
@@ -61,6 +62,7 @@ async def test_compression_does_not_begin_if_an_upgrade_would_remove_the_gateway
 async def test_compression_does_not_begin_for_encrypted_values(scene):
     scene.etcd.write(KEY, ENCRYPTED + bytes(40))
     assert not await scene.compresses(PROVEN)
+    assert scene.condition.reason == "Encrypted"
 
 
 @pytest.mark.parametrize(
@@ -95,5 +97,20 @@ async def test_only_its_own_cluster_replaces_or_removes_a_policy(scene, owner):
     stored = replace(gateway_policy("pods"), owner=owner).render()
     scene.etcd.write(POLICY, stored)
     assert await scene.compresses(PROVEN) is (owner == "ours")
+    assert (scene.condition.reason == "PolicyOwned") is (owner == "theirs")
     await scene.publisher.withdraw(scene.etcd)
     assert scene.etcd.value(POLICY) == (None if owner == "ours" else stored)
+
+
+@pytest.mark.parametrize("edited", [True, False])
+async def test_a_policy_that_was_removed_from_etcd_needs_a_proof_or_an_edit(scene, edited):
+    scene.etcd.write(MARKER, b"")
+    scene.etcd.write(KEY, FRAME)
+    assert await scene.compresses(DOWN, edited=edited) is edited
+
+
+async def test_a_lost_marker_is_written_again(scene):
+    await scene.compresses(PROVEN)
+    scene.etcd.write(MARKER, None)
+    await scene.compresses(PROVEN)
+    assert MARKER in scene.etcd.entries

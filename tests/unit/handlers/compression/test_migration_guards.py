@@ -225,3 +225,14 @@ async def test_only_the_stuck_migration_is_stopped(scene):
 async def test_the_revision_to_compact_to_includes_the_last_write(scene, action):
     scene.etcd.write(KEY, FRAME)
     assert (await scene.act(action)).revision == scene.etcd.revision
+
+
+async def test_only_migrations_with_the_label_of_the_operator_can_be_stale(scene):
+    scene.list = AsyncMock(return_value=[])
+    await scene.act(Action.DELETE_STALE_MIGRATIONS)
+    assert scene.list.call_args.kwargs == {"labels": "app.kubernetes.io/managed-by=etcdmaint"}
+
+
+async def test_a_skipped_frame_is_found_after_a_restart_too(scene):
+    scene.etcd.write(key_of("jobs/shop/a"), FRAME)
+    assert (await scene.act(Action.FIND_SKIPPED, pending=("jobs.batch",))).skipped
