@@ -1,7 +1,7 @@
 """Seeds the random draws of each test, and names the seed of one that fails.
 
 A test draws the same values alone and in a whole run. `make test SEED=7` draws others.
-Ports, names and tokens stay random: they must differ between processes, and decide no result.
+tests/README.md says what stays random.
 """
 
 import os
@@ -9,6 +9,8 @@ import random
 from types import SimpleNamespace
 
 import pytest
+from hypothesis import settings
+from hypothesis.internal.conjecture import providers
 
 SEED = os.environ.get("ETCDMAINT_SEED") or "0"
 _HASHES = os.environ.get("PYTHONHASHSEED") or "random"
@@ -33,6 +35,15 @@ def _seeded_product():
             patch.setattr(f"etcdmaint.{module}.random", jitter)
         # Builds and generated pages must be the same whatever the order of a set is.
         patch.delenv("PYTHONHASHSEED", raising=False)
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _same_examples():
+    """Hypothesis also draws constants from the modules that are imported, which depend on the earlier tests."""
+    with pytest.MonkeyPatch.context() as patch:
+        if settings().derandomize:
+            patch.setattr(providers, "_get_local_constants", providers.Constants)
         yield
 
 

@@ -21,7 +21,6 @@ from .planting import plant
 pytestmark = [pytest.mark.etcd, pytest.mark.core]
 
 FAST = "--limit-rate=0"
-RANDOM = random.Random(11)
 
 
 def estimate(etcdmaint: CommandLine, cluster: EtcdCluster, *arguments: str) -> dict:
@@ -32,10 +31,10 @@ def estimate(etcdmaint: CommandLine, cluster: EtcdCluster, *arguments: str) -> d
 
 def planted() -> dict[bytes, bytes]:
     """About 20 MB of sizes as clusters have them, half of each value random."""
-    found = {}
+    found, chance = {}, random.Random(11)
     for number in range(6000):
-        size = int(RANDOM.lognormvariate(7.0, 1.1))
-        value = b'{"' + RANDOM.randbytes(size // 4).hex().encode() + b"x" * (size // 2) + b"}"
+        size = int(chance.lognormvariate(7.0, 1.1))
+        value = b'{"' + chance.randbytes(size // 4).hex().encode() + b"x" * (size // 2) + b"}"
         found[b"/registry/example.com/widgets/ns/%05d" % number] = value
     return found
 
@@ -101,7 +100,7 @@ def test_a_nearly_full_etcd_is_told_how_many_batches(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine, version: str
 ) -> None:
     cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=16 << 20)
-    value = b'{"' + RANDOM.randbytes(30_000).hex().encode() + b"}"
+    value = b'{"' + random.randbytes(30_000).hex().encode() + b"}"
     plant(cluster, ((b"/registry/a.b/c/d/%04d" % number, value) for number in range(200)))
     found = estimate(etcdmaint, cluster)
     assert not found["fits"]

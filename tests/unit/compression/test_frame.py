@@ -25,7 +25,6 @@ from tests.fuzz.mutation import sealed, varint
 from .vectors import cases, octets
 
 CEILING = frame.MAX_PLAINTEXT_BYTES
-RANDOM = random.Random(6264)
 
 # Plain bytes hardly ever compress; repeated ones do.
 plaintexts = st.one_of(
@@ -231,7 +230,7 @@ def test_the_level_of_the_writer_does_not_matter(level: int) -> None:
 def test_lengths_at_every_boundary_of_the_varint_come_back(size: int) -> None:
     """R8, R35, R161."""
     width = 1 if size < 128 else 2 if size < 16_384 else 3
-    for plaintext in (b"k" * size, RANDOM.randbytes(size - 1).join((b"k", b""))):
+    for plaintext in (b"k" * size, random.randbytes(size - 1).join((b"k", b""))):
         value = frame.encode(plaintext)
         assert frame.decode(value) == plaintext
         if value[4] == frame.Algorithm.DEFLATE:
@@ -383,7 +382,7 @@ def test_what_was_compressed_before_leaves_no_trace() -> None:
     plaintext = b"the same words again and again " * 40
     alone = frame.encode(plaintext)
     for _ in range(50):
-        frame.encode(RANDOM.randbytes(3000) + plaintext)
+        frame.encode(random.randbytes(3000) + plaintext)
     assert frame.encode(plaintext) == alone
 
 

@@ -28,7 +28,6 @@ from etcdmaint.storage.estimate import (
 from tests.unit.compression import objects
 from tests.unit.compression.objects import entry
 
-RANDOM = random.Random(5)
 PODS = [
     entry(b"/registry/pods/a/%d" % size, objects.protobuf(size=size))
     for size in (10, 100, 300, 700, 1000, 1500, 3000, 9000, 20_000)
@@ -61,9 +60,8 @@ def test_at_each_min_size_it_is_what_a_writer_would_have_stored(min_size: int) -
 
 def test_what_does_not_compress_grows_by_nine_bytes() -> None:
     """R39, R160."""
-    value = b"k8s\0" + RANDOM.randbytes(5000)
     # Not whole as an object: as JSON, whose inside is not looked at.
-    value = b'{"' + RANDOM.randbytes(5000) + b"}"
+    value = b'{"' + random.randbytes(5000) + b"}"
     at = estimated([entry(b"/registry/a.b/c/d/e", value)]).savings[1024]
     assert at.framed - at.bare == 9
 
