@@ -15,12 +15,12 @@ from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.health import versions
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
-from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
 from .commandline import LOCK, endpoints, held_defrag
+from .live_data import fill_with_live_data
 
 pytestmark = pytest.mark.etcd
 
@@ -243,24 +243,14 @@ def test_exit_4_when_the_alarm_stays_armed(
     """D41: everything is in use, so the file stays over 90 % of its quota."""
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=8 * MIB)
     (member,) = cluster.members
-    fill_to_the_brim(cluster)
+    fill_with_live_data(cluster, lambda n: member.gateway.put(b"brim/%d" % n, b"x" * 20_000))
+    before = member.defrag_count()
     assert any("NOSPACE" in error for error in member.status().errors)
     said = etcdmaint("defrag", endpoints(cluster), "--all")
     assert said.code == 4, said.everything
     assert "NOSPACE stays armed" in said.err
-    assert member.defrag_count() == 1
+    assert member.defrag_count() == before + 1
     assert any("NOSPACE" in error for error in member.status().errors)
-
-
-def fill_to_the_brim(cluster: EtcdCluster) -> None:
-    """Write until etcd raises NOSPACE."""
-    gateway = cluster.members[0].gateway
-    for number in range(2000):
-        try:
-            gateway.put(b"brim/%d" % number, b"x" * 20_000)
-        except GatewayError:
-            return
-    pytest.fail("etcd never said that it is full")
 
 
 def test_exit_1_when_the_user_may_not_and_the_password_is_never_told(

@@ -277,6 +277,7 @@ def test_live_data_that_grew_after_an_early_compaction_keeps_the_history(etcd_cl
         wait_said(service, "The rescue is on")
         wait_until(create_until_compacted, "an early compaction", 120, pause=0.05)
         fill_densely(cluster, lambda batch, n: b"/live/%d-%d" % (batch, n), 6000)
+        require_no_room(member)
         wait_said(service, "Not rescued: live data needs about")
     assert member.defrag_count() == 0
 

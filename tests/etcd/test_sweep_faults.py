@@ -22,6 +22,7 @@ from tests.controlplane.member import Member
 from tests.controlplane.processes import wait_until
 from tests.sampling import soak
 
+from .live_data import fill_with_live_data
 from .protecting import fill_densely, is_full
 from .sweeping import IMPATIENT, MIB, QUICK, World, counts, request, row, run, sweep, target
 
@@ -438,7 +439,9 @@ class TestAlarms:
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:
         """D41."""
-        cluster = armed(etcd_cluster_factory, dead=0, size=1)
+        cluster = etcd_cluster_factory(size=1, quota_backend_bytes=10 * MIB)
+        gateway = cluster.members[0].gateway
+        fill_with_live_data(cluster, lambda n: gateway.put(b"more/%d" % n, b"x" * 24_000))
         result = await run(World(target(cluster)), request(rule=Rule(all=True)))
         assert result.ending is Ending.ALARM_LEFT
         assert "over 90 %" in result.state.message
@@ -485,25 +488,24 @@ def armed(factory: EtcdClusterFactory, *, dead: int = 6, **options: object) -> E
     cluster.fill(bytes_deleted=dead * MIB, compact=False)
     fill_densely(cluster, lambda batch, number: b"more/%d-%d" % (batch, number), 24_000)
     wait_for(lambda: is_full(cluster))
-    if dead:
-        head = cluster.leader().status().revision
-        cluster.etcdctl("compact", str(head), "--physical")
+    head = cluster.leader().status().revision
+    cluster.etcdctl("compact", str(head), "--physical")
 
-        numbers = itertools.count()
+    numbers = itertools.count()
 
-        def freed() -> bool:
-            # Each member compacts by itself, and only a commit updates what it says of it. etcd
-            # takes no put now, but a role.
-            cluster.etcdctl("role", "add", f"role-{next(numbers)}")
-            statuses = [member.status() for member in cluster.members]
-            return all(s.db_size - s.db_size_in_use > dead * MIB * 3 // 4 for s in statuses)
+    def freed() -> bool:
+        # Each member compacts by itself, and only a commit updates what it says of it. etcd
+        # takes no put now, but a role.
+        cluster.etcdctl("role", "add", f"role-{next(numbers)}")
+        statuses = [member.status() for member in cluster.members]
+        return all(s.db_size - s.db_size_in_use > dead * MIB * 3 // 4 for s in statuses)
 
-        def compacted() -> bool:
-            name = "etcd_debugging_mvcc_db_compaction_last"
-            return all(member.metrics().get(name, 0) > 0 for member in cluster.members)
+    def compacted() -> bool:
+        name = "etcd_debugging_mvcc_db_compaction_last"
+        return all(member.metrics().get(name, 0) > 0 for member in cluster.members)
 
-        wait_until(compacted, "compacted on every member")
-        wait_until(freed, "every member says so", pause=0.3)
+    wait_until(compacted, "compacted on every member")
+    wait_until(freed, "every member says so", pause=0.3)
     return cluster
 
 
