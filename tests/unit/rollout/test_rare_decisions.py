@@ -5,10 +5,11 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.api.compression import ResourceCount
+from etcdmaint.api.compression import ApiServerRow, ResourceCount
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.rollout import fleet
-from etcdmaint.rollout._frames_left import audited_frames, has_old_server
+from etcdmaint.rollout._frames_left import audited_frames, ever_selected, has_old_server
+from etcdmaint.rollout._selected import is_selected
 from etcdmaint.rollout.decision import Action, hold_reason
 from etcdmaint.rollout.policy import read_version
 from tests.unit.api.compression_cases import entry
@@ -45,7 +46,7 @@ OTHER_FIRST = at("Migrating", pending=("configmaps", "pods"), deferred=("pods",)
 ROWS = {
     "the weaker of two objects deletes nothing": (CLEARED | RIVAL | done(Action.CORRECT_FILE), "Conflict"),
     "nor does another cluster's": (CLEARED | FOREIGN | done(Action.CORRECT_FILE), "NotThisCluster"),
-    "nor does it start again": (then(COMPLETE | RIVAL | with_frame("pods"), Action.CORRECT_FILE), "Conflict"),
+    "nor does it restart": (then(COMPLETE | FOREIGN | with_frame("pods"), Action.CORRECT_FILE), "Complete"),
     "frames are expected before the end": (
         READ | back_at("Migrating") | with_frame("pods"), Action.SCAN_RESOURCE),
     "what is not served may stay uncompressed": (then(CONFIRMED, Action.PLAN, plan=(pods(1),)), "Complete"),
@@ -149,3 +150,16 @@ async def test_an_api_server_that_compresses_behind_a_gateway_has_not_converged(
 ):
     observer.fleet, fleet.probes_seen.return_value = servers(file), probes
     assert (await observer.converged(None, "/registry", FILE.policy)).reason == reason
+
+
+@pytest.mark.parametrize(
+    ("selected", "last_file", "may_have_frames"),
+    [(None, "by-hand", True), ({}, "earlier", True), ({}, "by-hand", False)],
+)
+def test_a_file_that_was_not_counted_yet_may_have_had_a_wildcard(
+    selected, last_file, may_have_frames
+):
+    rows = (ApiServerRow(address="a", hash=last_file),)
+    stored = at("Waiting", selected=selected)["stored"].model_copy(update={"api_servers": rows})
+    seen = replace(APPLIED, stored=stored, fleet=servers("by-hand"))
+    assert is_selected(ever_selected(seen), "jobs.batch") is may_have_frames
