@@ -1,8 +1,6 @@
 """One node for all stories, which run in the order of their files' numbers, on one worker.
 
-Each file also runs alone. Its runs, brakes and compression objects are deleted when it ends. Fixtures undo its
-gateways, probes and changes of the protection, also after a failure. Written data, the chart's switch for
-compression, and encryption at rest stay. The stories that replace the installation come last.
+Each file also runs alone. It finds the chart installed and connected, and must leave the cluster so.
 The node ends before other tests run, since it keeps a machine busy.
 """
 
@@ -15,9 +13,9 @@ from pathlib import Path
 import pytest
 
 from scripts.distribution import image
-from tests.node import machine
+from tests.node import leftovers, machine
 from tests.node.node import Node
-from tests.node.steps import MIB, NAMESPACE, QUOTA, WHERE, delete_objects
+from tests.node.steps import MIB, NAMESPACE, QUOTA, WHERE
 
 
 @pytest.fixture(scope="package")
@@ -39,9 +37,11 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _without_leftovers(node: Node) -> Iterator[None]:
+def _as_it_was_found(connected: Node) -> Iterator[None]:
+    found = leftovers.record(connected)
     yield
-    delete_objects(node)
+    leftovers.undo(connected, found)
+    leftovers.check(connected, found)
 
 
 @pytest.fixture(scope="package")

@@ -162,14 +162,14 @@ class Node(Startable):
         return json.loads(self.run("kubectl", "get", *arguments, "--output=json").stdout)
 
     def etcdctl(
-        self, *arguments: str, check: bool = True, timeout: float = 120.0
+        self, *arguments: str, check: bool = True, stdin: str | None = None, timeout: float = 120.0
     ) -> subprocess.CompletedProcess[str]:
         """Run etcdctl with every member as an endpoint, and kubeadm's certificate for health checks."""
         pki = kubeadm.PKI / "etcd"
         endpoints = ",".join(f"https://{address}:2379" for address in kubeadm.ADDRESSES)
         client = [f"--cert={pki}/healthcheck-client.crt", f"--key={pki}/healthcheck-client.key"]
         command = ["etcdctl", f"--endpoints={endpoints}", f"--cacert={pki}/ca.crt", *client]
-        return self.run(*command, *arguments, check=check, timeout=timeout)
+        return self.run(*command, *arguments, check=check, stdin=stdin, timeout=timeout)
 
     def follow(self, section: str, page: str | None = None) -> str:
         """Run the commands of a section, by default of docs/getting-started.md, and say yes to them.

@@ -77,29 +77,6 @@ def asked(node: Node, kind: str, name: str) -> dict[str, Any] | None:
         return None
 
 
-def delete_objects(node: Node) -> None:
-    """Delete what stories create: runs that no policy owns, brakes, compression objects and widgets."""
-    kinds = ("etcddefrags", "etcdbrakes", "storagecompressionconfigurations")
-    delete = ("kubectl", "delete", "--ignore-not-found")
-
-    def deleted() -> bool:
-        try:
-            served = {each["spec"]["names"]["plural"] for each in node.get("crds")["items"]}
-            for kind in filter(served.__contains__, kinds):
-                for each in node.get(kind, "--all-namespaces")["items"]:
-                    if not (its := each["metadata"]).get("ownerReferences"):
-                        where = f"--namespace={its.get('namespace', 'default')}"
-                        # A story may have removed the operator, which a finalizer would wait for.
-                        node.run(*delete, "--wait=false", where, kind, its["name"])
-            node.run(*delete, "crd/widgets.example.com")
-        except (CommandFailed, subprocess.TimeoutExpired) as error:
-            print(error)  # A member or an API server may still be starting.
-            return False
-        return True
-
-    wait_until(deleted, "the objects of the story are deleted", 120.0, pause=1.0)
-
-
 def rows(status: dict[str, Any]) -> dict[str, tuple[str, str]]:
     """Outcome and reason of each member."""
     return {

@@ -30,7 +30,7 @@ STORED = "/registry/example.com/reports"
 @pytest.fixture(scope="module")
 def braking(small):
     """The chart brakes Reports. Each account has a namespace of its name, and may write in both."""
-    node, (turn_on, turn_off) = small, commands("Automatic brakes", BRAKES_PAGE)
+    node, (turn_on, _) = small, commands("Automatic brakes", BRAKES_PAGE)
     node.wait_for_controllers()
     node.run("sh", "-c", turn_on, timeout=300.0)
     node.run(
@@ -55,11 +55,8 @@ def braking(small):
     node.apply({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": lease})
     wait_protected(node, "Protected")
     yield node
-    values = ("helm", "get", "values", "etcdmaint", f"--namespace={NAMESPACE}", "--all", "-ojson")
-    if json.loads(node.run(*values).stdout)["brake"]["enabled"]:
-        node.run("sh", "-c", turn_off, timeout=300.0)
     node.run("kubectl", "delete", f"crd/{REPORTS}", timeout=300.0)
-    node.run("kubectl", "delete", "namespace", *ACCOUNTS, timeout=300.0)
+    node.run("kubectl", "delete", "namespace", *ACCOUNTS, "--wait=false")
 
 
 def wait_protected(node, reason):

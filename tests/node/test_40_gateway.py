@@ -16,9 +16,9 @@ from tests.controlplane.processes import wait_until
 from tests.node import kubeadm
 from tests.node.guide import commands
 from tests.node.node import ROOT, CommandFailed, Node, is_ready
-from tests.node.steps import asked, delete_objects
+from tests.node.steps import asked
 
-pytestmark = [pytest.mark.node, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.node, pytest.mark.timeout(1200)]
 
 GATEWAY_PAGE = ROOT / "docs" / "how-to" / "compress-with-a-gateway.md"
 EXAMPLE = ROOT / "examples" / "gateway.yaml"
@@ -105,16 +105,6 @@ def join_and_upgrade(node, flags):
     after = pod_when(node, "kube-apiserver-1", is_ready)["status"]["containerStatuses"][0]
     assert after["containerID"] == before["containerID"]
     read_at(node, 2)
-
-
-@pytest.fixture(autouse=True)
-def _without_gateways_afterwards(installed):
-    yield
-    if left := list((installed.configuration / "manifests").glob("gateway*.yaml")):
-        delete_objects(installed)  # Only gateways can read a compressed widget.
-        installed.connect_api_servers()
-        for manifest in left:
-            manifest.unlink()
 
 
 def test_gateways_compress_between_the_api_servers_and_their_etcd(installed: Node) -> None:

@@ -86,9 +86,8 @@ def test_the_way_for_kind_needs_no_registry(connected, tmp_path):
     connected.run(
         "helm", "uninstall", "etcdmaint", f"--namespace={NAMESPACE}", "--ignore-not-found"
     )
-    # A trial is refused beside the objects of earlier stories that change this etcd.
-    kinds = "storagecompressionconfigurations,edfp,ec"
-    connected.run("kubectl", "delete", kinds, "--all", "--all-namespaces")
+    # As on a new cluster, the Job creates both.
+    connected.run("kubectl", "delete", "edfp,ec", "--all", "--all-namespaces")
     connected.run("ctr", "--namespace=k8s.io", "images", "remove", image.name())
     stand_ins = {
         "kind create cluster": "true",
