@@ -75,3 +75,10 @@ jobs:
         with:
           persist-credentials: false
       - run: make test-kind
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: logs-kind-${{ github.run_attempt }}
+          path: build/test-logs
+          if-no-files-found: ignore
+          retention-days: 14

@@ -7,17 +7,20 @@ import tempfile
 from tests.node.guide import GUIDE, commands
 
 SECTIONS = ("On kind or minikube", "Connect", "End the trial", "Defragment")
+LOGS = GUIDE.parents[1] / "build/test-logs/kind"
 
 
 def main():
+    name = f"etcdmaint-{os.getpid()}"
     with tempfile.TemporaryDirectory() as folder:
-        os.environ.update(
-            KUBECONFIG=f"{folder}/config", KIND_CLUSTER_NAME=f"etcdmaint-{os.getpid()}"
-        )
+        os.environ.update(KUBECONFIG=f"{folder}/config", KIND_CLUSTER_NAME=name)
         try:
             for command in (each for section in SECTIONS for each in commands(section)):
                 print(f"$ {command}", flush=True)
                 subprocess.run(["sh", "-c", command], cwd=GUIDE.parents[1], check=True)
+        except BaseException:
+            subprocess.run(["kind", "export", "logs", f"--name={name}", LOGS], check=False)
+            raise
         finally:
             subprocess.run(["kind", "delete", "cluster"], check=False)
 

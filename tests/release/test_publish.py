@@ -62,7 +62,7 @@ def test_the_workflows_pin_their_actions_hold_no_logic_and_only_one_job_may_writ
 
 
 def test_each_job_that_runs_tests_on_servers_uploads_the_logs_of_those_that_fail():
-    testing = re.compile(r"(\.ci/run| test| test-node| soak)$")
+    testing = re.compile(r"(\.ci/run| test| test-node| test-kind| soak)$")
     jobs = [job["steps"] for workflow in WORKFLOWS.values() for job in workflow["jobs"].values()]
     last = [steps[-1] for steps in jobs if any(testing.search(s.get("run", "")) for s in steps)]
     assert {step["with"]["path"] for step in last} == {server_logs.FOLDER}
