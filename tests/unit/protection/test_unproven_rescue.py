@@ -1,0 +1,64 @@
+"""A rescue claims only what it has seen, and a person's is warned of the disk. The etcd is a fake."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.cli.runs._disk_warning import disk_warning
+from etcdmaint.errors import RPCTimeout
+from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._rescue.live_data import LiveData
+from etcdmaint.protection.protector import Protection
+from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, timeless
+from tests.unit.protection.protected import Protected
+
+
+@pytest.fixture
+def scene(monkeypatch):
+    scene = Protected(monkeypatch)
+    scene.fill()
+    return scene
+
+
+def test_an_alarm_that_could_not_be_disarmed_is_no_rescue(scene, monkeypatch):
+    monkeypatch.setattr(PretendedClient, "disarm", AsyncMock(side_effect=RPCTimeout("late")))
+    assert timeless(scene.step(Protection(rescue=True))) != "Rescued"
+    assert "NOSPACE could not be disarmed" in scene.protector.condition.message
+
+
+def test_an_acknowledged_disarm_counts_if_the_alarms_cannot_be_read_again(scene, monkeypatch):
+    read = PretendedClient.alarms
+
+    async def alarms(self, *, timeout):
+        if not scene.world.nospace:
+            raise RPCTimeout("late")
+        return await read(self, timeout=timeout)
+
+    monkeypatch.setattr(PretendedClient, "alarms", alarms)
+    reason = timeless(scene.step(Protection(rescue=True)))
+    assert not scene.world.nospace
+    assert reason == "Rescued"
+
+
+@pytest.mark.parametrize(
+    ("nospace", "counted", "warns"),
+    [
+        (True, ValueSizes.of([(MIB, 2000)]), True),
+        (True, ValueSizes.of([(MIB, 10)]), False),
+        (True, RPCTimeout("late"), True),
+        (False, ValueSizes.of([(MIB, 2000)]), False),
+    ],
+)
+def test_a_full_etcd_is_warned_unless_its_copies_are_known_to_fit(
+    scene, monkeypatch, nospace, counted, warns
+):
+    monkeypatch.setattr(LiveData, "count_values", AsyncMock(side_effect=[counted]))
+    scene.use(1.0)
+    scene.world.nospace = nospace
+
+    async def main():
+        target = replace(scene.target, volume_size=QUOTA + 1024 * MIB)
+        return await disk_warning(await scene.connect(), target, 5)
+
+    assert ("A full disk stops the member" in timeless(main())) == warns
