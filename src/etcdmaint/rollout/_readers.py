@@ -20,23 +20,27 @@ from etcdmaint.rollout.routes import RouteChecker, read_records
 UNREADABLE: Final = "FramesUnreadable"
 
 
-async def old_servers(api: KubeApi) -> list[str]:
-    """Return the addresses at which a release before 1.38 answers, as `Routes` has them. Raises KubeError."""
+async def old_servers(api: KubeApi, suspects: Collection[str] = ()) -> list[str]:
+    """Return the addresses at which a release before 1.38 answers, as `Routes` has them. Raises KubeError.
+
+    With `suspects`, only those are asked, and each counts as old unless it tells a later release.
+    """
     found, faults = [], []
-    addresses = sorted(set(await api_server_addresses(api))) or [""]
+    addresses = sorted(set(suspects or await api_server_addresses(api))) or [""]
     for address in addresses:
         server = api.at(address)
         try:
             told = read_version(await server.server_version())
         except KubeError as error:
             faults.append(error)
-            continue
+            told = None
         finally:
             await server.close()
         # The program reads frames, whichever release it emulates.
-        if told and not can_compress(ApiServerStatus(version=told.version)):
+        is_new = told and can_compress(ApiServerStatus(version=told.version))
+        if (told or suspects) and not is_new:
             found.append(address)
-    if len(faults) == len(addresses):
+    if len(faults) == len(addresses) and not suspects:
         raise faults[0]
     return found
 

@@ -224,12 +224,14 @@ class FrameController(Controller[FrameState]):
                 self._deps.api, self._deps.clock, keys.prefix, self._intervals.routes
             )
         routes = await probe(it.checker, cluster, sorted(names))
-        is_bypassed = any(each.direct for each in routes.values())
-        old = await old_servers(self._deps.api) if is_bypassed else ()
+        direct = {address for each in routes.values() for address in each.direct}
+        old = await old_servers(self._deps.api, direct) if direct else ()
         found = readable(routes, old, lasting=True)
         if found and not await self._api_servers_read_frames():
             # Alerts go by this status and reason, also where an API server is only not proven.
-            return {"Readable": Condition(False, "NotThroughGateways", found.message)}
+            faults = dict.fromkeys(each.fault for each in routes.values() if each.fault)
+            message = f"etcd holds compressed values, and {'; '.join(faults)}"
+            return {"Readable": Condition(False, "NotThroughGateways", message)}
         return {"Readable": Condition(True, "Readable", "every API server can read them")}
 
     def show_metrics(self) -> None:
