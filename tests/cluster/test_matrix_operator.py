@@ -38,7 +38,7 @@ from tests.cluster.peers import (
     web_server,
 )
 from tests.cluster.test_connections_status import put_secret
-from tests.cluster.turns import filled, first_turn_stalled
+from tests.cluster.turns import STALLABLE, filled, first_turn_stalled
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.certificates import CertificateAuthority
 from tests.controlplane.etcd import EtcdCluster
@@ -265,7 +265,7 @@ def test_a_turn_that_outlasts_its_timeout_is_waited_out_and_the_run_goes_on(
     connect(plane, namespace, etcd)
     connect(plane, namespace, small, name="small")
     # So long that the small etcd is done within it on any machine.
-    start_operator(kubeconfig=proxy.kubeconfig, timing={"timeout_floor": 5.0})
+    start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE | {"timeout_floor": 5.0})
     with first_turn_stalled(proxy, etcd) as held:
         ask(plane, namespace)
 

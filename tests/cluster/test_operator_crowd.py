@@ -28,7 +28,7 @@ from tests.cluster.objects import (
 )
 from tests.cluster.operator_proxy import ApiProxy, Write
 from tests.cluster.operators import CROWD, OperatorProcess, grant_in, until
-from tests.cluster.turns import filled, first_turn_stalled, in_flight
+from tests.cluster.turns import STALLABLE, filled, first_turn_stalled, in_flight
 from tests.cluster.version_proxy import VersionProxy
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -181,7 +181,9 @@ def test_an_api_server_that_is_away_for_30_s_in_mid_sweep_costs_nothing_but_time
         proxy = stack.enter_context(VersionProxy(plane, tmp_path))
         where = {"namespaces": [namespace], "lease_namespace": namespace}
         operator = stack.enter_context(
-            OperatorProcess(tmp_path, plane, kubeconfig=proxy.kubeconfig, **where, **lease)
+            OperatorProcess(
+                tmp_path, plane, kubeconfig=proxy.kubeconfig, timing=STALLABLE, **where, **lease
+            )
         )
         with first_turn_stalled(proxy, etcd) as held:
             ask(plane, namespace)
@@ -218,7 +220,7 @@ def test_an_operator_that_loses_its_lease_leaves_etcd_alone_until_it_leads_again
     connect(plane, namespace, etcd)
     lease = {"lease_duration": 16.0, "renew_deadline": 12.0, "retry_period": 1.0}
     with VersionProxy(plane, tmp_path) as proxy:
-        operator = start_operator(kubeconfig=proxy.kubeconfig, **lease)
+        operator = start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE, **lease)
         with first_turn_stalled(proxy, etcd) as held:
             ask(plane, namespace)
             in_flight(held)

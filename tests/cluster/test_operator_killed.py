@@ -12,7 +12,7 @@ from tests.cluster.conftest import OperatorFactory
 from tests.cluster.objects import ask, connect, defragmentations, phase_of, status_of, waits_for
 from tests.cluster.operator_proxy import ApiProxy, Write
 from tests.cluster.operators import OperatorProcess, grant_in, until
-from tests.cluster.turns import filled, first_turn_stalled, in_flight
+from tests.cluster.turns import STALLABLE, filled, first_turn_stalled, in_flight
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.sampling import soak
@@ -103,7 +103,9 @@ def test_killed_while_a_member_defragments_the_run_waits_for_it_and_sends_no_sec
     if of_a_tenant:
         plane.api.create_namespace(own)
         grant_in(plane, "operator", own)
-    victim = start_operator(pod=POD, kubeconfig=proxy.kubeconfig, lease_namespace=own)
+    victim = start_operator(
+        pod=POD, kubeconfig=proxy.kubeconfig, timing=STALLABLE, lease_namespace=own
+    )
     with first_turn_stalled(proxy, etcd) as held:
         ask(plane, namespace)
         member = in_flight(held)

@@ -31,7 +31,7 @@ from tests.cluster.operators import (
     until,
 )
 from tests.cluster.secrets import put_secret
-from tests.cluster.turns import filled, first_turn_stalled, in_flight, lock_is_free
+from tests.cluster.turns import STALLABLE, filled, first_turn_stalled, in_flight, lock_is_free
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -83,7 +83,7 @@ def test_deleting_a_run_that_runs_finishes_its_member_and_touches_no_other(
     """D7: the object stays until the member is through, and its outcome is written."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
-    start_operator(kubeconfig=proxy.kubeconfig)
+    start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE)
     with first_turn_stalled(proxy, etcd) as held:
         ask(plane, namespace)
         member = in_flight(held)
@@ -111,7 +111,7 @@ def test_a_run_deleted_while_the_operator_is_down_stays_until_its_member_in_flig
     """D7, D36: whoever comes next waits for the member, touches no other, and lets the object go."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
-    first = start_operator(pod="etcdmaint-0", kubeconfig=proxy.kubeconfig)
+    first = start_operator(pod="etcdmaint-0", kubeconfig=proxy.kubeconfig, timing=STALLABLE)
     with first_turn_stalled(proxy, etcd) as held:
         ask(plane, namespace)
         member = in_flight(held)
@@ -181,7 +181,7 @@ def test_a_namespace_deleted_while_its_run_runs_waits_for_the_member_in_flight(
     plane.api.create_namespace(namespace)
     connect(plane, namespace, etcd)
     operator = start_operator(
-        kubeconfig=proxy.kubeconfig, namespaces=[], lease_namespace=everywhere
+        kubeconfig=proxy.kubeconfig, timing=STALLABLE, namespaces=[], lease_namespace=everywhere
     )
     with first_turn_stalled(proxy, etcd) as held:
         ask(plane, namespace)
@@ -223,7 +223,7 @@ def test_sigterm_lets_the_member_in_flight_finish_and_another_process_goes_on(
     connect(plane, namespace, etcd)
     # Long: what is not given back would be waited for.
     lease = {"lease_duration": 200.0, "renew_deadline": 150.0}
-    first = start_operator(kubeconfig=proxy.kubeconfig, drain=60.0, **lease)
+    first = start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE, drain=60.0, **lease)
     first.wait_leading()
     second = start_operator(**lease)
     with first_turn_stalled(proxy, etcd) as held:
@@ -252,7 +252,7 @@ def test_a_drain_that_is_too_short_leaves_the_member_to_the_next_process(
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
     lease = {"lease_duration": 200.0, "renew_deadline": 150.0}
-    first = start_operator(kubeconfig=proxy.kubeconfig, drain=0.5, **lease)
+    first = start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE, drain=0.5, **lease)
     with first_turn_stalled(proxy, etcd) as held:
         ask(plane, namespace)
         member = in_flight(held)
@@ -282,7 +282,9 @@ def test_a_leader_with_an_internal_fault_hands_over_at_once_and_its_member_is_wa
     # Long: what is not given back would be waited for.
     lease = {"lease_duration": 200.0, "renew_deadline": 150.0}
     fault = tmp_path / "fault"
-    first = start_operator(kubeconfig=proxy.kubeconfig, drain=0.5, fault=str(fault), **lease)
+    first = start_operator(
+        kubeconfig=proxy.kubeconfig, timing=STALLABLE, drain=0.5, fault=str(fault), **lease
+    )
     first.wait_leading()
     second = start_operator(**lease)
     with first_turn_stalled(proxy, etcd) as held:
@@ -314,7 +316,7 @@ def test_of_two_replicas_one_works_and_after_kill_9_the_other_resumes_within_20_
     """D2, D36, D62: at 15/10/2 s, in mid-run."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
-    leader = start_operator(kubeconfig=proxy.kubeconfig)
+    leader = start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE)
     leader.wait_leading()
     standby = start_operator()
     assert standby.probe("readyz") == 200
@@ -368,7 +370,7 @@ def test_a_paused_annotation_stops_a_run_between_two_members_until_it_goes(
     """D9: on the EtcdConnection, and then on the run itself."""
     etcd = filled(etcd_cluster_factory)
     connect(plane, namespace, etcd)
-    operator = start_operator(kubeconfig=proxy.kubeconfig)
+    operator = start_operator(kubeconfig=proxy.kubeconfig, timing=STALLABLE)
     connection = path_of("etcdconnections", namespace, "etcd")
     run = path_of("etcddefrags", namespace, "now")
 

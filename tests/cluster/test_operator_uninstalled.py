@@ -4,7 +4,7 @@ import pytest
 
 from tests.cluster.objects import ask, connect, defragmentations, phase_of
 from tests.cluster.operators import grant_in, until
-from tests.cluster.turns import filled, first_turn_stalled, in_flight, lock_is_free
+from tests.cluster.turns import STALLABLE, filled, first_turn_stalled, in_flight, lock_is_free
 from tests.sampling import soak
 
 pytestmark = pytest.mark.cluster
@@ -26,6 +26,7 @@ def test_without_its_rights_it_begins_no_second_member_and_the_lock_ends(
     # The Lease outlasts the test, as it outlasts a Pod's grace period: its loss is not what stops the run.
     operator = start_operator(
         kubeconfig=proxy.kubeconfig,
+        timing=STALLABLE,
         lease_duration=600.0,
         renew_deadline=500.0,
     )

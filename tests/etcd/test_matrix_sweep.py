@@ -208,8 +208,9 @@ class TestLeadership:
                     timer.start()
 
             world.on_turn = stall
+            timing = replace(QUICK, gate_keeps=120.0)
             with application.at_work():
-                result = await run(world, request(leader_transfer=transfer))
+                result = await run(world, request(leader_transfer=transfer), timing=timing)
         assert result.ending is Ending.DONE, result.state.message
         assert counts(cluster) == [1, 1, 1]
         assert application.alive is survives
@@ -265,7 +266,7 @@ class TestDoubt:
                     stalled.enter_context(hold_snapshot(first[0]))
 
             world.on_turn = stall
-            timing = replace(IMPATIENT, timeout_floor=2.0)
+            timing = replace(IMPATIENT, timeout_floor=2.0, gate_keeps=120.0)
             running = asyncio.create_task(run(world, timing=timing))
             await eventually(
                 lambda: bool(world.states) and world.states[-1].reason == "WaitingForMember",
