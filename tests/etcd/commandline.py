@@ -30,11 +30,14 @@ def patient(**more: str) -> dict[str, str]:
 
 
 # The real command with one hook: at a member's turn, just before its Defragment is sent, it waits
-# for the test. Opened any earlier, a stalled snapshot would defer the run (D16).
+# for the test. Opened any earlier, a stalled snapshot would defer the run (D16). So would a health check
+# that is repeated because the snapshot was slow to open.
 HELD_COMMAND = """
 import sys, time
+from functools import partial
 from pathlib import Path
 from etcdmaint.cli.app import main
+from etcdmaint.cli.runs import terminal
 from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.defrag.record import Outcome
 
@@ -50,6 +53,7 @@ def turn(self, turn):
             time.sleep(0.01)
 
 TerminalRun.turn = turn
+terminal.Timing = partial(terminal.Timing, gate_keeps=120.0)
 main()
 """
 
