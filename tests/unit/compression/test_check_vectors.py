@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
 
 import pytest
 
@@ -26,10 +28,17 @@ except frame.FrameError as error:
 """
 
 
+@pytest.fixture(scope="module")
+def difference():
+    """`check.difference` in a process of its own, as the script runs it: it forks, which gRPC can abort."""
+    with ProcessPoolExecutor(1, get_context("spawn")) as child:
+        yield lambda *arguments: child.submit(check.difference, *arguments).result()
+
+
 @pytest.mark.parametrize("name", ["frames", "frames_rejected"])
-def test_a_right_reader_agrees_with_a_vector_of_every_kind(name: str) -> None:
+def test_a_right_reader_agrees_with_a_vector_of_every_kind(difference, name: str) -> None:
     for case in {case["kind"]: case for case in cases(name)}.values():
-        assert check.difference(case, [sys.executable, "-c", READER], 60.0) == ""
+        assert difference(case, [sys.executable, "-c", READER], 60.0) == ""
 
 
 @pytest.mark.parametrize(
@@ -44,9 +53,11 @@ def test_a_right_reader_agrees_with_a_vector_of_every_kind(name: str) -> None:
         (GOOD, "echo 1", "another plaintext (2 bytes)"),
     ],
 )
-def test_a_wrong_reader_is_told_what_differs(case: dict, reader: str, told: str) -> None:
+def test_a_wrong_reader_is_told_what_differs(
+    difference, case: dict, reader: str, told: str
+) -> None:
     seconds = 0.5 if "sleep" in reader else 60.0
-    assert told in check.difference(case, ["sh", "-c", reader], seconds)
+    assert told in difference(case, ["sh", "-c", reader], seconds)
 
 
 def test_the_script_needs_nothing_but_python_and_runs_every_vector() -> None:
