@@ -157,7 +157,7 @@ async def test_frames_without_an_object_are_reported_until_the_last_is_gone(
     [
         (Routes(2, 1, "one is down"), True),
         (Routes(fault="they may not be listed"), True),
-        (Routes(2, 2, "the next upgrade removes the flags"), True),
+        (Routes(2, 2, "kubeadm drops the flags", doubt="kubeadm drops the flags"), True),
         (Routes(2, 1, "it reads past", bypassed=True, direct=("of 1.38",)), False),
     ],
 )

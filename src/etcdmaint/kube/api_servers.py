@@ -57,6 +57,8 @@ class Routes:
     served: bool = True
     direct: tuple[str, ...] = field(default=(), compare=False)
     """The addresses of those that have bypassed the gateways."""
+    doubt: str = field(default="", compare=False)
+    """What the answers cannot rule out: one that was not asked, or flags that kubeadm would drop."""
 
 
 async def check_routes(
@@ -95,7 +97,9 @@ async def check_routes(
         finally:
             await server.close()
     fault = "; ".join(filter(None, [*faults, known.missing]))
-    return Routes(known.count, passed, fault, bool(direct), direct=tuple(direct))
+    return Routes(
+        known.count, passed, fault, bool(direct), direct=tuple(direct), doubt=known.missing
+    )
 
 
 async def probes_seen(server: KubeApi, resource: Resource, prefix: str, probes: Probes) -> int:

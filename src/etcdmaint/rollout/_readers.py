@@ -75,7 +75,7 @@ def readable(
         return Condition(False, UNREADABLE, message)
     for name, each in routes.items():
         unseen = each.through_gateways + len(each.direct) < max(each.api_servers, 1)
-        if each.served and (unseen or (lasting and each.fault and not each.direct)):
+        if each.served and (unseen or (lasting and each.doubt)):
             message = f"etcd holds compressed {name}, and {each.fault}"
             return Condition(None, "ApiServerUnknown", message)
     return None

@@ -82,7 +82,9 @@ class RouteChecker:
             found = await self._check(cluster, name, known)
             if found.bypassed and name in compressed:
                 found = await self._check(cluster, name, known)
-            routes[name] = replace(found, fault=found.fault or dropped)
+            routes[name] = replace(
+                found, fault=found.fault or dropped, doubt=found.doubt or dropped
+            )
         return routes
 
     async def _check(self, cluster: ClusterClient, name: str, known: KnownServers) -> Routes:

@@ -230,6 +230,7 @@ class FrameController(Controller[FrameState]):
         if found and not await self._api_servers_read_frames():
             # Alerts go by this status and reason, also where an API server is only not proven.
             faults = dict.fromkeys(each.fault for each in routes.values() if each.fault)
+            faults |= dict.fromkeys(r.doubt for r in routes.values() if r.doubt not in r.fault)
             message = f"etcd holds compressed values, and {'; '.join(faults)}"
             return {"Readable": Condition(False, "NotThroughGateways", message)}
         return {"Readable": Condition(True, "Readable", "every API server can read them")}

@@ -5,9 +5,14 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.handlers.compression import frames
+from etcdmaint.kube import api_servers
+from etcdmaint.kube._known_servers import KnownServers
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.kube.client import KubeError
 from etcdmaint.rollout import _readers
+from etcdmaint.rollout import routes as checking
+from tests.unit.clock import FakeClock
+from tests.unit.storage.fake_etcd import FakeEtcd
 
 OLD, NEW = ({"major": "1", "minor": str(n), "gitVersion": f"v1.{n}.0"} for n in (37, 38))
 
@@ -24,3 +29,29 @@ async def test_only_a_new_release_excuses_a_bypass(monkeypatch, published, answe
     )
     found = await frames.FrameController._readable(controller, Mock(), None, Mock(stopped=routes))
     assert found["Readable"].status is (answer is NEW)
+
+
+@pytest.mark.parametrize("direct", [False, True])
+@pytest.mark.parametrize(
+    ("leases", "dropped", "told"),
+    [("ab", "", ""), ("ab", "kubeadm drops the flags", "kubeadm"), ("", "", "identity Lease")],
+)
+async def test_an_excused_bypass_hides_no_doubt(monkeypatch, direct, leases, dropped, told):
+    known = KnownServers(("a", "b"), tuple(leases), (), ())
+    monkeypatch.setattr(checking, "known_servers", AsyncMock(return_value=known))
+    monkeypatch.setattr(checking, "dropped_by_upgrade", AsyncMock(return_value=dropped))
+    monkeypatch.setattr(checking, "api_server_processes", AsyncMock())
+    monkeypatch.setattr(api_servers, "served_resource", AsyncMock())
+    monkeypatch.setattr(
+        api_servers, "probes_seen", AsyncMock(side_effect=[99, 0 if direct else 99])
+    )
+    controller = Mock(_configurations=[], _api_servers_read_frames=AsyncMock(return_value=False))
+    controller._deps.clock, controller._intervals.routes = FakeClock(), 600
+    controller._deps.api.at = lambda address: AsyncMock(
+        server_version=AsyncMock(return_value=NEW if address == "b" else OLD)
+    )
+    keys = Mock(stopped=["configmaps"], prefix="/registry")
+    found = await frames.FrameController._readable(controller, Mock(), FakeEtcd(), keys)
+    assert found["Readable"].status is not bool(told)
+    if told:
+        assert found["Readable"].message.count(told) == 1
