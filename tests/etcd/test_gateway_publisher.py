@@ -357,7 +357,7 @@ async def test_nothing_is_compressed_while_it_is_not_known_what_an_upgrade_would
     publisher = Publisher(monkeypatch)
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ("configmaps",)
 
-    async def refuse(_: object) -> str:
+    async def refuse(*_: object) -> str:
         raise Forbidden("get configmaps: no")
 
     monkeypatch.setattr(compression_routes, "dropped_by_upgrade", refuse)

@@ -6,6 +6,7 @@ identity Lease. Its Pod stays. An API server that no kubelet runs has no Pod.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -88,10 +89,15 @@ class KnownServers:
 
     @property
     def _absent_pods(self) -> list[str]:
-        published = {address.rpartition(":")[0].strip("[]") for address in self.addresses}
+        published = hosts_at(self.addresses)
         if published.isdisjoint(pod.host for pod in self.pods):
             return []  # Another program publishes, such as the address of a load balancer.
         return sorted(pod.name for pod in self.pods if pod.host and pod.host not in published)
+
+
+def hosts_at(addresses: Iterable[str]) -> set[str]:
+    """The addresses without their ports, as `ServerPod.host` has them."""
+    return {address.rpartition(":")[0].strip("[]") for address in addresses if address}
 
 
 async def known_servers(api: KubeApi) -> KnownServers:

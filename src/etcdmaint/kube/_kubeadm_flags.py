@@ -7,7 +7,7 @@ last depends on the release of kubeadm: older ones sort them. Patches are files 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -16,7 +16,7 @@ import yaml
 from etcdmaint import yaml_reader
 from etcdmaint.api.containers import flag_spans, parse_flags
 from etcdmaint.api.objects import part_of
-from etcdmaint.kube._known_servers import ServerPod, server_pods
+from etcdmaint.kube._known_servers import ServerPod, hosts_at, server_pods
 from etcdmaint.kube.client import KubeApi, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
 
@@ -117,12 +117,14 @@ def _depends_on_order(flag: str, value: str) -> bool:
     return flag not in ETCD_FLAGS or len(_meaning(flag, value)) < len(set(value.split(",")))
 
 
-async def dropped_by_upgrade(api: KubeApi) -> str:
+async def dropped_by_upgrade(api: KubeApi, direct: Collection[str] = ()) -> str:
     """Why the next `kubeadm upgrade` may connect API servers to etcd directly; "" where it would not.
 
-    Only the present flags are proven, so kubeadm has to write the same. Raises KubeError.
+    Only the present flags are proven, so kubeadm has to write the same. Those of the API servers at the
+    addresses `direct` lead to no gateway, and need not stay. Raises KubeError.
     """
     settings = await read_kubeadm_settings(api)
     if settings is None or settings.fault:
         return settings.fault if settings else ""
-    return changed_flags(settings, await server_pods(api), ETCD_FLAGS)
+    pods = [pod for pod in await server_pods(api) if pod.host not in hosts_at(direct)]
+    return changed_flags(settings, pods, ETCD_FLAGS)

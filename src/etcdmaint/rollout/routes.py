@@ -73,19 +73,21 @@ class RouteChecker:
             known = await known_servers(self._api)
         except Forbidden as error:
             return dict.fromkeys(names, Routes(fault=str(error)))
-        try:
-            dropped = await dropped_by_upgrade(self._api)
-        except Forbidden as error:
-            dropped = str(error)
+        dropped = await self._dropped()
         routes = {}
         for name in names:
             found = await self._check(cluster, name, known)
             if found.bypassed and name in compressed:
                 found = await self._check(cluster, name, known)
-            routes[name] = replace(
-                found, fault=found.fault or dropped, doubt=found.doubt or dropped
-            )
+            doubt = await self._dropped(found.direct) if dropped and found.direct else dropped
+            routes[name] = replace(found, fault=found.fault or doubt, doubt=found.doubt or doubt)
         return routes
+
+    async def _dropped(self, direct: Collection[str] = ()) -> str:
+        try:
+            return await dropped_by_upgrade(self._api, direct)
+        except Forbidden as error:
+            return str(error)
 
     async def _check(self, cluster: ClusterClient, name: str, known: KnownServers) -> Routes:
         plural, _, group = name.partition(".")

@@ -229,8 +229,10 @@ class FrameController(Controller[FrameState]):
         found = readable(routes, old, lasting=True)
         if found and not await self._api_servers_read_frames():
             # Alerts go by this status and reason, also where an API server is only not proven.
-            faults = dict.fromkeys(each.fault for each in routes.values() if each.fault)
-            faults |= dict.fromkeys(r.doubt for r in routes.values() if r.doubt not in r.fault)
+            # A doubt can advise copying the flags of the manifests, so it waits until those are proven.
+            reads_now = readable(routes, old) is None
+            reasons = (each.doubt if reads_now else each.fault for each in routes.values())
+            faults = dict.fromkeys(filter(None, reasons))
             message = f"etcd holds compressed values, and {'; '.join(faults)}"
             return {"Readable": Condition(False, "NotThroughGateways", message)}
         return {"Readable": Condition(True, "Readable", "every API server can read them")}

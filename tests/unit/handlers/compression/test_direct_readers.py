@@ -5,8 +5,8 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from etcdmaint.handlers.compression import frames
-from etcdmaint.kube import api_servers
-from etcdmaint.kube._known_servers import KnownServers
+from etcdmaint.kube import _kubeadm_flags, api_servers
+from etcdmaint.kube._known_servers import KnownServers, ServerPod
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.kube.client import KubeError
 from etcdmaint.rollout import _readers
@@ -15,6 +15,7 @@ from tests.unit.clock import FakeClock
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 OLD, NEW = ({"major": "1", "minor": str(n), "gitVersion": f"v1.{n}.0"} for n in (37, 38))
+GATEWAY, ETCD = ({"--etcd-servers": f"https://127.0.0.1:{port}"} for port in (2389, 2379))
 
 
 @pytest.mark.parametrize("published", [["a", "b"], ["a"]])
@@ -31,27 +32,47 @@ async def test_only_a_new_release_excuses_a_bypass(monkeypatch, published, answe
     assert found["Readable"].status is (answer is NEW)
 
 
-@pytest.mark.parametrize("direct", [False, True])
-@pytest.mark.parametrize(
-    ("leases", "dropped", "told"),
-    [("ab", "", ""), ("ab", "kubeadm drops the flags", "kubeadm"), ("", "", "identity Lease")],
-)
-async def test_an_excused_bypass_hides_no_doubt(monkeypatch, direct, leases, dropped, told):
-    known = KnownServers(("a", "b"), tuple(leases), (), ())
+async def judged(monkeypatch, flags, *, seen, version=NEW, kubeadm=GATEWAY, leases="ab"):
+    """`a` is old, and uses its gateway. `b` has `flags` and `version`, and gateways have `seen` its probes."""
+    pods = tuple(
+        ServerPod(host, each | {"--advertise-address": host})
+        for host, each in (("a", GATEWAY), ("b", flags))
+    )
+    known = KnownServers(("a:6443", "b:6443"), tuple(leases), pods, ())
+    settings = _kubeadm_flags.KubeadmSettings(kubeadm)
     monkeypatch.setattr(checking, "known_servers", AsyncMock(return_value=known))
-    monkeypatch.setattr(checking, "dropped_by_upgrade", AsyncMock(return_value=dropped))
+    monkeypatch.setattr(_kubeadm_flags, "server_pods", AsyncMock(return_value=pods))
+    monkeypatch.setattr(_kubeadm_flags, "read_kubeadm_settings", AsyncMock(return_value=settings))
     monkeypatch.setattr(checking, "api_server_processes", AsyncMock())
     monkeypatch.setattr(api_servers, "served_resource", AsyncMock())
-    monkeypatch.setattr(
-        api_servers, "probes_seen", AsyncMock(side_effect=[99, 0 if direct else 99])
-    )
+    monkeypatch.setattr(api_servers, "probes_seen", AsyncMock(side_effect=[99, seen]))
     controller = Mock(_configurations=[], _api_servers_read_frames=AsyncMock(return_value=False))
     controller._deps.clock, controller._intervals.routes = FakeClock(), 600
     controller._deps.api.at = lambda address: AsyncMock(
-        server_version=AsyncMock(return_value=NEW if address == "b" else OLD)
+        server_version=AsyncMock(return_value=version if address == "b:6443" else OLD)
     )
     keys = Mock(stopped=["configmaps"], prefix="/registry")
     found = await frames.FrameController._readable(controller, Mock(), FakeEtcd(), keys)
-    assert found["Readable"].status is not bool(told)
+    return found["Readable"]
+
+
+@pytest.mark.parametrize(("flags", "seen"), [(GATEWAY, 99), (ETCD, 0)], ids=["gateway", "direct"])
+@pytest.mark.parametrize(
+    ("scene", "told"),
+    [({}, ""), ({"kubeadm": {}}, "`kubeadm upgrade` removes"), ({"leases": ""}, "identity Lease")],
+)
+async def test_an_excused_bypass_neither_hides_nor_raises_a_doubt(
+    monkeypatch, flags, seen, scene, told
+):
+    found = await judged(monkeypatch, flags, seen=seen, **scene)
+    assert found.status is not bool(told)
     if told:
-        assert found["Readable"].message.count(told) == 1
+        assert found.message.count(told) == 1
+
+
+@pytest.mark.parametrize("seen", [0, KubeError("no answer")])
+async def test_nobody_is_told_to_give_kubeadm_the_flags_of_a_wrong_manifest(monkeypatch, seen):
+    found = await judged(monkeypatch, ETCD, seen=seen, version=OLD)
+    assert found.status is False
+    assert "b:6443" in found.message
+    assert "kubeadm" not in found.message
