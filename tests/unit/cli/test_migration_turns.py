@@ -9,7 +9,7 @@ from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.storage.scan import Scanner
 from tests.unit.cli.fake_operator import COMPLETE, FakeOperator, deflate
 from tests.unit.cli.fake_plane import ENCRYPTED, key_of
-from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, OTHER, POD
+from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, OTHER, POD, REWRITTEN
 
 WAITING, MIGRATING = {"phase": "Waiting"}, {"phase": "Migrating"}
 BLOCKED = {"phase": "Blocked", "revision": 10, "pending": ["configmaps"]}
@@ -117,3 +117,11 @@ def test_the_command_outlasts_a_restart_of_the_api_server(operator):
     operator.disturb = lambda: setattr(operator, "outages", 1)
     said = migrate(operator, COMPLETE, {"status": {"migration": None}}, COMPLETE)
     assert (said.code, operator.reports, "does not answer" in said.err) == (0, [], True)
+
+
+def test_only_a_rewrite_after_the_end_of_the_migration_asks_for_another_audit(operator):
+    entries = operator.etcd.entries
+    assert migrate(operator, COMPLETE, COMPLETE).code == 0
+    request = entries[REWRITTEN]
+    assert request.mod_revision > entries[KEY].mod_revision
+    assert (migrate(operator, COMPLETE).code, entries[REWRITTEN]) == (0, request)

@@ -21,6 +21,7 @@ from tests.unit.storage.fake_etcd import QUOTA
 
 KEY, OTHER, POD = map(key_of, ("configmaps/shop/a", "configmaps/shop/b", "pods/shop/a"))
 POLICY, MARKER = policy_key("/registry"), markers_prefix("/registry") + b"configmaps"
+REWRITTEN = b"/etcdmaint.io/gateway/registry/rewritten"
 BARE = protobuf(size=QUOTA // 100)
 FRAME = encode(BARE)
 TO_BARE, TO_FRAMED = (("storage", "rewrite", f"--to={form}") for form in ("bare", "framed"))
@@ -292,3 +293,19 @@ def test_gateway_commands_refuse_once_an_api_server_has_a_file(
     said = plane.run("gateway", verb, "configmaps")
     assert f"use `etcdmaint compression {verb} configmaps`" in said.err
     assert (said.code, etcd.value(KEY)) == (1, FRAME)
+
+
+def test_a_rewrite_asks_for_an_audit_after_its_last_write(plane, etcd):
+    assert plane.run(*TO_BARE).code == 0
+    assert etcd.entries[REWRITTEN].mod_revision > etcd.entries[KEY].mod_revision
+
+
+@pytest.mark.parametrize("has_policy", [True, False])
+def test_a_rewrite_of_nothing_asks_for_an_audit_only_where_gateways_have_a_policy(
+    plane, etcd, has_policy
+):
+    etcd.write(KEY, BARE)
+    if has_policy:
+        compress(etcd, "pods")
+    assert "0 values were written" in plane.run(*TO_BARE, "--resource=configmaps").out
+    assert (REWRITTEN in etcd.entries) is has_policy

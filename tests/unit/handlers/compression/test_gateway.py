@@ -10,7 +10,7 @@ import pytest
 
 from etcdmaint.api.compression import COMPRESSIONS, GatewaysStatus, StorageCompressionSpec
 from etcdmaint.api.conditions import Condition
-from etcdmaint.errors import LeadershipLost
+from etcdmaint.errors import ClusterNotFound, LeadershipLost
 from etcdmaint.handlers.compression import controller as compression
 from tests.unit.api.compression_cases import entry
 from tests.unit.handlers.compression.test_controller import V1_38, World
@@ -130,3 +130,25 @@ async def test_the_policy_is_not_written_without_the_lease(world, policies, monk
     policies.clear()
     await world.a_few_rounds()
     assert not policies
+
+
+async def test_a_deletion_after_that_of_the_connection_does_not_stop_the_controller(world):
+    world.error = ClusterNotFound("it is deleted")
+    await world.until(lambda: world.said("Converged")[0] == "Unknown")
+    delete(world)
+    await world.a_few_rounds()
+    world.put("next")
+    await world.until(lambda: world.said("Published", "next") == ("True", "Published"))
+
+
+async def test_a_controller_that_does_not_run_only_forgets_a_deleted_object(monkeypatch, policies):
+    """The watch begins before the first list, and ends after the controller."""
+    world = World(monkeypatch)
+    world.put("early", COMPRESS)
+    delete(world, "early")
+    async with world.running():
+        world.put(spec=COMPRESS)
+        await world.until(lambda: policies)
+    delete(world)
+    await world.a_few_rounds()
+    assert (list(world.controller), policies) == ([], {7: ("configmaps",)})

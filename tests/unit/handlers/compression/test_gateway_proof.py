@@ -7,7 +7,9 @@ import pytest
 
 from etcdmaint.api.compression import StorageCompressionSpec
 from etcdmaint.compression.gateway_policy import GatewayPolicy
+from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.types import DeleteOp
 from etcdmaint.handlers.compression import gateway
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout import routes
@@ -114,3 +116,41 @@ async def test_a_lost_marker_is_written_again(scene):
     scene.etcd.write(MARKER, None)
     await scene.compresses(PROVEN)
     assert MARKER in scene.etcd.entries
+
+
+KIB = 1024
+
+
+async def largest_value(scene, max_request_bytes):
+    """Reconcile with an etcd that has this flag, and return the limit that gateways get."""
+
+    def check_size(operation):
+        if len(operation.key) > max_request_bytes:
+            raise MessageTooLarge("etcdserver: request is too large")
+
+    scene.etcd.before_txn = check_size
+    assert await scene.compresses(PROVEN)
+    return GatewayPolicy.parse(scene.etcd.value(POLICY)).largest_value
+
+
+@pytest.mark.parametrize("limit", [1536 * KIB, 1024 * KIB, 384 * KIB])
+async def test_gateways_compress_only_values_that_etcd_would_take_back(scene, limit):
+    """The rest of a request needs room too."""
+    assert limit / 2 < await largest_value(scene, limit) <= limit - 64 * KIB
+
+
+async def test_the_limit_of_etcd_is_probed_again_only_with_the_routes(scene):
+    first = await largest_value(scene, 1536 * KIB)
+    assert await largest_value(scene, 512 * KIB) == first
+    scene.clock.time += 700
+    assert await largest_value(scene, 512 * KIB) < 512 * KIB
+
+
+async def test_the_probe_of_the_limit_needs_no_room_and_changes_nothing(scene):
+    """etcd raises NOSPACE for a put that would not fit, even if its comparison fails."""
+    await scene.compresses(PROVEN)
+    revision, operations = scene.etcd.revision, set()
+    scene.etcd.before_txn = lambda operation: operations.add(type(operation))
+    scene.clock.time += 700
+    await scene.compresses(PROVEN)
+    assert (operations, scene.etcd.revision) == ({DeleteOp}, revision)
