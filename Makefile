@@ -52,10 +52,13 @@ programs: doctor ## Find or build etcd, kube-apiserver and the other servers
 	@$(MAKE) -s -j3 $(STAMP) programs-slowest programs-all
 	@$(BIN)/python -m tests.controlplane.gosource
 
-.PHONY: programs-core programs-slowest programs-all
+.PHONY: compiled-tests programs-core programs-slowest programs-all
+compiled-tests: $(STAMP)
+	@$(COMPILE)
+
 programs-core:
 	@$(DOCTOR) --quiet --servers=core
-	@$(MAKE) -s -j3 $(STAMP) demo-etcd demo-kubernetes KUBERNETES=
+	@$(MAKE) -s -j3 compiled-tests demo-etcd demo-kubernetes KUBERNETES=
 	@$(PYTHON) -m tests.controlplane.build --core >/dev/null
 
 programs-slowest:
@@ -73,7 +76,6 @@ test: test-all
 else
 test: COSTS = 5
 test: programs-core ## Install, and run the unit tests and the core on real servers
-	@$(COMPILE)
 	@$(PYTEST) $(IN_PARALLEL) --tier=core tests
 endif
 

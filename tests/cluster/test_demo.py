@@ -149,7 +149,6 @@ def test_an_interruption_ends_everything(
     running.leaves_nothing()
 
 
-@pytest.mark.core
 def test_the_demo_tells_its_story_stays_up_with_keep_and_leaves_nothing_behind(
     tmp_path: Path,
 ) -> None:
