@@ -15,8 +15,11 @@ pytestmark = pytest.mark.etcd
 
 SAMPLE = (8, 28)
 """The seeds of `make test-all`. A seed that has ever failed stays here."""
-COPIES_RAISE_NOSPACE = (20, 53)
-"""A limit of early compaction, stated in docs/reference/quota-protection.md: etcd 3.4 with 24 and 32 MiB."""
+COPIES_RAISE_NOSPACE = (20, 53, 95)
+"""Limits of early compaction, stated in docs/reference/quota-protection.md.
+
+20 and 53 have etcd 3.4 with 24 and 32 MiB. In 95, a backup begins during a large step.
+"""
 FIRST, LAST = map(int, os.environ.get("ETCDMAINT_SEEDS", "0-99").split("-"))
 SEEDS = [
     pytest.param(seed, marks=() if seed in SAMPLE else pytest.mark.soak)
