@@ -17,6 +17,7 @@ from tests.etcd.commandline import PatientCommandLine
 pytest_plugins = [
     "tests.controlplane.fixtures",
     "tests.costs",
+    "tests.failed_commands",
     "tests.scheduling",
     "tests.seeds",
     "tests.server_logs",

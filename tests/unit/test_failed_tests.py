@@ -70,6 +70,26 @@ def test_a_failure_keeps_its_logs_and_draws_the_same_when_it_runs_alone(tmp_path
     assert drawn("8").isdisjoint(first)
 
 
+@pytest.mark.slow
+def test_the_report_has_what_a_failed_command_said(tmp_path):
+    (tmp_path / "refuse.sh").write_text("echo no space >&2; exit 1")
+    (tmp_path / "test_it.py").write_text(
+        "import subprocess, pytest\n"
+        "@pytest.mark.parametrize('text', [True, False])\n"
+        "def test_fails(text):\n"
+        "    subprocess.run(['sh', 'refuse.sh'], capture_output=True, check=True, text=text)\n"
+    )
+    said = subprocess.run(
+        [sys.executable, "-m", "pytest", "-p", "tests.failed_commands", "test_it.py"],
+        cwd=tmp_path,
+        env=os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])},
+        capture_output=True,
+        text=True,
+        check=False,
+    ).stdout
+    assert len(re.findall("^E +no space$", said, re.MULTILINE)) == 2
+
+
 def test_the_end_of_a_long_log_is_kept(tmp_path, monkeypatch):
     monkeypatch.setattr(server_logs, "LAST_BYTES", 3)
     (tmp_path / "scratch/etcd").mkdir(parents=True)
