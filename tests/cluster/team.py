@@ -43,6 +43,12 @@ def reachable_plane(folder, quota=None, controllers=False):
         yield plane
 
 
+def wait_schema(plane):
+    """`connect` reads the schema of EtcdConnection, which is published after the kind is served."""
+    schema = ("get", "--raw", "/openapi/v3" + CONNECTION.partition("/namespaces/")[0])
+    wait_until(lambda: not plane.kubectl(*schema, check=False).returncode, "a schema", 120)
+
+
 class Team:
     """Installs with Helm."""
 
@@ -94,9 +100,8 @@ class Team:
         self._ran.add(job["metadata"]["uid"])
         for crd in CRDS:
             self.plane.wait_established(crd)
-        # The schema comes later still. Kubernetes would retry a Job that misses it.
-        schema = ("get", "--raw", "/openapi/v3" + CONNECTION.partition("/namespaces/")[0])
-        wait_until(lambda: not self.plane.kubectl(*schema, check=False).returncode, "a schema", 120)
+        # Kubernetes would retry a Job that misses the schema.
+        wait_schema(self.plane)
         said = self.run(job)
         assert said.code == 0, said.everything
         return said

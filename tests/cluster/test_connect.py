@@ -19,6 +19,7 @@ from etcdmaint.etcd.types import Member
 from etcdmaint.kube.targets.probes import find_pod
 from tests.cluster.objects import ROOT, path_of
 from tests.cluster.operators import CONTROL_PLANE, bind, grant_in
+from tests.cluster.team import wait_schema
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.certificates import LOOPBACK
 from tests.controlplane.etcd import EtcdCluster
@@ -93,6 +94,7 @@ def etcd(plane: ControlPlane, tmp_path_factory: pytest.TempPathFactory) -> Itera
         stored = plane.etcd.members[0].gateway.get_value(PROOF)
         assert stored is not None
         cluster.members[0].gateway.put(PROOF, stored)
+        wait_schema(plane)
         yield cluster
 
 

@@ -10,7 +10,15 @@ from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.kube.client import KubeApi, Rejected, Unavailable
 from tests.cluster.objects import install_crds, path_of
-from tests.cluster.team import CONNECTION, HOST, POLICY, PROTECTED, Team, reachable_plane
+from tests.cluster.team import (
+    CONNECTION,
+    HOST,
+    POLICY,
+    PROTECTED,
+    Team,
+    reachable_plane,
+    wait_schema,
+)
 from tests.controlplane.etcd import EtcdCluster
 from tests.etcd.commandline import PatientCommandLine
 from tests.unit.kube.targets.test_probes import pod
@@ -55,6 +63,7 @@ class Owners(Team):
 def plane(tmp_path_factory):
     with reachable_plane(tmp_path_factory.mktemp("values")) as plane:
         install_crds(plane)
+        wait_schema(plane)
         yield plane
 
 
