@@ -205,8 +205,8 @@ async def test_a_defragmentation_is_not_sent_to_a_member_that_is_not_the_one_exp
 
 
 async def fill(client: MemberClient) -> None:
-    """Write more than the quota holds."""
-    for _ in range(60):
+    """Write more than the quota holds. etcd notices that only at its next commit."""
+    for _ in range(300):
         await client.put(b"k", b"x" * 1_000_000)
 
 
@@ -351,7 +351,9 @@ async def test_a_read_outlives_a_change_of_leader(
         for member in cluster.members:
             for _ in range(4):
                 group.create_task(read(member))
-        for _ in range(8):
+        for moves in range(80):
+            if moves >= 8 and reads > 100:
+                break
             leader = await asyncio.to_thread(cluster.leader)
             other = next(member for member in cluster.members if member is not leader)
             async with client_of(leader) as client:

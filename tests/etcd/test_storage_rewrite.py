@@ -16,7 +16,6 @@ from etcdmaint.rollout import rewrite
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import text
-from tests.controlplane.processes import wait_until
 from tests.unit.cli.commandline import CommandLine, Said
 from tests.unit.compression.encryption import files
 
@@ -100,7 +99,7 @@ def test_a_rewrite_goes_on_when_the_leader_goes(
 
     # What a silent member has left of its quota is not known.
     door.put(key(0), encode(value(0)))
-    wait_until(lambda: len(cluster.followers()) == 2, "the member is back")
+    cluster.wait_healthy()
     interfering(monkeypatch, "unframe", cluster.followers()[0].kill)
     monkeypatch.setattr(rewrite, "_RESTART_SECONDS", 1.0)
     said = rewritten(etcdmaint, cluster, "bare")

@@ -15,6 +15,7 @@ from etcdmaint.defrag.lock import LOCK_KEY, LockValue
 
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
+from tests.controlplane.member import Member
 from tests.controlplane.processes import wait_until
 from tests.controlplane.stalling import hold_snapshot
 from tests.unit.cli.commandline import CommandLine, one_sentence
@@ -316,6 +317,13 @@ def first_line(scanning: subprocess.Popen[str]) -> str:
     return line
 
 
+def wait_reading(scanning: subprocess.Popen[str], member: Member) -> None:
+    """Wait until it has chosen its revision and reads large values. Its next line would be too late."""
+    if first_line(scanning).startswith("0 of"):
+        sent = "etcd_network_client_grpc_sent_bytes_total"
+        wait_until(lambda: member.metric(sent) > 4_000_000, "values are read")
+
+
 def test_a_follower_is_read_from(three: EtcdCluster, etcdmaint: CommandLine) -> None:
     found = scan(etcdmaint, three)
     assert told(found) == TRUTH
@@ -344,6 +352,9 @@ def test_a_scan_waits_for_a_sweep_that_holds_the_lock(three: EtcdCluster) -> Non
     three.leader().gateway.put(LOCK_KEY, lock.encode())
     scanning = running(three, FAST, "-o", "json")
     line = first_line(scanning)
+    if "waiting" not in line:
+        # A busy machine has not read the lock yet after a second.
+        line = first_line(scanning)
     three.etcdctl("del", LOCK_KEY.decode())
     assert "waiting for operator etcdmaint-0" in line
     out, err = scanning.communicate(timeout=60)
@@ -382,7 +393,7 @@ def test_when_the_member_that_is_read_from_dies_another_one_is_read(
     try:
         timeouts = ("--dial-timeout=3s", "--command-timeout=3s")
         scanning = running(cluster, "--limit-rate=4Mi", "-o", "json", *timeouts)
-        first_line(scanning)
+        wait_reading(scanning, read)
     finally:
         other.resume()
     read.kill()
@@ -411,7 +422,7 @@ def test_a_scan_of_pages_that_is_compacted_under_its_feet_says_so(
     large = {b"/registry/pods/a/%02d" % number: b"{" + bytes(500_000) for number in range(40)}
     plant(cluster, large.items())
     scanning = running(cluster, "--limit-rate=4Mi", "-o", "json")
-    first_line(scanning)
+    wait_reading(scanning, cluster.members[0])
     gateway = cluster.members[0].gateway
     gateway.compact(gateway.put(b"/registry/pods/z", objects.protobuf()))
     out, _ = scanning.communicate(timeout=60)

@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 from etcdmaint.defrag.lock import LOCK_KEY
 
-from etcdmaint.defrag.record import Ending, Outcome, Phase
+from etcdmaint.defrag.record import Ending, Outcome, Phase, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer, MemberTurn
 from etcdmaint.errors import ClusterNotHealthy, LeadershipLost
@@ -131,15 +131,19 @@ class TestATurnThatDoesNotEnd:
         world = World(replace(target(cluster), seeds=seeds(cluster)))
         with contextlib.ExitStack() as stack:
             first: list[str] = []
+            record = world.record
 
-            def turn(turn: MemberTurn) -> None:
-                if not first:
-                    first.append(turn.row.name)
-                    stack.enter_context(cluster.hold_snapshot(by_name(cluster, turn.row.name)))
+            async def stalling(state: RunState) -> None:
+                await record(state)
+                if state.in_flight and not first:
+                    first.append(state.in_flight.name)
+                    # It can take seconds to open, in which the run must keep its lock alive.
+                    snapshot = cluster.hold_snapshot(by_name(cluster, first[0]))
+                    await asyncio.to_thread(stack.enter_context, snapshot)
 
-            world.on_turn = turn
+            world.record = stalling
             # A lock that would be gone after 5 s, were it not kept alive by way of another member.
-            timing = replace(IMPATIENT, timeout_floor=2.0, lock_margin=3.0)
+            timing = replace(IMPATIENT, timeout_floor=2.0, lock_margin=3.0, gate_keeps=120.0)
             running = asyncio.create_task(run(world, timing=timing))
             await eventually(
                 lambda: bool(world.states) and world.states[-1].reason == "WaitingForMember",
@@ -255,7 +259,8 @@ class TestAnOperatorThatDies:
                     stack.enter_context(cluster.hold_snapshot(first[0]))
 
             world.on_turn = hold
-            running = asyncio.create_task(run(world))
+            # A health check that is repeated would wait for the snapshot.
+            running = asyncio.create_task(run(world, timing=replace(QUICK, gate_keeps=120.0)))
             await eventually(lambda: bool(first), "the first turn")
             await asyncio.to_thread(wait_for, first[0].defragmenting)
             running.cancel()

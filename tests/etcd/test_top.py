@@ -19,6 +19,7 @@ import pytest
 from etcdmaint.storage.source import ClusterSource
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
+from tests.controlplane.gateway import text
 from tests.controlplane.processes import wait_until
 from tests.unit.compression import objects
 
@@ -36,16 +37,18 @@ LEASE = (
 
 @contextmanager
 def writing(cluster: EtcdCluster) -> Iterator[None]:
-    """Two writers, of which one writes nine times as often."""
+    """Two writers, of which one writes nine times as often, however few rounds are seen."""
     ended = threading.Event()
 
     def write() -> None:
         number = 0
-        while not ended.wait(0.005):
-            number += 1
-            key = b"/registry/configmaps/default/heartbeat-%02d" % (number % 30)
-            entry = (key, HEARTBEAT) if number % 10 else (b"/registry/leases/kube-system/l", LEASE)
-            cluster.members[0].gateway.put(*entry)
+        while not ended.wait(0.05):
+            number += 10
+            name = b"/registry/configmaps/default/heartbeat-%02d"
+            entries = [(name % (number % 30 + n), HEARTBEAT) for n in range(1, 10)]
+            entries.append((b"/registry/leases/kube-system/l", LEASE))
+            puts = [{"requestPut": {"key": text(k), "value": text(v)}} for k, v in entries]
+            cluster.members[0].gateway.post("/v3/kv/txn", {"success": puts})
 
     writer = threading.Thread(target=write)
     writer.start()
