@@ -110,7 +110,8 @@ def test_two_connections_to_one_etcd_take_part_in_its_election_from_first_to_las
     pause = {"metadata": {"annotations": {"etcdmaint.io/paused": ""}}}
     change(plane, namespace, pause, "other")
     until(lambda: compacting(plane, namespace, "other") == "Paused", "paused")
-    assert "etcdmaint_compaction_clock{" not in operator.metrics()
+    # The contender leaves the election in a task of its own, which the status does not wait for.
+    until(lambda: "etcdmaint_compaction_clock{" not in operator.metrics(), "let go")
     for name in ("etcd", "other"):
         assert not connection(plane, namespace, name)["metadata"].get("finalizers")
         plane.api.request("DELETE", path_of("etcdconnections", namespace, name))

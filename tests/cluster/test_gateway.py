@@ -357,10 +357,15 @@ def test_watches_pages_and_leases_see_nothing_of_it(behind: Behind) -> None:
         "get",
         "--raw",
         f"{path}?watch=1&sendInitialEvents=true&allowWatchBookmarks=true"
-        "&resourceVersionMatch=NotOlderThan&timeoutSeconds=2",
+        "&resourceVersionMatch=NotOlderThan&timeoutSeconds=60",
     )
-    done = subprocess.run(watch, capture_output=True, text=True, timeout=60)
-    events = [json.loads(line) for line in done.stdout.splitlines()]
+    events = []
+    with subprocess.Popen(watch, stdout=subprocess.PIPE, text=True) as kubectl:
+        for line in kubectl.stdout:
+            events.append(json.loads(line))
+            if events[-1]["type"] == "BOOKMARK":  # It ends the initial events.
+                break
+        kubectl.kill()
     seen = {e["object"]["metadata"]["name"] for e in events if e["type"] == "ADDED"}
     assert {f"m{number}" for number in range(60)} <= seen
     assert any(e["type"] == "BOOKMARK" for e in events)
