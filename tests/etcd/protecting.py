@@ -18,6 +18,8 @@ from tests.controlplane.processes import Server, wait_until
 
 QUOTA = 16 << 20
 _NUMBERS = itertools.count()
+# gRPC's code for a write that an election has cost its answer.
+_UNAVAILABLE = 14
 
 
 def protect(cluster, *arguments, fault=""):
@@ -37,14 +39,20 @@ def is_full(cluster):
     return "NOSPACE" in cluster.etcdctl("alarm", "list").stdout
 
 
-def fill(cluster, key=lambda number: b"/service/batman/k%d" % (number % 3)):
-    """Write until etcd refuses; return the number of the last acknowledged write of each key."""
+def fill(cluster, key=lambda number: b"/service/batman/k%d" % (number % 3), size=60_000):
+    """Write until etcd is full; return the number of the last acknowledged write of each key."""
     writer, acknowledged = BulkWriter(cluster.leader().gateway, FILLING_RATE), {}
-    with writer, contextlib.suppress(GatewayError):
+    with writer:
         for number in range(2000):
-            writer.put([key(number)], b"%06d" % number + b"x" * 60_000)
-            acknowledged[key(number)] = number
-    return acknowledged
+            try:
+                writer.put([key(number)], b"%06d" % number + b"x" * size)
+                acknowledged[key(number)] = number
+            except GatewayError as error:
+                if "space exceeded" in error.message:
+                    return acknowledged
+                if error.code != _UNAVAILABLE:
+                    raise
+    raise AssertionError("The scene is not set up: etcd has not raised NOSPACE.")
 
 
 def fill_densely(cluster, key, size=400):

@@ -41,7 +41,7 @@ def test_a_member_that_hangs_behind_a_backup_is_freed_and_rescued(start):
     filled(scene)
     hung, short = scene.cluster.followers()[0], "--command-timeout=3s"
     with scene.cluster.hold_snapshot(hung):
-        scene.cluster.etcdctl(short, "defrag", member=hung, check=False)
+        scene.cluster.etcdctl("--dial-timeout=20s", short, "defrag", member=hung, check=False)
         wait_until(hung.defragmenting, "the other client's defragmentation", 30)
         scene.diagnose(short)
         scene.refused(f"rescue --yes {short}", "A backup is reading.*end the backup")

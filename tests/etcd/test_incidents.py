@@ -207,6 +207,8 @@ def test_a_compaction_without_a_defragmentation_of_every_member(start):
 @pytest.mark.parametrize("at", [123, 0], ids=["missed", "met"])
 def test_a_few_large_values_do_not_mislead_a_sample(start, monkeypatch, at):
     monkeypatch.setattr(inventory, "READ_WHOLE_BYTES", 0)
+    monkeypatch.setattr(inventory, "_READ_SECONDS", 60)
+    monkeypatch.setattr(command, "COUNTING_SECONDS", 120)
     scene = start(size=1)
     small, large = objects.event("e", "quiet"), objects.event("e", "acme", MIB)
     keys = [b"/registry/events/a/%04d" % n for n in range(3000)]

@@ -12,6 +12,7 @@ from etcdmaint.defrag.tickets import TICKETS_KEY
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.run import Timing
 from etcdmaint.health import versions
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._rescue.progress import LoggedProgress
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
@@ -241,9 +242,12 @@ def test_a_user_who_may_compact_but_not_defragment_drops_no_history(etcd_cluster
 def test_a_full_learner_ends_the_promise_and_keeps_the_history(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=SMALL)
     voter, learner = cluster.members[0], cluster.add_member()
+    with protect(cluster) as earlier:
+        wait_said(earlier, "A rescue cannot help: etcd does not defragment the learner")
+    fill(cluster, size=20_000)
+    # No write waits for a learner, so it may still have room when the voter raises NOSPACE.
+    wait_until(lambda: learner.status().db_size > HEADROOM_LIMIT * SMALL, "a full learner", 60)
     with protect(cluster) as service:
-        wait_said(service, "A rescue cannot help: etcd does not defragment the learner")
-        fill(cluster)
         wait_said(service, "Not rescued: etcd does not defragment the learner")
         assert (voter.defrag_count(), compacted_to(voter) <= 0) == (0, True)
         cluster.etcdctl("member", "remove", learner.id_hex, member=voter)

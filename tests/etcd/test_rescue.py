@@ -23,11 +23,11 @@ from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import voters_of
 from etcdmaint.etcd.endpoint import Endpoint
-from tests.controlplane.bulk import FILLING_RATE, BulkWriter
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.processes import wait_until
+from tests.etcd import protecting
 from tests.etcd.commandline import patient
 from tests.etcd.compacting import all_rpcs, compacted_to, connect, read_key
 from tests.etcd.live_data import fill_with_live_data
@@ -63,16 +63,8 @@ def rescue(etcdmaint, monkeypatch):
 
 
 def fill(cluster: EtcdCluster, key: Callable[[int], bytes]) -> None:
-    """Write until etcd takes no more."""
-    value = b"x" * 20_000
-
-    def write() -> None:
-        with BulkWriter(cluster.leader().gateway, FILLING_RATE) as writer:
-            for number in range(1000):
-                writer.put([key(number)], value)
-
-    with pytest.raises(GatewayError, match="database space exceeded"):
-        write()
+    """With small values, so that the files of all members are about equally full."""
+    protecting.fill(cluster, key, 20_000)
 
 
 def history(number: int) -> bytes:
@@ -218,6 +210,7 @@ def test_a_full_cluster_is_healed_without_the_member_that_is_down(
     cluster = etcd_cluster_factory(quota_backend_bytes=QUOTA)
     fill(cluster, history)
     cluster.members[2].kill()
+    cluster.wait_healthy()
     refused = rescue(cluster, "--yes")
     assert refused.code == 3
     assert "--accept-down MEMBER" in refused.err
