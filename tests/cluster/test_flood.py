@@ -38,7 +38,8 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
                 until(lambda: scene.in_use() > 0.79, "history counts")
             assert scene.brakes() == []
             assert f"`etcdmaint brake {REPORTS} --namespace=scanner --manager=scanner`" in told
-            assert "Compaction does not help" in scene.events("LiveDataGrows")[0]
+            events = until(lambda: scene.events("LiveDataGrows"), "the Event is posted")
+            assert "Compaction does not help" in events[0]
             assert (
                 f'object_namespace="scanner",resource="{REPORTS}",writer="scanner"'
                 in operator.metrics()

@@ -18,6 +18,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.commands import diagnose
 from etcdmaint.cli.runs import purging
 from etcdmaint.kube.client import KubeApi
+from tests.cluster.operators import wait_allowed
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -479,6 +480,8 @@ def test_who_may_not_delete_is_told_at_once(
             "--user=reader",
         )
     )
+    reading = {"apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]}
+    wait_allowed(control_plane, "reader", reading)
     said = etcdmaint(
         *("storage", "purge", "cm", "-n", namespace, "--yes", "--rate=1000"),
         *(endpoints(control_plane.etcd), f"--kubeconfig={control_plane.kubeconfig('reader')}"),

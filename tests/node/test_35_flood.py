@@ -102,6 +102,17 @@ def is_denied(node, host=0):
     return done.returncode != 0
 
 
+def make_small(node):
+    """Step 5 of the runbook, which says to compact again if another compactor has won."""
+
+    def run(command):
+        return node.run("sh", "-c", command, stdin="y\n", timeout=600.0).stdout
+
+    compact, defrag = commands("5. Make etcd small", FILLED_IN)
+    wait_until(lambda: "Another compactor won" not in run(compact), "the command wins", 120.0)
+    return run(defrag)
+
+
 def test_a_flood_is_braked_with_no_person_acting_and_the_runbook_makes_etcd_small(braking):
     """A whole quota is offered. No other client is refused, and only the person deletes."""
     node, kept = braking, names_below(braking, "fill/live/")
@@ -120,8 +131,9 @@ def test_a_flood_is_braked_with_no_person_acting_and_the_runbook_makes_etcd_smal
         assert re.search(
             rf"^auto-\S+ +{REPORTS} +scanner .* scanner .* InForce$", said, re.MULTILINE
         ), said
-        steps = ("2. Brake it", "4. Delete the objects", "5. Make etcd small", "6. Lift the brake")
+        steps = ("2. Brake it", "4. Delete the objects")
         said = "".join(node.follow(step, FILLED_IN) for step in steps)
+        said += make_small(node) + node.follow("6. Lift the brake", FILLED_IN)
         print(said)
 
     count = len(scanner["created"])

@@ -66,6 +66,7 @@ def test_a_member_that_its_kubelet_killed_is_not_asked_again(fragile: Node) -> N
     status = run(fragile, "killed", rule={"all": True}, maxTurn="10m")
     assert status["phase"] == "Failed"
     assert rows(status)["etcd-2"] == ("Failed", "MemberRestarted"), status
+    wait_until(lambda: fragile.restarts(2), "the kubelet reports the restart", 120.0, pause=1.0)
     assert fragile.restarts(2) == 1
     again = run(fragile, "again", rule={"all": True}, maxTurn="10m")
     assert rows(again)["etcd-2"] == ("Skipped", "MemberRestarted"), again
