@@ -2,7 +2,8 @@ name: Soak
 
 on:
   schedule:
-    - cron: "17 3 * * 6"
+    # After the hour in which the default policy of the test clusters starts its nightly run.
+    - cron: "17 5 * * 6"
   workflow_dispatch:
 
 permissions:
