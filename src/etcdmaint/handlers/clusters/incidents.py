@@ -37,6 +37,8 @@ class IncidentWriter:
         self._ref = ref
         self._written: tuple[Incident, ...] = ()
         self._tried: tuple[Incident, ...] = ()
+        # The news in patches that timed out. If the status has them, their Events are still ours to post.
+        self._unanswered: list[Incident] = []
         self._due = -math.inf
 
     async def write(self, incidents: tuple[Incident, ...]) -> None:
@@ -53,6 +55,7 @@ class IncidentWriter:
                 log.debug("cannot record an incident yet", extra={"error": str(error)})
                 self._due = now + _RETRY
                 return
+            before, self._unanswered = tuple(news_in(before, self._unanswered)), []
         for each in news_in(news_in(after, before), self._written):
             self._deps.events.post(self._ref, Severity.WARNING, each.type, describe(each))
         self._written, self._due = incidents, now + _UPDATE
@@ -65,5 +68,10 @@ class IncidentWriter:
         after = reduce(partial(with_incident, now=self._deps.clock.now()), incidents, before)
         if after != before:
             status = {"incidents": [each.to_wire() for each in after]}
-            await self._deps.api.patch_status(self._ref, status, obj["metadata"]["resourceVersion"])
+            version = obj["metadata"]["resourceVersion"]
+            try:
+                await self._deps.api.patch_status(self._ref, status, version)
+            except asyncio.CancelledError:
+                self._unanswered += news_in(news_in(after, before), self._unanswered)
+                raise
         return before, after
