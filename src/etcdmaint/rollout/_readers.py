@@ -60,13 +60,8 @@ async def probe(
     return {}
 
 
-def readable(
-    routes: Mapping[str, Routes], old: Collection[str], *, lasting: bool = False
-) -> Condition | None:
-    """Judge the routes of resources that hold frames. None if every API server can read them.
-
-    `lasting` asks that this also holds after kubeadm has written the manifests anew.
-    """
+def readable(routes: Mapping[str, Routes], old: Collection[str]) -> Condition | None:
+    """Judge the routes of resources that hold frames. None if every API server can read them now."""
     blind = {name: set(each.direct).intersection(old) for name, each in routes.items()}
     if names := [name for name, servers in blind.items() if servers]:
         who = format_list(sorted(set[str]().union(*blind.values())))
@@ -75,7 +70,7 @@ def readable(
         return Condition(False, UNREADABLE, message)
     for name, each in routes.items():
         unseen = each.through_gateways + len(each.direct) < max(each.api_servers, 1)
-        if each.served and (unseen or (lasting and each.doubt)):
+        if each.served and unseen:
             message = f"etcd holds compressed {name}, and {each.fault}"
             return Condition(None, "ApiServerUnknown", message)
     return None

@@ -73,13 +73,16 @@ class RouteChecker:
             known = await known_servers(self._api)
         except Forbidden as error:
             return dict.fromkeys(names, Routes(fault=str(error)))
-        dropped = await self._dropped()
+        # By the API servers that read etcd directly. They are usually the same for each resource.
+        dropped: dict[Collection[str], str] = {(): await self._dropped()}
         routes = {}
         for name in names:
             found = await self._check(cluster, name, known)
             if found.bypassed and name in compressed:
                 found = await self._check(cluster, name, known)
-            doubt = await self._dropped(found.direct) if dropped and found.direct else dropped
+            if found.direct not in dropped:
+                dropped[found.direct] = dropped[()] and await self._dropped(found.direct)
+            doubt = dropped[found.direct]
             routes[name] = replace(found, fault=found.fault or doubt, doubt=found.doubt or doubt)
         return routes
 

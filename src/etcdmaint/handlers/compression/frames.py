@@ -226,11 +226,11 @@ class FrameController(Controller[FrameState]):
         routes = await probe(it.checker, cluster, sorted(names))
         direct = {address for each in routes.values() for address in each.direct}
         old = await old_servers(self._deps.api, direct) if direct else ()
-        found = readable(routes, old, lasting=True)
-        if found and not await self._api_servers_read_frames():
+        reads_now = readable(routes, old) is None
+        lasts = reads_now and not any(each.served and each.doubt for each in routes.values())
+        if not (lasts or await self._api_servers_read_frames()):
             # Alerts go by this status and reason, also where an API server is only not proven.
             # A doubt can advise copying the flags of the manifests, so it waits until those are proven.
-            reads_now = readable(routes, old) is None
             reasons = (each.doubt if reads_now else each.fault for each in routes.values())
             faults = dict.fromkeys(filter(None, reasons))
             message = f"etcd holds compressed values, and {'; '.join(faults)}"
