@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -44,14 +44,17 @@ def ask(plane: ControlPlane, namespace: str, name: str = "often", **spec: Any) -
     return create(plane, namespace, "EtcdDefragPolicy", name, {"clusterRef": reference, **spec})
 
 
-def ask_overdue(plane: ControlPlane, namespace: str, name: str, **spec: Any) -> None:
-    """Create a policy whose tick of this year has passed while no operator was there: a run is due now."""
-    ask(plane, namespace, name, schedule={"cron": "@yearly"}, **spec)
+def ask_overdue(plane: ControlPlane, namespace: str, name: str, **spec: Any) -> str:
+    """Create a yearly policy whose tick passed half a year ago, with no operator there. Return that tick."""
+    now = datetime.now(UTC)
+    tick, last = now - timedelta(days=180), now - timedelta(days=365)
+    ask(plane, namespace, name, schedule={"cron": f"0 0 1 {tick.month} *"}, **spec)
     plane.api.request(
         "PATCH",
         path_of("etcddefragpolicies", namespace, name) + "/status",
-        {"status": {"lastScheduleTime": f"{datetime.now(UTC).year - 1}-01-01T00:00:00Z"}},
+        {"status": {"lastScheduleTime": f"{last:%Y-%m-%dT%H:%M:%SZ}"}},
     )
+    return f"{tick:%Y-%m}-01T00:00:00Z"
 
 
 def policy(plane: ControlPlane, namespace: str, name: str = "often") -> dict[str, Any]:
@@ -177,7 +180,7 @@ def test_killed_around_every_status_write_a_policy_makes_one_run_for_a_tick(
     for number, (nth, carried_out) in enumerate(deaths, start=1):
         name, where = f"policy-{number}", f"{'after' if carried_out else 'before'} write {nth}"
         killer = Killer(proxy, name, nth, carried_out=carried_out)
-        ask_overdue(plane, namespace, name, rule=ALL)
+        tick = ask_overdue(plane, namespace, name, rule=ALL)
         killer.victim = start_operator(pod="etcdmaint-0", kubeconfig=proxy.kubeconfig)
         until(lambda killer=killer: killer.done, f"killed {where}")
         killer.victim.stop()
@@ -191,7 +194,7 @@ def test_killed_around_every_status_write_a_policy_makes_one_run_for_a_tick(
         assert len(runs(plane, namespace)) == number, where
         assert defragmentations(etcd) == [number], where
         status = policy(plane, namespace, name)["status"]
-        assert status["lastScheduleTime"] == f"{datetime.now(UTC).year}-01-01T00:00:00Z"
+        assert status["lastScheduleTime"] == tick
 
 
 @pytest.fixture(scope="module")
