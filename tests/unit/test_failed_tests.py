@@ -44,18 +44,22 @@ def test_fails(shared, tmp_path, name):
 """
 
 
+def report_of(folder, *flags, **variables):
+    return subprocess.run(
+        [sys.executable, "-m", "pytest", *flags, "test_it.py"],
+        cwd=folder,
+        env=os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])} | variables,
+        capture_output=True,
+        text=True,
+        check=False,
+    ).stdout
+
+
 @pytest.mark.slow
 def test_a_failure_keeps_its_logs_and_draws_the_same_when_it_runs_alone(tmp_path):
     def drawn(seed, *flags):
         words = ["-p", "tests.seeds", "-p", "tests.server_logs", "--basetemp=scratch", *flags]
-        said = subprocess.run(
-            [sys.executable, "-m", "pytest", *words, "test_it.py"],
-            cwd=tmp_path,
-            env=os.environ | {"PYTHONPATH": str(Path(__file__).parents[2]), "ETCDMAINT_SEED": seed},
-            capture_output=True,
-            text=True,
-            check=False,
-        ).stdout
+        said = report_of(tmp_path, *words, ETCDMAINT_SEED=seed)
         assert f"ETCDMAINT_SEED={seed} " in said
         assert str(tmp_path / server_logs.FOLDER) in said
         return set(re.search("^drawn (.*)", said, re.MULTILINE)[1].split())
@@ -79,14 +83,7 @@ def test_the_report_has_what_a_failed_command_said(tmp_path):
         "def test_fails(text):\n"
         "    subprocess.run(['sh', 'refuse.sh'], capture_output=True, check=True, text=text)\n"
     )
-    said = subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "tests.failed_commands", "test_it.py"],
-        cwd=tmp_path,
-        env=os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])},
-        capture_output=True,
-        text=True,
-        check=False,
-    ).stdout
+    said = report_of(tmp_path, "-p", "tests.failed_commands")
     assert len(re.findall("^E +no space$", said, re.MULTILINE)) == 2
 
 
