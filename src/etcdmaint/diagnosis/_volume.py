@@ -40,8 +40,9 @@ def _ending_first(facts: Facts) -> _Volumes:
 def described(facts: Facts) -> str:
     """Name the volume that ends first, if one does. A blank leads."""
     for member, disk in nearly_full(facts) or _ending_first(facts):
-        first = " The volume is full before the quota is." if 0 < member.usage < 1 else ""
-        return f" {member.name} has {disk}.{first} A member whose volume is full exits."
+        is_first = 0 < member.usage < 1 and disk.ends_before(member.quota)
+        first = " The volume is full before the quota is." if is_first else ""
+        return f" {member.name} has {disk.shortage}.{first} A member whose volume is full exits."
     return ""
 
 

@@ -20,6 +20,9 @@ from etcdmaint.quantities import format_size
 
 # A file at its quota still grows by a commit or two.
 _OVERRUN = 2 << 20
+SEGMENT = 64_000_000
+# etcd keeps five segments of its log, and allocates one in advance.
+_KEPT_SEGMENTS = 6
 
 
 class Volumes(Protocol):
@@ -87,9 +90,16 @@ class Disk:
         """Return `largest_file` if the volume is known to end before the quota."""
         return self.largest_file if quota and self.ends_before(quota) else None
 
+    @property
+    def lacks_segment(self) -> bool:
+        """Whether the log is seen to have no room for another segment, without which etcd exits."""
+        # etcd allocates a segment before it removes an old one, whose room then serves the next.
+        needed = max(_KEPT_SEGMENTS, wal_size(self.status, self.metrics) // SEGMENT)
+        return self.measured and self.free < SEGMENT and 0 < self.wal < (needed + 1) * SEGMENT
+
     def is_nearly_full(self, quota: int | None) -> bool:
         """Whether a person should make room."""
-        return self.usage > NEARLY_FULL and self.ends_before(quota)
+        return self.lacks_segment or (self.usage > NEARLY_FULL and self.ends_before(quota))
 
     def copy_of(self, in_use: int) -> int:
         """Return what a defragmentation writes for so many bytes in use."""
@@ -99,6 +109,12 @@ class Disk:
     def leftover_names(self) -> str:
         """The `leftovers` with their sizes, or ""."""
         return " and ".join(f"{path} ({format_size(size)})" for path, size in self.leftovers)
+
+    @property
+    def shortage(self) -> str:
+        """What is free, and whether the log needs more than that."""
+        segment = f", and a new segment of its log needs {format_size(SEGMENT)}"
+        return f"{self}{segment if self.lacks_segment else ''}"
 
     def __str__(self) -> str:
         free = format_size(max(self.free, 0))

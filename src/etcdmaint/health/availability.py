@@ -147,7 +147,7 @@ def space(survey: Survey) -> Check:
         elif 0 < NEARLY_FULL * quota < status.db_size:
             full.append(f"{name} has {format_size(status.db_size)} of {format_size(quota)}")
         if (disk := survey.disks.get(member_id)) and disk.is_nearly_full(quota):
-            full.append(f"{name} has {disk}")
+            full.append(f"{name} has {disk.shortage}")
     if full:
         return check.failed("; ".join(full))
     if unknown:

@@ -103,3 +103,26 @@ def test_a_measured_log_that_etcd_has_shortened_is_not_expected_to_grow(wal, gro
     metrics = MemberMetrics(wal_bytes=1000 * MIB, puts=40_000)
     disk = disk_of(volume(free=900, wal=wal), told, metrics)
     assert (disk.free_after(0, 1200 * MIB) < 0) is grows
+
+
+@pytest.mark.parametrize(("puts", "lacks"), [(3000, True), (500_000, False)])
+def test_segments_since_the_last_raft_snapshot_are_no_room(puts, lacks):
+    told = status(1, version="3.7.0", raft_index=puts)
+    metrics = MemberMetrics(wal_bytes=600 * MIB, puts=puts)
+    assert disk_of(volume(free=40, wal=672), told, metrics).lacks_segment is lacks
+
+
+@pytest.mark.parametrize(
+    ("target", "fails"),
+    [
+        pytest.param(volume(free=40, wal=123), True, id="a new member"),
+        pytest.param(volume(free=60, wal=367), True, id="the usual six segments"),
+        pytest.param(volume(free=62, wal=367), False, id="room for one more"),
+        pytest.param(volume(free=20, wal=428), False, id="the seventh is removed soon"),
+        pytest.param(volume(free=40), False, id="the log is elsewhere"),
+        pytest.param(volume(350), False, id="only estimated"),
+    ],
+)
+def test_space_fails_without_room_for_a_segment_of_the_log(target, fails):
+    check = availability.space(surveyed(target, 4, quota=8, logged=900))
+    assert check.has_failed is ("a new segment of its log needs 61" in check.message) is fails
