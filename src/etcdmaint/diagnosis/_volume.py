@@ -9,13 +9,19 @@ from etcdmaint.diagnosis._calls import Verb
 from etcdmaint.diagnosis.findings import Facts, Finding, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.health._disk import Disk
+from etcdmaint.health.room import copied_beside
 from etcdmaint.quantities import format_size
+from etcdmaint.storage.value_faults import REQUEST_LIMIT
 
 _Volumes = list[tuple[MemberReport, Disk]]
 _COPYING = (Verb.COMPACT, Verb.DEFRAG, Verb.RESCUE)
 _AGAIN = Step(
     "Run `diagnose` again after that. Until then, do not compact, defragment or rescue: each needs room on the "
     "volume first."
+)
+_CANNOT_GROW = Step(
+    "If the volume cannot grow, stop the writer. Then follow the last section of docs/runbooks/VolumeFull.md "
+    "instead of the commands that wait for room."
 )
 
 
@@ -73,9 +79,10 @@ def with_room_first(facts: Facts, finding: Finding) -> Finding:
         return finding
     if any(disk.leftovers and _copy(facts, disk) > disk.free for _, disk in volumes):
         steps = [_AGAIN]
-    # No command copies more than is in use.
-    elif any(disk.copy_of(disk.status.db_size_in_use) > disk.free for _, disk in volumes):
-        steps = list(map(_once_there_is_room, steps))
+    elif any(map(_copies, steps)) and any(
+        _most_copied(facts, disk) > disk.free for _, disk in _known(facts)
+    ):
+        steps = [_CANNOT_GROW, *map(_once_there_is_room, steps)]
     return replace(finding, steps=(*_delete_leftovers(volumes), _enlarge(volumes), *steps))
 
 
@@ -105,6 +112,17 @@ def _copy(facts: Facts, disk: Disk) -> int:
     """The least that a defragmentation writes after a compaction."""
     live = facts.live_range.least if facts.live_range else facts.live or 0
     return disk.copy_of(min(live, disk.status.db_size_in_use))
+
+
+def _most_copied(facts: Facts, disk: Disk) -> int:
+    """The most that a compaction writes, or the defragmentation after it."""
+    most = disk.status.db_size_in_use
+    # A sample can miss large values. While a snapshot is read, no copy takes the place of an earlier one.
+    if facts.live_range and not (facts.estimated or (disk.metrics and disk.metrics.has_snapshot)):
+        # The page at which a batch of deletions ends is copied with the old values that are still on it.
+        live = facts.live_range.most + sum(facts.other.values())
+        most = min(most, live + copied_beside(REQUEST_LIMIT))
+    return disk.copy_of(most)
 
 
 def _copies(step: Step) -> bool:

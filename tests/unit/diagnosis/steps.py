@@ -163,6 +163,7 @@ STEPS = {
         Followed("test_the_advice_of_diagnose_leads_from_a_full_etcd_to_one_that_works"),
     ],
     "_volume._AGAIN": [AGAIN],
+    "_volume._CANNOT_GROW": [MACHINE],
     "_volume._enlarge": [volume("Enlarge the volume")],
     "_volume._delete_leftovers": [volume("Delete .*db.tmp")],
     "_volume.after_failed_copy": ["It joins the two steps above, which are followed."],

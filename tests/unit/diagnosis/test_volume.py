@@ -7,7 +7,9 @@ import pytest
 from etcdmaint.cli.source._failed_copies import failed_copies
 from etcdmaint.diagnosis._pace import Kept, Pace
 from etcdmaint.diagnosis.findings import State
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._disk import disk_of
+from etcdmaint.storage.footprint import ByteRange
 from tests.unit.health.observations import status
 from tests.unit.health.test_disk import LEFTOVER, volume
 
@@ -79,3 +81,33 @@ def test_a_file_over_its_quota_is_not_called_calm():
     assert found.findings[0].summary == (
         "etcd has reached its quota. m0 has 101Mi of its quota of 100Mi. The next write can arm NOSPACE."
     )
+
+
+@pytest.mark.parametrize("alarms", [frozenset(), FULL])
+@pytest.mark.parametrize(
+    ("free", "most", "sampled", "backups", "waits"),
+    [
+        pytest.param(9, 1, False, 0, False, id="counted"),
+        pytest.param(9, 1, True, 0, True, id="sampled"),
+        pytest.param(9, 8, False, 0, True, id="the high end does not fit"),
+        pytest.param(2, 1, False, 0, True, id="no room for a page of large old values"),
+        pytest.param(9, 1, False, 1, True, id="a snapshot is read"),
+    ],
+)
+def test_history_is_dropped_at_once_only_if_the_copies_surely_fit(
+    alarms, free, most, sampled, backups, waits
+):
+    tight = on(volume(free=free), 52, 51, 52 if alarms else 64)
+    disk = replace(tight.disk, metrics=MemberMetrics(snapshot_streams=backups), wal=122 * MIB)
+    live = ByteRange(MIB, MIB, most * MIB)
+    found = diagnosed(
+        replace(tight, disk=disk),
+        alarms=alarms,
+        live=MIB,
+        live_range=live,
+        old=50 * MIB,
+        estimated=sampled,
+    )
+    assert ("rescue" if alarms else "compact") in commands(found)[0]
+    assert ("Wait until the volume" in steps(found)) is waits
+    assert ("If the volume cannot grow" in steps(found)) is waits
