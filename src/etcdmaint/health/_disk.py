@@ -58,13 +58,18 @@ class Disk:
         """The share of `size` that is taken."""
         return 1 - self.free / max(self.size, 1)
 
+    @property
+    def _removes_segments(self) -> bool:
+        """Whether etcd is seen to remove old segments already, whatever its --snapshot-count is."""
+        return bool(self.measured and self.metrics and (self.metrics.wal_bytes or 0) > self.wal)
+
     def free_after(self, growth: int, writes: int) -> int:
         """Return what is free once so many bytes of `writes` have enlarged the file by `growth`."""
         now, then = (wal_size(self.status, self.metrics, more) for more in (0, max(0, writes)))
         # After a restart, a measured log can be larger than any estimate.
         logged = max(0, then - max(now, self.wal)) if self.wal else 0
-        if self.measured and self.metrics and (self.metrics.wal_bytes or 0) > self.wal:
-            logged = 0  # etcd removes old segments already, whatever its --snapshot-count is.
+        if self._removes_segments:
+            logged = 0
         return self.free - max(0, growth) - logged
 
     def taken_when_full(self, quota: int, writes: int) -> int:
@@ -94,8 +99,11 @@ class Disk:
     def lacks_segment(self) -> bool:
         """Whether the log is seen to have no room for another segment, without which etcd exits."""
         # etcd allocates a segment before it removes an old one, whose room then serves the next.
+        segments = self.wal // SEGMENT
+        if self._removes_segments and segments == _KEPT_SEGMENTS + 1:
+            return False
         needed = max(_KEPT_SEGMENTS, wal_size(self.status, self.metrics) // SEGMENT)
-        return self.measured and self.free < SEGMENT and 0 < self.wal < (needed + 1) * SEGMENT
+        return self.measured and self.wal > 0 and self.free < SEGMENT and segments <= needed
 
     def is_nearly_full(self, quota: int | None) -> bool:
         """Whether a person should make room."""

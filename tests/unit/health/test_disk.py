@@ -105,11 +105,13 @@ def test_a_measured_log_that_etcd_has_shortened_is_not_expected_to_grow(wal, gro
     assert (disk.free_after(0, 1200 * MIB) < 0) is grows
 
 
-@pytest.mark.parametrize(("puts", "lacks"), [(3000, True), (500_000, False)])
-def test_segments_since_the_last_raft_snapshot_are_no_room(puts, lacks):
+@pytest.mark.parametrize(
+    ("puts", "wal", "lacks"), [(3000, 672, True), (500_000, 672, False), (3000, 428, False)]
+)
+def test_segments_since_the_last_raft_snapshot_are_no_room(puts, wal, lacks):
     told = status(1, version="3.7.0", raft_index=puts)
     metrics = MemberMetrics(wal_bytes=600 * MIB, puts=puts)
-    assert disk_of(volume(free=40, wal=672), told, metrics).lacks_segment is lacks
+    assert disk_of(volume(free=40, wal=wal), told, metrics).lacks_segment is lacks
 
 
 @pytest.mark.parametrize(
