@@ -6,11 +6,12 @@ import re
 import pytest
 
 from etcdmaint.etcd.types import prefix_end
+from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import compacted_to
 from tests.etcd.protecting import is_full, protect, wait_said
-from tests.etcd.tight_twins import FLOOD, TightScene
+from tests.etcd.tight_twins import FLOOD, QUOTA, TightScene
 from tests.etcd.twins import MIB
 
 pytestmark = pytest.mark.etcd
@@ -59,6 +60,32 @@ def test_a_person_is_warned_only_of_copies_that_do_not_fit(tmp_path, stack, etcd
     said = etcdmaint("rescue", "--yes", f"--volume-size={stated.volume}", endpoints(cluster))
     assert ("warning: a compaction can need" in said.everything) == bool(new)
     assert compacted_to(cluster.members[0]) > 1
+
+
+def test_a_writer_that_goes_on_is_stopped_by_nospace_before_its_log_fills_the_volume(
+    tmp_path, stack
+):
+    """Without protection, NOSPACE comes within the log's first segment. The volume has no room for a third."""
+    scene = TightScene(spare=28 * MIB, new=0, size=100_000)
+    (member,) = (cluster := scene.start(tmp_path, stack)).members
+    service = stack.enter_context(protect(cluster, f"--volume-size={scene.volume}", "--keep=1s"))
+    wait_said(service, "The rescue is on")
+
+    def write_until(said):
+        def write():
+            # Near the quota the writer slows down, so that it cannot outrun early compaction.
+            is_near = member.status().db_size_in_use > 0.75 * QUOTA
+            with contextlib.suppress(GatewayError):
+                for _ in range(1 if is_near else 10):
+                    member.gateway.put(FLOOD, b"x" * scene.size)
+            return said in service.log_text()
+
+        wait_until(write, said, 240, pause=0.1)
+
+    write_until("History is not compacted early")
+    write_until("Not rescued: etcd has filled up.")
+    assert is_full(cluster)
+    assert member.defrag_count() == 0
 
 
 @pytest.mark.soak

@@ -376,6 +376,7 @@ class Protector:
                 self._full_since - each.last_seen_at for each in self.incidents if each.type is kind
             )
             again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in earlier)
+            since_hold = self._full_at - self._prevention.held_for_disk_at
             brake = await self._offered_brake(cluster, target)
             share = brake.limit if brake else HEADROOM_LIMIT
             live = self._healer.live
@@ -386,6 +387,7 @@ class Protector:
                 target,
                 estimate,
                 again=again,
+                held=since_hold < _SAME_WRITER_WITHIN.total_seconds(),
                 share=share,
                 counts=(live.counted_values, partial(live.count_values, member)),
             )

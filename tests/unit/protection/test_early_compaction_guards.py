@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.errors import PermissionDenied, RPCTimeout
+from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.election import EarlyCompactor
@@ -83,6 +84,16 @@ def test_history_stays_if_further_writes_would_fill_the_disk(scene):
     assert (grow(scene), scene.compactions) == ("NoDiskSpace", [])
 
 
+def test_history_stays_if_further_writes_would_fill_a_measured_disk(scene):
+    def measure(status):
+        # The quota, this log and the writes until NOSPACE need 3,516 MiB of these 3,600.
+        return MeasuredDisk(2500 * MIB - status.db_size, wal=1100 * MIB)
+
+    scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
+    scene.target = replace(scene.target, measure_disk=measure)
+    assert (grow(scene), scene.compactions) == ("NoDiskSpace", [])
+
+
 def test_a_step_ends_before_a_deletion_whose_copies_do_not_fit(scene):
     scene.compacted, scene.bulk_at = 2, 20
     scene.values = ValueSizes.of([(MIB, 1400)])
@@ -147,3 +158,26 @@ def test_a_round_that_fails_is_not_taken_for_a_lost_one(scene):
     scene.world.strikes["election"] = Fault.REQUEST_LOST
     with pytest.raises(RPCTimeout):
         hold_round(scene, 5)
+
+
+@pytest.mark.parametrize(("minutes_later", "rescued"), [(1, False), (31, True)])
+def test_the_rescue_does_not_let_in_a_writer_that_was_left_to_nospace(
+    scene, minutes_later, rescued
+):
+    allowed, scene.live = replace(EARLY, rescue=True), 10 * MIB
+    scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
+    scene.target = replace(scene.target, volume_size=5200 * MIB)
+
+    async def main():
+        for percent in 70, 74, 78, 82:
+            await scene.sleep(30)
+            scene.use(percent / 100)
+            await scene.step(allowed)
+        assert "is not compacted early" in scene.protector.condition.message
+        await scene.sleep(60 * minutes_later)
+        scene.use(1)
+        scene.world.set_nospace(True)
+        return await scene.step(allowed)
+
+    assert timeless(main()) == ("Rescued" if rescued else "NoDiskSpace")
+    assert bool(scene.compactions) is rescued

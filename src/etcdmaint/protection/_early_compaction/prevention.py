@@ -28,7 +28,8 @@ from etcdmaint.errors import EtcdError, NoDiskSpace, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health.room import ValueSizes, copied_by_compaction, disk_when_full
+from etcdmaint.health._disk import disk_of
+from etcdmaint.health.room import ValueSizes, copied_by_compaction
 from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.decision import (
     Hold,
@@ -63,6 +64,7 @@ class Prevention:
         self.growth = Growth()
         self.compactor = EarlyCompactor(deps.clock, deps.timing.rpc_timeout)
         self.contents = Contents(deps.clock)
+        self.held_for_disk_at = -math.inf
         self._deps = deps
         self._clock = deps.clock
         self._timeout = deps.timing.rpc_timeout
@@ -301,18 +303,21 @@ class Prevention:
 
         They all go into the WAL. NOSPACE only refuses them, and a full disk stops every member.
         """
-        volume, member_id = self._sampler.believed(target).volume_size, self._followed
-        sizes, status = self._sampler.sizes[member_id], self._sampler.observation.status(member_id)
-        if not (volume and sizes.quota and status):
-            return
-        metrics, left = self._backends.metrics(member_id), sizes.quota - sizes.db_size_in_use
-        without = disk_when_full(status, metrics, sizes.quota, left)
-        after = disk_when_full(status, metrics, sizes.quota, left + int(freed))
-        if without <= volume < after:
-            raise NoDiskSpace(
-                "History is not compacted early: with further writes, the file and the write-ahead log "
-                f"would need about {format_size(after)} of a volume of {format_size(volume)}. Enlarge it."
-            )
+        target, seen = self._sampler.believed(target), self._sampler.observation
+        # All grow alike, and only the sizes of the followed member are current.
+        sizes, metrics = self._sampler.sizes[self._followed], self._backends.metrics(self._followed)
+        for member_id in [self._followed] if target.volume_size else self._sampler.sizes:
+            if not (sizes.quota and (disk := disk_of(target, seen.status(member_id), metrics))):
+                continue
+            left = sizes.quota - sizes.db_size_in_use
+            without, after = (disk.taken_when_full(sizes.quota, left + n) for n in (0, int(freed)))
+            if without <= disk.size < after:
+                self.held_for_disk_at = self._clock.monotonic()
+                raise NoDiskSpace(
+                    "History is not compacted early: with further writes, the file and the write-ahead log "
+                    f"would need about {format_size(after)} of a volume of {format_size(disk.size)}. "
+                    "Enlarge it."
+                )
 
     def _holds_pages(self, member_id: int) -> bool:
         """Whether a snapshot keeps a member from freeing pages.

@@ -12,6 +12,7 @@ import math
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
+from functools import partial
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag._copy_room import why_copy_does_not_fit
@@ -111,6 +112,7 @@ class Obstacles:
         target: Target,
         *live: LiveSize,
         again: bool = False,
+        held: bool = False,
         share: Fraction = HEADROOM_LIMIT,
         counts: Sequence[Values] = (),
     ) -> Condition | None:
@@ -119,6 +121,7 @@ class Obstacles:
         `live` tell the size of the live data, each better than the one before and at a higher cost.
         The next is asked only to confirm an obstacle.
         `again`: this outage follows closely on another, so its writer is still at work.
+        `held`: early compaction has left it to NOSPACE to stop that writer, before it fills a disk.
         `share`: how much of the quota the live data may take.
         `counts`: as for `lacking_for_copies`. Without any, only the room for the defragmentation is checked.
         """
@@ -127,10 +130,11 @@ class Obstacles:
         obstacle = self._of_cluster(target, full) or await self._of_rescue(
             cluster, member, target, live, share, counts
         )
-        if again and not obstacle:
-            obstacle = self._of_next_fill(full, target, 0)
+        if (again or held) and not obstacle:
+            of_next_fill = partial(self._of_next_fill, full, target, again=again)
+            obstacle = of_next_fill(0)
             for measure in live:
-                obstacle = obstacle and self._of_next_fill(full, target, await measure())
+                obstacle = obstacle and of_next_fill(await measure())
         return obstacle and replace(obstacle, message=f"Not rescued: {obstacle.message}.")
 
     async def remaining(
@@ -172,7 +176,7 @@ class Obstacles:
         return Condition(False, NoDiskSpace.reason, lacking) if lacking else None
 
     def _of_next_fill(
-        self, members: Sequence[Member], target: Target, live: int
+        self, members: Sequence[Member], target: Target, live: int, *, again: bool
     ) -> Condition | None:
         """Return an obstacle if the writes that a rescue lets in would fill a disk, and stop its member."""
         for member in members:
@@ -183,7 +187,7 @@ class Obstacles:
             now, need = (disk.taken_when_full(quota, n) for n in (0, quota - live))
             if now <= disk.size < need:
                 why = (
-                    f"etcd has filled up again. Once more would take member {member} to about "
+                    f"etcd has filled up{' again' * again}. Once more would take member {member} to about "
                     f"{format_size(need)} with its write-ahead log, on a volume of {format_size(disk.size)}. "
                     "Stop the writer or enlarge the volume, and run `etcdmaint rescue`"
                 )
