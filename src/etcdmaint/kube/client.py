@@ -399,7 +399,7 @@ def _error(status: int, answer: Json, what: str) -> KubeError:
         return Forbidden(text, status=status, cause=cause)
     if status in (410, 429) or status >= 500:  # 410: a page of a list that took too long
         return Unavailable(text, status=status)
-    return Rejected(text, status=status)
+    return Rejected(text, status=status, cause=cause)
 
 
 def read_time(value: object) -> datetime | None:

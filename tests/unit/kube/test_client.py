@@ -181,6 +181,13 @@ async def test_an_answer_that_says_yes_but_is_no_object_is_no_answer(
     assert api.reachable is False
 
 
+async def test_an_invalid_field_is_told_apart(server: ApiServer, api: KubeApi) -> None:
+    server.status, server.bodies = 422, [{"details": {"causes": [{"reason": "FieldValueInvalid"}]}}]
+    with pytest.raises(Rejected) as refused:
+        await api.get(ETCD_DEFRAGS, "ns", "now")
+    assert refused.value.cause == "FieldValueInvalid"
+
+
 async def test_a_namespace_on_its_way_out_is_told_apart(server: ApiServer, api: KubeApi) -> None:
     server.status = 403
     server.bodies = [{"details": {"causes": [{"reason": "NamespaceTerminating"}]}}]
