@@ -795,6 +795,33 @@ tests:
   - {alertname: EtcdmaintCannotListConnections, eval_time: 50m}
   - {alertname: EtcdmaintKeepsFailing, eval_time: 50m}
 
+- name: A standby that is cut off from the Kubernetes API warns, and does not hide the failures of the leader
+  interval: 1m
+  input_series:
+  - series: leader_election_master_status{job="etcdmaint", instance="leader"}
+    values: 1x30
+  - series: leader_election_master_status{job="etcdmaint", instance="standby"}
+    values: 0x30
+  - series: etcdmaint_controller_failing{job="etcdmaint", instance="standby", kind="EtcdConnection", operation="list", reason="KubernetesUnavailable"}
+    values: 1x30
+  - series: etcdmaint_controller_failing{job="etcdmaint", instance="leader", kind="EtcdDefrag", operation="reconcile", reason="Forbidden"}
+    values: 1x30
+  alert_rule_test:
+  - {alertname: EtcdmaintCannotListConnections, eval_time: 20m}
+  - alertname: EtcdmaintKeepsFailing
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: warning, job: etcdmaint, kind: EtcdConnection}
+      exp_annotations:
+        summary: etcdmaint keeps failing to work on objects of the kind EtcdConnection.
+        description: Its log has the error. A missing permission or an admission webhook may be the cause.
+        runbook: docs/runbooks/OperatorFails.md
+    - exp_labels: {severity: warning, job: etcdmaint, kind: EtcdDefrag}
+      exp_annotations:
+        summary: etcdmaint keeps failing to work on objects of the kind EtcdDefrag.
+        description: Its log has the error. A missing permission or an admission webhook may be the cause.
+        runbook: docs/runbooks/OperatorFails.md
+
 - name: One install loses the CRD of its policies, one has no CRD, one has only Cozystack's, and one has no connection
   interval: 1m
   input_series:

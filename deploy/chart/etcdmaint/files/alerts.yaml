@@ -367,11 +367,11 @@ groups:
         be full: run `etcdmaint status` on a control-plane host.
       runbook: docs/runbooks/OperatorDoesNotLead.md
   - alert: EtcdmaintCannotListConnections
-    # While the whole Kubernetes API is away, the alert before is enough.
+    # While the whole Kubernetes API is away, the alert before is enough. A standby raises the next one.
     expr: |-
       max by (cluster, job) (
-        etcdmaint_controller_failing{kind="EtcdConnection", operation="list", reason!="NamespaceForbidden"})
-      and on (cluster, job) leader_election_master_status == 1
+        etcdmaint_controller_failing{kind="EtcdConnection", operation="list", reason!="NamespaceForbidden"}
+        and on (cluster, job, instance) leader_election_master_status == 1)
     for: 5m
     keep_firing_for: 10m
     labels:
@@ -385,8 +385,9 @@ groups:
     expr: |-
       max by (cluster, job, kind) (etcdmaint_controller_failing)
       and on (cluster, job) leader_election_master_status == 1
-      unless on (cluster, job)
-      etcdmaint_controller_failing{kind="EtcdConnection", operation="list", reason!="NamespaceForbidden"}
+      unless on (cluster, job) (
+        etcdmaint_controller_failing{kind="EtcdConnection", operation="list", reason!="NamespaceForbidden"}
+        and on (cluster, job, instance) leader_election_master_status == 1)
     for: 15m
     keep_firing_for: 10m
     labels:
