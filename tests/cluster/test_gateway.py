@@ -102,8 +102,13 @@ class Behind:
 
 
 @contextmanager
-def operated(cluster: EtcdCluster, tmp_path: Path, **options: Any) -> Iterator[Behind]:
-    """One in front of this etcd, with the chart's rights; `options` are the `ControlPlane`'s."""
+def operated(
+    cluster: EtcdCluster, tmp_path: Path, *, restarts: bool = False, **options: Any
+) -> Iterator[Behind]:
+    """One in front of this etcd, with the chart's rights; `options` are the `ControlPlane`'s.
+
+    If the API server `restarts`, only that may cause a new check of the routes.
+    """
     with (
         GatewayProcess(tmp_path, cluster) as gateway,
         ControlPlane(tmp_path / "plane", etcd=cluster, etcd_urls=gateway.urls, **options) as plane,
@@ -122,10 +127,11 @@ def operated(cluster: EtcdCluster, tmp_path: Path, **options: Any) -> Iterator[B
             lease_namespace="sys",
             lease_name="x-etcdmaint",
             control_plane_namespaces=["default"],
-            compression_intervals={"interval": 1.0, "routes": 10.0},
+            compression_intervals={"interval": 1.0, "routes": 3600.0 if restarts else 10.0},
         ) as operator:
             yield Behind(cluster, gateway, plane)
-            assert operator.forbidden() == []
+            # An API server refuses requests until it has read the roles.
+            assert restarts or operator.forbidden() == []
 
 
 @pytest.fixture(scope="module", params=["kube-apiserver", *soak("kube-apiserver-1.37")])
@@ -439,3 +445,42 @@ def test_two_clusters_with_two_prefixes_in_one_etcd_do_not_disturb_each_other(
                 assert is_framed(each.stored(turn)) is (each is compressing)
         for each in both:
             assert [each.read(number) for number in range(2)] == [f"{TEXT}0", f"{TEXT}1"]
+
+
+def test_a_bypass_is_reported_after_a_restart_although_kubeadm_config_is_a_frame(
+    etcd_cluster_factory, tmp_path
+):
+    """G20. No kubelet runs here, so the test writes the API server's mirror Pod."""
+    cluster, system = etcd_cluster_factory(size=1), "/api/v1/namespaces/kube-system"
+    with operated(cluster, tmp_path, restarts=True) as behind:
+        plane, through = behind.plane, ",".join(behind.gateway.urls)
+
+        def mirror(servers):
+            command = ["kube-apiserver", f"--etcd-servers={servers}"]
+            container = {"name": "kube-apiserver", "image": "i", "command": command}
+            metadata = {"name": "kube-apiserver-a", "labels": {"component": "kube-apiserver"}}
+            plane.api.request("DELETE", f"{system}/pods")
+            pod = {"metadata": metadata, "spec": {"containers": [container]}}
+            plane.api.request("POST", f"{system}/pods", pod)
+
+        plane.kubectl("create", "serviceaccount", "default", "--namespace=kube-system")
+        mirror(through)
+        settings = {"apiServer": {"extraArgs": {"etcd-servers": through}, "certSANs": [TEXT]}}
+        data = {"ClusterConfiguration": yaml.safe_dump(settings)}
+        config = {"metadata": {"name": "kubeadm-config"}, "data": data}
+        plane.api.request("POST", f"{system}/configmaps", config)
+        behind.etcdmaint("gateway", "enable", "configmaps", "--yes", "--history=0.2s")
+        key = b"/registry/configmaps/kube-system/kubeadm-config"
+        assert is_framed(cluster.leader().gateway.get_value(key))
+        behind.wait("Converged")
+
+        words, direct = plane.server.arguments, ",".join(cluster.client_urls)
+        words[words.index(f"--etcd-servers={through}")] = f"--etcd-servers={direct}"
+        plane.restart()
+        mirror(direct)
+        until(
+            lambda: condition(behind.configuration(), "Ready")["reason"] == "FramesUnreadable",
+            "the bypass is reported",
+        )
+        assert behind.configuration()["status"]["gateways"].get("compressed", []) == []
+        assert "cannot read the compressed configmaps" in behind.etcdmaint("diagnose")

@@ -17,7 +17,7 @@ from etcdmaint.api.containers import containers_of, program_flags
 from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import part_of
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.kube.client import Json, KubeApi, NotFound, read_time
+from etcdmaint.kube.client import Json, KubeApi, NotFound, Unavailable, read_time
 from etcdmaint.kube.resources import LEASES, PODS
 from etcdmaint.quantities import format_list, format_part
 
@@ -50,13 +50,14 @@ class ServerPod:
 class KnownServers:
     """The `addresses` of those that are up, the `hosts` that have an identity Lease, and the Pods.
 
-    `silent_leases` names the Leases that are no longer renewed.
+    `silent_leases` names the Leases that are no longer renewed. `pods_fault` says why the Pods are not known.
     """
 
     addresses: tuple[str, ...]
     hosts: tuple[str, ...]
     pods: tuple[ServerPod, ...]
     silent_leases: tuple[str, ...]
+    pods_fault: str = ""
 
     @property
     def count(self) -> int:
@@ -69,7 +70,7 @@ class KnownServers:
         if not self.hosts:
             return "no API server has an identity Lease in kube-system, so nothing tells how many there are"
         if self.count == self._up:
-            return ""
+            return self.pods_fault
         names, left = self.hosts, []
         if self._absent_pods or len(self.pods) > self._up:
             names = tuple(pod.name for pod in self.pods)
@@ -100,12 +101,25 @@ def hosts_at(addresses: Iterable[str]) -> set[str]:
     return {address.rpartition(":")[0].strip("[]") for address in addresses if address}
 
 
-async def known_servers(api: KubeApi) -> KnownServers:
-    """Read the addresses, the Leases and the Pods. Raises KubeError."""
+async def known_servers(api: KubeApi, *, needs_pods: bool = True) -> KnownServers:
+    """Read the addresses, the Leases and the Pods. Raises KubeError.
+
+    Pods can be frames that this API server cannot read. To find that out, a caller must do without them.
+    """
     leases = await identity_leases(api)
     silent = tuple(each["metadata"]["name"] for each in leases if _age(api, each) > _RENEWED)
     addresses = tuple(sorted(set(await api_server_addresses(api))))
-    return KnownServers(addresses, tuple(map(_host_of, leases)), await server_pods(api), silent)
+    pods, fault = (await server_pods(api), "") if needs_pods else await _pods_or_fault(api)
+    return KnownServers(addresses, tuple(map(_host_of, leases)), pods, silent, fault)
+
+
+async def _pods_or_fault(api: KubeApi) -> tuple[tuple[ServerPod, ...], str]:
+    try:
+        return await server_pods(api), ""
+    except Unavailable as error:
+        if not error.status:
+            raise
+        return (), f"the Pods of the API servers cannot be listed: {error}"
 
 
 async def server_pods(api: KubeApi) -> tuple[ServerPod, ...]:
@@ -139,16 +153,30 @@ def _age(api: KubeApi, lease: Json) -> timedelta:
 
 
 async def api_server_processes(api: KubeApi) -> frozenset[str]:
-    """The names that API servers hold their identity Leases by: each takes a new one when it starts."""
-    leases = await identity_leases(api)
-    return frozenset(str((each.get("spec") or {}).get("holderIdentity")) for each in leases)
+    """Return a set that changes when an API server may have restarted with other flags.
+
+    Its identity Lease gets a new holder only if the release deletes it at a shutdown. Each shutdown takes back
+    the address. After a kill, or where another program publishes, only the Pod shows the new flags.
+    """
+    leases, slices = await identity_leases(api), await _endpoint_slices(api)
+    pods, _ = await _pods_or_fault(api)
+    return frozenset(
+        (
+            *(str(part_of(each, "spec").get("holderIdentity")) for each in leases),
+            *(str(each["metadata"].get("resourceVersion")) for each in slices),
+            *map(repr, pods),
+        )
+    )
 
 
 async def api_server_addresses(api: KubeApi) -> list[str]:
     """Where the API servers listen, as the Service `kubernetes` knows them."""
+    return [address for each in await _endpoint_slices(api) for address in _addresses_in(each)]
+
+
+async def _endpoint_slices(api: KubeApi) -> list[Json]:
     labels = "kubernetes.io/service-name=kubernetes"
-    slices = await api.list(_ENDPOINT_SLICES, _NAMESPACE, labels=labels)
-    return [address for each in slices for address in _addresses_in(each)]
+    return await api.list(_ENDPOINT_SLICES, _NAMESPACE, labels=labels)
 
 
 async def published_addresses(api: KubeApi) -> list[str]:

@@ -60,6 +60,15 @@ async def probe(
     return {}
 
 
+def faults_of(routes: Collection[Routes]) -> list[str]:
+    """Say what the routes lack, and only the bypasses if there are any.
+
+    Another fault can advise giving kubeadm the flags of the manifests, of which one is then wrong.
+    """
+    bypasses = [each.fault for each in routes if each.bypassed]
+    return bypasses or [each.fault for each in routes if each.fault]
+
+
 def readable(routes: Mapping[str, Routes], old: Collection[str]) -> Condition | None:
     """Judge the routes of resources that hold frames. None if every API server can read them now."""
     blind = {name: set(each.direct).intersection(old) for name, each in routes.items()}

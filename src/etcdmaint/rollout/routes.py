@@ -21,7 +21,7 @@ from etcdmaint.kube.api_servers import (
     check_routes,
     dropped_by_upgrade,
 )
-from etcdmaint.kube.client import Forbidden, KubeApi
+from etcdmaint.kube.client import Forbidden, KubeApi, KubeError
 from etcdmaint.storage.gateway_keys import stored_resource
 
 
@@ -70,7 +70,7 @@ class RouteChecker:
         self, cluster: ClusterClient, names: Sequence[str], compressed: Collection[str]
     ) -> dict[str, Routes]:
         try:
-            known = await known_servers(self._api)
+            known = await known_servers(self._api, needs_pods=False)
         except Forbidden as error:
             return dict.fromkeys(names, Routes(fault=str(error)))
         # By the API servers that read etcd directly. They are usually the same for each resource.
@@ -89,7 +89,10 @@ class RouteChecker:
     async def _dropped(self, direct: Collection[str] = ()) -> str:
         try:
             return await dropped_by_upgrade(self._api, direct)
-        except Forbidden as error:
+        except KubeError as error:
+            # An error may mean that kubeadm-config is a frame, and that the API server bypasses.
+            if not (error.status or isinstance(error, Forbidden)):
+                raise
             return str(error)
 
     async def _check(self, cluster: ClusterClient, name: str, known: KnownServers) -> Routes:

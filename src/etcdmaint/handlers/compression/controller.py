@@ -26,6 +26,7 @@ from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.handlers.compression._doubt import in_doubt
 from etcdmaint.handlers.compression._readable import ReadableCheck
 from etcdmaint.handlers.compression.audit import count_stored
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
@@ -34,7 +35,7 @@ from etcdmaint.handlers.compression.status import show_statuses
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter
-from etcdmaint.kube.client import Forbidden, Json, NotFound, Rejected, Unavailable
+from etcdmaint.kube.client import Forbidden, Json, KubeError, NotFound, Rejected, Unavailable
 from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
 from etcdmaint.observability import metrics
@@ -132,6 +133,16 @@ class CompressionController(Controller[TrackedConfiguration]):
 
     async def reconcile(self, it: TrackedConfiguration) -> float:
         """Observe once, and then decide and act until nothing is left to do now."""
+        try:
+            return await self._reconcile(it)
+        except Unavailable as error:
+            # The API server answers with an error once more. It may be unable to read a frame.
+            if error.status and it.failures.count:
+                with suppress(KubeError):
+                    await self.write_status(it, partial(in_doubt, error, self._deps.clock.now()))
+            raise
+
+    async def _reconcile(self, it: TrackedConfiguration) -> float:
         # An older file must not come back, and none is to be written for what is gone.
         if not await self.refresh(it) or it.deleting:
             await self.release(it)
@@ -279,7 +290,10 @@ class CompressionController(Controller[TrackedConfiguration]):
             existing = await self._deps.api.get(CONFIG_MAPS, it.ref.namespace, seen.config_map_name)
         except NotFound:
             return seen
-        except (Forbidden, Rejected) as error:
+        except (Forbidden, Rejected, Unavailable) as error:
+            # The ConfigMap may be a frame that this API server cannot read. Gateways are checked without it.
+            if error.retryable and error.status != HTTPStatus.INTERNAL_SERVER_ERROR:
+                raise
             is_denied = error.status == HTTPStatus.FORBIDDEN
             return _fail_publishing(replace(seen, lacks_rights=is_denied), error)
         return replace(seen, config_map=existing)

@@ -42,7 +42,7 @@ from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.quantities import format_list
-from etcdmaint.rollout._readers import old_servers, probe, readable
+from etcdmaint.rollout._readers import faults_of, old_servers, probe, readable
 from etcdmaint.rollout.fleet import read_fleet
 from etcdmaint.rollout.policy import can_compress, read_version
 from etcdmaint.rollout.report import reversible
@@ -231,8 +231,8 @@ class FrameController(Controller[FrameState]):
         if not (lasts or await self._api_servers_read_frames()):
             # Alerts go by this status and reason, also where an API server is only not proven.
             # A doubt can advise copying the flags of the manifests, so it waits until those are proven.
-            reasons = (each.doubt if reads_now else each.fault for each in routes.values())
-            faults = dict.fromkeys(filter(None, reasons))
+            doubts = (each.doubt for each in routes.values() if each.doubt)
+            faults = dict.fromkeys(doubts if reads_now else faults_of(routes.values()))
             message = f"etcd holds compressed values, and {'; '.join(faults)}"
             return {"Readable": Condition(False, "NotThroughGateways", message)}
         return {"Readable": Condition(True, "Readable", "every API server can read them")}

@@ -31,6 +31,7 @@ from etcdmaint.kube.api_servers import Routes
 from etcdmaint.kube.client import KubeApi
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.quantities import format_list
+from etcdmaint.rollout._readers import faults_of
 from etcdmaint.rollout.routes import RouteChecker, read_records, reporting_fault
 from etcdmaint.storage._value_search import ValueSearch, is_encrypted
 from etcdmaint.storage.frame_count import has_frames
@@ -125,7 +126,7 @@ class GatewayPublisher:
         )
         if names and not status.gateways and (fault := await reporting_fault(cluster)):
             return Condition(False, "NoGateway", fault), status
-        faults = [each.fault for each in routes if each.fault]
+        faults = faults_of(routes)
         if unproven := [name for name in compress if name in usable and name not in proven]:
             faults.append(f"gateways go on compressing {format_list(unproven)}")
         if paused:

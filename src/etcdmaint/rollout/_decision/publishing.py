@@ -34,7 +34,9 @@ def publish(
     name, existing = seen.config_map_name, seen.config_map
     if error := seen.config_map_error:
         message = f"{GRANT_RIGHTS} ({error})" if seen.lacks_rights else str(error)
-        return Condition(False, error.reason, message), seen.stored.hash
+        return Condition(
+            None if error.retryable else False, error.reason, message
+        ), seen.stored.hash
     owned = existing is not None and is_owned(existing, seen.ref)
     if refusal := _refuse_file(seen, server):
         if not owned:

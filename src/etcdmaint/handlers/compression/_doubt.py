@@ -1,0 +1,27 @@
+"""Takes back what a status claims of the API servers, while an error keeps the operator from checking it."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from etcdmaint.api.compression import CompressionCondition, StorageCompressionStatus
+from etcdmaint.api.conditions import Condition, set_conditions
+from etcdmaint.api.metadata import generation_of
+from etcdmaint.kube.client import Json, KubeError
+
+_CLAIMS = (CompressionCondition.READY, CompressionCondition.CONVERGED)
+
+
+def in_doubt(error: KubeError, now: datetime, obj: Json) -> Json | None:
+    """Return the status with those claims Unknown; None if it makes none. Bad news stands."""
+    status = StorageCompressionStatus.of(obj)
+    unknown = Condition(None, error.reason, f"the API servers cannot be checked: {error}")
+    claims = {
+        each["type"]: unknown
+        for each in status.conditions
+        if each.get("type") in _CLAIMS and each.get("status") == "True"
+    }
+    if not claims:
+        return None
+    conditions = set_conditions(status.conditions, claims, generation_of(obj), now)
+    return status.model_copy(update={"conditions": tuple(conditions)}).to_wire()

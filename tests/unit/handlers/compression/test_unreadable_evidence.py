@@ -1,0 +1,106 @@
+"""What the proofs read can itself be a frame that an API server cannot read. All servers are fakes."""
+
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.compression.policy import Policy
+from etcdmaint.kube import api_servers
+from etcdmaint.kube.api_servers import Routes, api_server_processes
+from etcdmaint.kube.client import Unavailable
+from etcdmaint.kube.resources import CONFIG_MAPS, PODS
+from etcdmaint.rollout._readers import faults_of
+from etcdmaint.rollout.fleet import Fleet
+from etcdmaint.rollout.kubeadm import survives_upgrade
+from etcdmaint.rollout.routes import RouteChecker
+from tests.unit.clock import FakeClock
+from tests.unit.handlers.compression.test_controller import AUDITED, World
+from tests.unit.kube.test_api_servers import ENDPOINT_SLICES, ApiServers
+from tests.unit.storage.fake_etcd import FakeEtcd
+
+FRAME = Unavailable("illegal base64 data at input byte 0", status=500)
+
+
+def failing(api, verb, resource, error=FRAME):
+    works = getattr(api, verb)
+
+    async def call(asked, *words, **options):
+        if asked is resource:
+            raise error
+        return await works(asked, *words, **options)
+
+    setattr(api, verb, call)
+    return api
+
+
+async def route(monkeypatch, api, seen):
+    monkeypatch.setattr(api_servers, "probes_seen", AsyncMock(return_value=seen))
+    checker = RouteChecker(api, FakeClock(), "/registry", 600)
+    await checker.refresh(FakeEtcd(), ["configmaps"])
+    return checker.routes["configmaps"]
+
+
+@pytest.mark.parametrize(("verb", "resource"), [("get", CONFIG_MAPS), ("list", PODS)])
+async def test_a_bypass_is_seen_without_kubeadm_config_or_the_pods(monkeypatch, verb, resource):
+    assert not (await route(monkeypatch, ApiServers({"a": [True]}), 99)).fault
+    api = failing(ApiServers({"a": [True]}), verb, resource)
+    assert (await route(monkeypatch, api, 0)).bypassed
+    assert "illegal base64" in (await route(monkeypatch, api, 99)).fault
+
+
+@pytest.mark.parametrize(("verb", "resource"), [("get", CONFIG_MAPS), ("list", PODS)])
+async def test_no_answer_is_no_result(monkeypatch, verb, resource):
+    api = failing(ApiServers({"a": [True]}), verb, resource, Unavailable("away"))
+    with pytest.raises(Unavailable):
+        await route(monkeypatch, api, 99)
+
+
+async def test_the_check_of_an_upgrade_does_not_end_at_an_unreadable_kubeadm_config():
+    api = failing(ApiServers({"a": [True]}), "get", CONFIG_MAPS)
+    assert await survives_upgrade(api, Fleet(), Policy()) is None
+
+
+async def test_a_restart_shows_although_the_identity_lease_keeps_its_holder():
+    api = ApiServers({"a": [True]})
+
+    def run(flag):
+        container = {"name": "kube-apiserver", "command": ["kube-apiserver", flag]}
+        metadata = {"name": "a", "namespace": "kube-system"}
+        api.put(PODS, {"metadata": metadata, "spec": {"containers": [container]}})
+
+    run("--etcd-servers=gateway")
+    first = await api_server_processes(api)
+    run("--etcd-servers=gateway")
+    assert await api_server_processes(api) == first
+    run("--etcd-servers=etcd")
+    assert (second := await api_server_processes(api)) != first
+    api.put(ENDPOINT_SLICES, (await api.list(ENDPOINT_SLICES))[0])
+    assert await api_server_processes(api) != second
+
+
+def test_nobody_is_told_to_copy_the_flags_of_a_manifest_that_bypasses_another_resource():
+    advice, bypass = Routes(fault="agree with the manifests"), Routes(fault="b", bypassed=True)
+    assert faults_of([advice, bypass]) == ["b"]
+    assert faults_of([advice, Routes()]) == [advice.fault]
+
+
+@pytest.fixture
+async def ready(monkeypatch):
+    async with World(monkeypatch).running() as world:
+        world.put(spec=AUDITED)
+        await world.until(lambda: world.said("Ready") == ("True", "Ready"))
+        yield world
+
+
+async def test_an_unreadable_config_map_does_not_end_the_reconcile(ready):
+    failing(ready.api, "get", CONFIG_MAPS)
+    await ready.until(lambda: ready.said("Published") == ("Unknown", "KubernetesUnavailable"))
+
+
+@pytest.mark.parametrize(("error", "status"), [(FRAME, "Unknown"), (Unavailable("away"), "True")])
+async def test_ready_does_not_outlast_a_secret_that_cannot_be_read(ready, error, status):
+    ready.error = error
+    await ready.a_few_rounds()
+    assert ready.said("Ready")[0] == status
+    ready.error = None
+    await ready.until(lambda: ready.said("Ready") == ("True", "Ready"))
