@@ -218,7 +218,7 @@ def test_the_dashboard_shows_an_early_compaction_a_rescue_and_a_brake(tmp_path):
         prometheus.server.pause()
         began = time.time()
         while scene.in_use() < 0.7:
-            churn(500_000)
+            churn(200_000)
         with repeating(lambda: churn(100_000), 2):
             until(lambda: has_acted("EarlyCompaction"), "history is compacted early")
         filled = time.time()
@@ -241,6 +241,10 @@ def test_the_dashboard_shows_an_early_compaction_a_rescue_and_a_brake(tmp_path):
         ):
             until(lambda query=query: prometheus.answer({"expr": query}), query)
 
+        # The stored values stand for tens of MB at 2 GiB. One compaction can copy a tenth of this quota.
+        off = json.dumps({"spec": {"quotaProtection": {"earlyCompaction": False}}})
+        plane.kubectl("patch", "-n", "kube-system", "ec", "etcd", "--type=merge", "-p", off)
+        until(lambda: "Early compaction is off" in scene.protected()["message"], "it is off")
         flooded, scope = time.time(), f"{REPORTS} scanner scanner"
         scene.fill_quickly(0.45)
         with repeating(lambda: scene.scanner.create(REPORTS, size=32_000), 10):
@@ -256,6 +260,7 @@ def test_the_dashboard_shows_an_early_compaction_a_rescue_and_a_brake(tmp_path):
         assert is_marked("What the operator did", f"braked {scope}", flooded)
         sees("Actions in the last hour", {"brakes": 1})
 
+        assert not is_full(scene.etcd), "the brake came too late"
         plane.kubectl("annotate", "-n", "kube-system", "ec", "etcd", "etcdmaint.io/paused=true")
         sees("Protected", {"Paused": 0})
         until(lambda: churn(900_000) != 200 and is_full(scene.etcd), "etcd is full again")
