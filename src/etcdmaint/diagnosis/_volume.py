@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdmaint.diagnosis._calls import Verb
-from etcdmaint.diagnosis.findings import Facts, Finding, Step
+from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.health._disk import Disk
+from etcdmaint.health._disk import OVERRUN, SEGMENT, Disk, with_sizes
 from etcdmaint.health.room import copied_beside
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.value_faults import REQUEST_LIMIT
@@ -97,6 +97,41 @@ def after_failed_copy(facts: Facts, finding: Finding) -> Finding:
         "member/snap/db.tmp.* in the data directory, and enlarge the volume (docs/runbooks/VolumeFull.md)."
     )
     return replace(finding, steps=(first, *map(_once_there_is_room, finding.steps)))
+
+
+def of_directory(facts: Facts) -> Iterator[Finding]:
+    """Report a data directory on a full volume, or with the copy of a defragmentation."""
+    if (disk := facts.directory_disk) is None:
+        return
+    told = f"the volume of this directory has {format_size(disk.free)} free."
+    steps = []
+    if is_full := _directory_is_full(facts):
+        told += " If the member runs on this volume, that can stop it, and keep it from starting."
+    if disk.leftovers:
+        told += (
+            f" A defragmentation that has not finished has written {with_sizes(disk.leftovers)}."
+        )
+        # A locked database is not read, but not every file system has locks.
+        text = "Unless etcd or etcdutl is running on this directory, delete member/snap/db.tmp.* in it."
+        steps.append(Step(text))
+    if is_full or steps:
+        text = "If the member's own volume is full, make room on it (docs/runbooks/VolumeFull.md)."
+        yield Finding(State.AT_RISK if is_full else State.CHECKED, told, steps=(*steps, Step(text)))
+
+
+def on_full_directory(facts: Facts, finding: Finding) -> Finding:
+    """Put room before the commands that copy, if the volume of a data directory is full."""
+    if not (_directory_is_full(facts) and any(map(_copies, finding.steps))):
+        return finding
+    first = Step(
+        "If the member runs on this volume, make room on it first (docs/runbooks/VolumeFull.md)."
+    )
+    return replace(finding, steps=(first, *finding.steps))
+
+
+def _directory_is_full(facts: Facts) -> bool:
+    disk = facts.directory_disk
+    return disk is not None and disk.free < (SEGMENT if disk.wal else OVERRUN)
 
 
 def _delete_leftovers(volumes: _Volumes) -> Iterator[Step]:

@@ -131,11 +131,13 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
         _uncompacted,
         gateways.at_risk,
         file_findings.of_directory,
+        _volume.of_directory,
         values.faulty,
         _busy,
         fragmentation.fragmented,
     )
     found = [_volume.after_failed_copy(facts, finding) for rule in rules for finding in rule(facts)]
+    found = [_volume.on_full_directory(facts, finding) for finding in found]
     if damaged := [*members.damaged(facts), *file_findings.cannot_start(facts)]:
         # Nothing else may be done first.
         found = [*damaged, *(replace(finding, steps=()) for finding in found)]

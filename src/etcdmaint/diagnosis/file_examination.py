@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, named
 from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis._directory import measure_directory
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles, read_member_files
@@ -69,6 +70,9 @@ def facts_of_file(
         members=(member,),
         alarms=frozenset(kinds),
         file=files,
+        directory_disk=measure_directory(file.path.absolute().parent)
+        if files.in_directory
+        else None,
         file_fault=file.damage(),
         frames=frames,
         old=old_bytes,

@@ -13,6 +13,7 @@ from etcdmaint.diagnosis._calls import Call
 from etcdmaint.diagnosis._growth import MemberGrowth
 from etcdmaint.diagnosis._pace import Pace
 from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._distance import DistantLeader
@@ -195,6 +196,8 @@ class Facts:
     """What the checks of an advised command have against it, in a sentence."""
     failed_copies: frozenset[int] = frozenset()
     """The members whose last defragmentation by the operator has filled their disk."""
+    directory_disk: MeasuredDisk | None = None
+    """The volume that holds the `file`, if that is in a data directory. It may be a copy, on any host."""
 
     @property
     def voters(self) -> list[MemberReport]:

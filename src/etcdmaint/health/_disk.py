@@ -19,7 +19,7 @@ from etcdmaint.health.room import disk_need, disk_when_full, wal_size
 from etcdmaint.quantities import format_size
 
 # A file at its quota still grows by a commit or two.
-_OVERRUN = 2 << 20
+OVERRUN = 2 << 20
 SEGMENT = 64_000_000
 # etcd keeps five segments of its log, and allocates one in advance.
 _KEPT_SEGMENTS = 6
@@ -89,7 +89,7 @@ class Disk:
         if not quota or quota < 0:
             return True
         left = quota - self.status.db_size
-        return self.free_after(max(left, _OVERRUN), left) < 0
+        return self.free_after(max(left, OVERRUN), left) < 0
 
     def limit(self, quota: int | None) -> int | None:
         """Return `largest_file` if the volume is known to end before the quota."""
@@ -116,7 +116,7 @@ class Disk:
     @property
     def leftover_names(self) -> str:
         """The `leftovers` with their sizes, or ""."""
-        return " and ".join(f"{path} ({format_size(size)})" for path, size in self.leftovers)
+        return with_sizes(self.leftovers)
 
     @property
     def shortage(self) -> str:
@@ -130,6 +130,11 @@ class Disk:
             return f"{free} free on its volume"
         log = f", if its write-ahead log takes {format_size(self.wal)}" if self.wal else ""
         return f"about {free} free on its volume of {format_size(self.size)}{log}"
+
+
+def with_sizes(files: tuple[tuple[str, int], ...]) -> str:
+    """Name these files, each with its size."""
+    return " and ".join(f"{path} ({format_size(size)})" for path, size in files)
 
 
 def disk_of(

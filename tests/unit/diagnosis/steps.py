@@ -167,6 +167,8 @@ STEPS = {
     "_volume._enlarge": [volume("Enlarge the volume")],
     "_volume._delete_leftovers": [volume("Delete .*db.tmp")],
     "_volume.after_failed_copy": ["It joins the two steps above, which are followed."],
+    "_volume.of_directory": ["It is _volume._delete_leftovers for a member that has stopped.", MACHINE],
+    "_volume.on_full_directory": [MACHINE],
     "values._KEEP": [WARNING],
     "values._SAME_FILE": [LOOK],
     "values._REWRITE": [unreadable("write every object again")],

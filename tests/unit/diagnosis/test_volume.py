@@ -1,13 +1,18 @@
 """What `diagnose` says where a volume ends before the quota, or has no room for a copy."""
 
+import os
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from etcdmaint.cli.source._failed_copies import failed_copies
+from etcdmaint.diagnosis._directory import measure_directory
 from etcdmaint.diagnosis._pace import Kept, Pace
 from etcdmaint.diagnosis.findings import State
+from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.health._disk import disk_of
 from etcdmaint.storage.footprint import ByteRange
 from tests.unit.health.observations import status
@@ -111,3 +116,49 @@ def test_history_is_dropped_at_once_only_if_the_copies_surely_fit(
     assert ("rescue" if alarms else "compact") in commands(found)[0]
     assert ("Wait until the volume" in steps(found)) is waits
     assert ("If the volume cannot grow" in steps(found)) is waits
+
+
+def stopped(disk, *members, **facts):
+    files = MemberFiles(has_checksum=False, revision=9)
+    return diagnosed(*members, file=files, directory_disk=disk, live=MIB, **facts)
+
+
+@pytest.mark.parametrize(
+    ("disk", "state", "deletes"),
+    [
+        (MeasuredDisk(0, MIB, LEFTOVER), State.AT_RISK, True),
+        (MeasuredDisk(40 * MIB, MIB), State.AT_RISK, False),
+        (MeasuredDisk(0), State.AT_RISK, False),
+        (MeasuredDisk(900 * MIB, MIB, LEFTOVER), State.CHECKED, True),
+    ],
+)
+def test_a_data_directory_tells_its_full_volume_and_a_copy_in_it(disk, state, deletes):
+    found = stopped(disk)
+    first = found.findings[0]
+    assert first.state is state
+    assert "VolumeFull.md" in steps(found)
+    assert ("db.tmp.7 (20Mi)" in first.summary) is ("Unless etcd" in steps(found)) is deletes
+
+
+@pytest.mark.parametrize("disk", [None, MeasuredDisk(40 * MIB), MeasuredDisk(62 * MIB, MIB)])
+def test_a_volume_with_room_or_without_a_measurement_is_no_finding(disk):
+    assert stopped(disk).findings[0].summary.startswith("no fault was found")
+
+
+def test_a_full_volume_comes_before_the_rescue_of_a_stopped_member():
+    found = stopped(MeasuredDisk(0, MIB), member(size=64, in_use=64, quota=64), alarms=FULL)
+    assert steps(found).startswith("If the member runs on this volume, make room")
+
+
+def test_a_data_directory_is_measured_if_its_file_system_tells_sizes(tmp_path, monkeypatch):
+    for name in ("snap/db", "snap/db.tmp.7", "wal/0-0.wal"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_bytes(b"x" * 100)
+    assert measure_directory(tmp_path / "gone") is None
+    told = SimpleNamespace(f_blocks=9, f_frsize=512, f_bfree=2, f_bavail=2)
+    monkeypatch.setattr(os, "statvfs", lambda _: told)
+    found = measure_directory(tmp_path / "snap")
+    assert (found.free, found.wal) == (1024, 100)
+    assert [path for path, _ in found.leftovers] == [str(tmp_path / "snap/db.tmp.7")]
+    told.f_blocks = 0
+    assert measure_directory(tmp_path / "snap") is None
