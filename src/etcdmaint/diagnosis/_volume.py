@@ -8,7 +8,8 @@ from dataclasses import replace
 from etcdmaint.diagnosis._calls import Verb
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.health._disk import OVERRUN, SEGMENT, Disk, with_sizes
+from etcdmaint.etcd._local_disk import SEGMENT
+from etcdmaint.health._disk import OVERRUN, Disk, with_sizes
 from etcdmaint.health.room import copied_beside
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.value_faults import REQUEST_LIMIT

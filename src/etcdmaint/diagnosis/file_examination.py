@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, named
 from etcdmaint.diagnosis import evidence
-from etcdmaint.diagnosis._directory import measure_directory
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd._local_disk import measure_directory
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles, read_member_files
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.quantities import format_count

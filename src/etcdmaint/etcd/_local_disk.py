@@ -18,6 +18,8 @@ from etcdmaint.etcd.snapshot.bolt import meta_pages
 from etcdmaint.etcd.snapshot.wal import read_ids
 from etcdmaint.etcd.types import MemberStatus
 
+SEGMENT = 64_000_000
+"""The bytes that etcd allocates for each file of its write-ahead log."""
 # k3s runs etcd in its own process.
 _PROGRAMS = (b"etcd", b"k3s")
 _SEARCH_SECONDS = 30.0
@@ -60,10 +62,8 @@ class _Directory:
 
     def measure(self) -> MeasuredDisk | None:
         snap, wal = (_inside(self.process, each) for each in (self.database.parent, self.wal))
-        if not (volume := os.statvfs(snap)).f_blocks:
-            return None  # This file system tells no sizes.
-        # root may also write the blocks that are reserved.
-        free = volume.f_frsize * (volume.f_bavail if self.process.stat().st_uid else volume.f_bfree)
+        if (free := _free(snap, self.process.stat().st_uid)) is None:
+            return None
         copies = {self.database.with_name(name): size for name, size in _sizes(snap, "db.tmp.*")}
         if copies:  # A running defragmentation gives its room back.
             free += sum(copies.pop(each, 0) for each in _open_files(self.process))
@@ -111,6 +111,28 @@ class LocalDisks:
                 if is_etcd and (found := _directory_of(process)):
                     known = self._directories.get(process, found)
                     yield known if known == found else found
+
+
+def measure_directory(snap: Path) -> MeasuredDisk | None:
+    """Return the disk that holds the `member/snap` of a stopped member, or of a copy; None if unknown."""
+    if not hasattr(os, "statvfs"):
+        return None
+    try:
+        folder = snap.stat()
+        free = _free(snap, folder.st_uid)  # etcd runs as the directory's owner.
+        segments = (each.stat() for each in snap.parent.glob("wal/*.wal"))
+        wal = sum(each.st_size for each in segments if each.st_dev == folder.st_dev)
+        copies = sorted((str(snap / name), size) for name, size in _sizes(snap, "db.tmp.*"))
+    except OSError:
+        return None
+    return None if free is None else MeasuredDisk(free, wal, tuple(copies))
+
+
+def _free(folder: Path, user: int) -> int | None:
+    if not (volume := os.statvfs(folder)).f_blocks:
+        return None  # This file system tells no sizes.
+    # root may also write the blocks that are reserved.
+    return volume.f_frsize * (volume.f_bavail if user else volume.f_bfree)
 
 
 def _directory_of(process: Path) -> _Directory | None:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
-from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd._local_disk import SEGMENT, MeasuredDisk
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.quota import NEARLY_FULL
@@ -20,7 +20,6 @@ from etcdmaint.quantities import format_size
 
 # A file at its quota still grows by a commit or two.
 OVERRUN = 2 << 20
-SEGMENT = 64_000_000
 # etcd keeps five segments of its log, and allocates one in advance.
 _KEPT_SEGMENTS = 6
 

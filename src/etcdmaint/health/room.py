@@ -19,6 +19,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
+from etcdmaint.etcd._local_disk import SEGMENT
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.quota import HEADROOM_LIMIT
@@ -38,11 +39,10 @@ _LEAST_FILE_RESERVE: Final = 0.01
 _FREE_PAGES_USED: Final = 0.75
 
 _DISK_RESERVE: Final = 512 << 20
-_WAL_SEGMENT: Final = 64_000_000
 # etcd allocates the open segment and the next one in advance, and keeps at least four full ones.
 _OPEN_SEGMENTS, _FULL_SEGMENTS = 2, 4
 # A segment is cut after the entry that passes its size, so it holds a little more.
-_SEGMENT_OVERRUN: Final = 1.03
+_FULL_SEGMENT: Final = SEGMENT * 103 // 100
 # Fewer writes than this say nothing of their usual size.
 _TELLING_WRITES: Final = 100
 
@@ -247,7 +247,7 @@ def wal_size(status: MemberStatus, metrics: MemberMetrics | None, more: int = 0)
         unseen = min(unseen, status.raft_index)
     earlier = min(entry * unseen, status.db_size)
     ever = earlier + written + more
-    kept = min(ever, max(_FULL_SEGMENTS * _WAL_SEGMENT, entry * between_snapshots))
+    kept = min(ever, max(_FULL_SEGMENTS * _FULL_SEGMENT, entry * between_snapshots))
     return _with_open_segments(kept)
 
 
@@ -264,7 +264,7 @@ def wal_of_history(file: int) -> int:
 
 
 def _with_open_segments(logged: float) -> int:
-    return (int(logged / _WAL_SEGMENT / _SEGMENT_OVERRUN) + _OPEN_SEGMENTS) * _WAL_SEGMENT
+    return (int(logged / _FULL_SEGMENT) + _OPEN_SEGMENTS) * SEGMENT
 
 
 @dataclass(frozen=True, slots=True)
@@ -290,8 +290,6 @@ def disk_need(
     if urgent:
         reserve = min(reserve, in_use)
     # The member runs, so a WAL that the volume cannot be holding is smaller than estimated, or elsewhere.
-    usual = (
-        segments * _WAL_SEGMENT for segments in (_OPEN_SEGMENTS + _FULL_SEGMENTS, _OPEN_SEGMENTS)
-    )
+    usual = (segments * SEGMENT for segments in (_OPEN_SEGMENTS + _FULL_SEGMENTS, _OPEN_SEGMENTS))
     wal = next((size for size in (wal, *usual, 0) if size <= wal and file + size <= volume), 0)
     return DiskNeed(file, in_use * 11 // 10, wal, reserve)

@@ -7,10 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.cli.source._failed_copies import failed_copies
-from etcdmaint.diagnosis._directory import measure_directory
 from etcdmaint.diagnosis._pace import Kept, Pace
 from etcdmaint.diagnosis.findings import State
-from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd._local_disk import MeasuredDisk, measure_directory
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.health._disk import disk_of

@@ -58,7 +58,7 @@ def test_space_fails_for_a_nearly_full_volume_and_the_cluster_stays_healthy(surv
 
 def test_the_log_grows_with_the_file_only_on_the_same_volume():
     assert disk_of(volume(free=1000), status(1)).largest_file == 1300 * MIB
-    assert disk_of(volume(free=1000, wal=366), status(1)).largest_file == 1300 * MIB
+    assert disk_of(volume(free=1000, wal=367), status(1)).largest_file == 1300 * MIB
     assert disk_of(volume(1500), status(1)).largest_file == 1500 * MIB - 5 * SEGMENT
 
 
@@ -85,7 +85,7 @@ def test_measured_room_is_compared_with_the_copy_alone():
         sizes = MemberSizes(file * MIB, 100 * MIB, 2048 * MIB)
         return why_copy_does_not_fit(target, status(1), None, sizes, urgent=False)
 
-    assert why(volume(free=115, wal=366)) is why(volume()) is why(volume(8192, free=0)) is None
+    assert why(volume(free=115, wal=367)) is why(volume()) is why(volume(8192, free=0)) is None
     assert why(volume(free=105)) == "its copy needs 110Mi, and it has 105Mi free on its volume"
     assert why(volume(free=115), file=400).endswith("or about 15Mi at its quota")
     assert "Delete /data/member/snap/db.tmp.7 (20Mi)" in why(volume(free=0, leftovers=LEFTOVER))
