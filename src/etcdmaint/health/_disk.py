@@ -16,6 +16,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.health.room import disk_need, disk_when_full, wal_size
+from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
 
 # A file at its quota still grows by a commit or two.
@@ -61,6 +62,14 @@ class Disk:
     def _removes_segments(self) -> bool:
         """Whether etcd is seen to remove old segments already, whatever its --snapshot-count is."""
         return bool(self.measured and self.metrics and (self.metrics.wal_bytes or 0) > self.wal)
+
+    @property
+    def is_trusted(self) -> bool:
+        """Whether the log is known well enough to leave etcd full for it.
+
+        Before 3.6, /metrics counts small writes twice, and kubeadm lowers --snapshot-count tenfold.
+        """
+        return self.measured or (parse_version(self.status.version) or (0,)) >= (3, 6)
 
     def free_after(self, growth: int, writes: int) -> int:
         """Return what is free once so many bytes of `writes` have enlarged the file by `growth`."""

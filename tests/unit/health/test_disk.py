@@ -59,14 +59,14 @@ def test_space_fails_for_a_nearly_full_volume_and_the_cluster_stays_healthy(surv
 def test_the_log_grows_with_the_file_only_on_the_same_volume():
     assert disk_of(volume(free=1000), status(1)).largest_file == 1300 * MIB
     assert disk_of(volume(free=1000, wal=367), status(1)).largest_file == 1300 * MIB
-    assert disk_of(volume(1500), status(1)).largest_file == 1500 * MIB - 5 * SEGMENT
+    assert disk_of(volume(1500), status(1)).largest_file == 1500 * MIB - 6 * SEGMENT
 
 
 @pytest.mark.parametrize(
     ("size", "quota", "told"),
     [
-        (1005, 2048, "volume full in 4 h"),
-        (1005, -1, "volume full in 4 h"),
+        (1066, 2048, "volume full in 4 h"),
+        (1066, -1, "volume full in 4 h"),
         (8192, 2048, "full in 31 h"),
     ],
 )

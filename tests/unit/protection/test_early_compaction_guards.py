@@ -160,11 +160,16 @@ def test_a_round_that_fails_is_not_taken_for_a_lost_one(scene):
         hold_round(scene, 5)
 
 
-@pytest.mark.parametrize(("minutes_later", "rescued"), [(1, False), (31, True)])
+@pytest.mark.parametrize(
+    ("version", "minutes_later", "rescued"),
+    [("3.7.3", 1, False), ("3.7.3", 31, True), ("3.5.21", 1, True)],
+)
 def test_the_rescue_does_not_let_in_a_writer_that_was_left_to_nospace(
-    scene, minutes_later, rescued
+    scene, version, minutes_later, rescued
 ):
     allowed, scene.live = replace(EARLY, rescue=True), 10 * MIB
+    for member in scene.world.members.values():
+        member.version = version
     scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
     scene.target = replace(scene.target, volume_size=5200 * MIB)
 

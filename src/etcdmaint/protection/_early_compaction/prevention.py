@@ -312,7 +312,8 @@ class Prevention:
             left = sizes.quota - sizes.db_size_in_use
             without, after = (disk.taken_when_full(sizes.quota, left + n) for n in (0, int(freed)))
             if without <= disk.size < after:
-                self.held_for_disk_at = self._clock.monotonic()
+                if disk.is_trusted:
+                    self.held_for_disk_at = self._clock.monotonic()
                 raise NoDiskSpace(
                     "History is not compacted early: with further writes, the file and the write-ahead log "
                     f"would need about {format_size(after)} of a volume of {format_size(disk.size)}. "
