@@ -17,6 +17,7 @@ from etcdmaint.api.containers import containers_of, program_flags
 from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import part_of
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.kube._unreadable import may_be_unreadable
 from etcdmaint.kube.client import Json, KubeApi, NotFound, Unavailable, read_time
 from etcdmaint.kube.resources import LEASES, PODS
 from etcdmaint.quantities import format_list, format_part
@@ -117,7 +118,7 @@ async def _pods_or_fault(api: KubeApi) -> tuple[tuple[ServerPod, ...], str]:
     try:
         return await server_pods(api), ""
     except Unavailable as error:
-        if not error.status:
+        if not may_be_unreadable(error):
             raise
         return (), f"the Pods of the API servers cannot be listed: {error}"
 

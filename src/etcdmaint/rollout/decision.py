@@ -113,7 +113,7 @@ def is_under_way(
         return False
     turn = whose_turn(status, receipt_of(seen.obj))
     if turn is Turn.WAIT:
-        # Only the identity Leases are read until an API server restarts.
+        # No API server is asked for its metrics until one restarts.
         return converged.status is False and not seen.fleet.fault
     # Counting what is written reads all keys of the resource, so a large one is counted less often.
     return turn in (Turn.OPERATOR, Turn.COMPACTOR) and (status.written or 0) < MANY_OBJECTS

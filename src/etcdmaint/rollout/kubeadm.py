@@ -20,7 +20,8 @@ from etcdmaint.kube._kubeadm_flags import (
     changed_flags,
     read_kubeadm_settings,
 )
-from etcdmaint.kube.client import Forbidden, KubeApi, KubeError
+from etcdmaint.kube._unreadable import may_be_unreadable
+from etcdmaint.kube.client import Forbidden, KubeApi, Unavailable
 from etcdmaint.rollout.fleet import Fleet
 
 # From the next release on, the default minimum compatibility version allows compression.
@@ -42,9 +43,11 @@ async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condit
     try:
         settings = await read_kubeadm_settings(api)
         pods = await server_pods(api) if settings else ()
-    except KubeError as error:
-        if not (error.status or isinstance(error, Forbidden)):
+    except Unavailable as error:
+        if not may_be_unreadable(error):
             raise
+        return Condition(None, "KubeadmConfigUnknown", f"kubeadm-config cannot be read: {error}")
+    except Forbidden as error:
         settings, pods = KubeadmSettings(fault=f"kubeadm-config cannot be read: {error}"), ()
     if settings is None or (settings.fault and not policy.compresses):
         return None

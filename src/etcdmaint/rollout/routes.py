@@ -15,6 +15,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.kube._known_servers import KnownServers, known_servers
+from etcdmaint.kube._unreadable import may_be_unreadable
 from etcdmaint.kube.api_servers import (
     Routes,
     api_server_processes,
@@ -90,8 +91,8 @@ class RouteChecker:
         try:
             return await dropped_by_upgrade(self._api, direct)
         except KubeError as error:
-            # An error may mean that kubeadm-config is a frame, and that the API server bypasses.
-            if not (error.status or isinstance(error, Forbidden)):
+            # kubeadm-config may be a frame, and the API server may bypass.
+            if not (may_be_unreadable(error) or isinstance(error, Forbidden)):
                 raise
             return str(error)
 

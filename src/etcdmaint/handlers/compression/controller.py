@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Collection
-from contextlib import AsyncExitStack, suppress
+from collections.abc import AsyncIterator, Collection
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import partial
 from http import HTTPStatus
@@ -35,6 +35,7 @@ from etcdmaint.handlers.compression.status import show_statuses
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter
+from etcdmaint.kube._unreadable import may_be_unreadable
 from etcdmaint.kube.client import Forbidden, Json, KubeError, NotFound, Rejected, Unavailable
 from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
@@ -133,21 +134,11 @@ class CompressionController(Controller[TrackedConfiguration]):
 
     async def reconcile(self, it: TrackedConfiguration) -> float:
         """Observe once, and then decide and act until nothing is left to do now."""
-        try:
-            return await self._reconcile(it)
-        except Unavailable as error:
-            # The API server answers with an error once more. It may be unable to read a frame.
-            if error.status and it.failures.count:
-                with suppress(KubeError):
-                    await self.write_status(it, partial(in_doubt, error, self._deps.clock.now()))
-            raise
-
-    async def _reconcile(self, it: TrackedConfiguration) -> float:
         # An older file must not come back, and none is to be written for what is gone.
         if not await self.refresh(it) or it.deleting:
             await self.release(it)
             return self._intervals.interval
-        async with AsyncExitStack() as connection:
+        async with self._doubting(it), AsyncExitStack() as connection:
             cluster, server = await self._identify(it, connection)
             preceding = self._list_preceding(it)
             if any(other.known_generation != other.generation for other in preceding):
@@ -171,11 +162,24 @@ class CompressionController(Controller[TrackedConfiguration]):
                 if action is None:
                     break
                 seen = (await self._act(it, action, report, seen, cluster)).after(action)
+        if seen.config_map_error and seen.config_map_error.retryable:
+            raise seen.config_map_error  # An alert goes by the reconciles that fail.
         if under_way and _steps_of(StorageCompressionStatus.of(it.obj)) != _steps_of(seen.stored):
             return 0.0
         if under_way:
             return min(self._intervals.migration, self._intervals.interval)
         return self._intervals.interval
+
+    @asynccontextmanager
+    async def _doubting(self, it: TrackedConfiguration) -> AsyncIterator[None]:
+        """Take back what the status claims if the API server answers with an error once more."""
+        try:
+            yield
+        except Unavailable as error:
+            if error.status and it.failures.count:
+                with suppress(KubeError):
+                    await self.write_status(it, partial(in_doubt, error, self._deps.clock.now()))
+            raise
 
     # Observe
 
@@ -292,7 +296,7 @@ class CompressionController(Controller[TrackedConfiguration]):
             return seen
         except (Forbidden, Rejected, Unavailable) as error:
             # The ConfigMap may be a frame that this API server cannot read. Gateways are checked without it.
-            if error.retryable and error.status != HTTPStatus.INTERNAL_SERVER_ERROR:
+            if error.retryable and not (may_be_unreadable(error) and it.failures.count):
                 raise
             is_denied = error.status == HTTPStatus.FORBIDDEN
             return _fail_publishing(replace(seen, lacks_rights=is_denied), error)

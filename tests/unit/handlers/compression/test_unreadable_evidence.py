@@ -19,6 +19,7 @@ from tests.unit.kube.test_api_servers import ENDPOINT_SLICES, ApiServers
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 FRAME = Unavailable("illegal base64 data at input byte 0", status=500)
+NO_CACHE = Unavailable(f"storage is (re)initializing: failed to list: {FRAME}", status=429)
 
 
 def failing(api, verb, resource, error=FRAME):
@@ -40,24 +41,25 @@ async def route(monkeypatch, api, seen):
     return checker.routes["configmaps"]
 
 
-@pytest.mark.parametrize(("verb", "resource"), [("get", CONFIG_MAPS), ("list", PODS)])
-async def test_a_bypass_is_seen_without_kubeadm_config_or_the_pods(monkeypatch, verb, resource):
+@pytest.mark.parametrize("call", [("get", CONFIG_MAPS, FRAME), ("list", PODS, NO_CACHE)])
+async def test_a_bypass_is_seen_without_kubeadm_config_or_the_pods(monkeypatch, call):
     assert not (await route(monkeypatch, ApiServers({"a": [True]}), 99)).fault
-    api = failing(ApiServers({"a": [True]}), verb, resource)
+    api = failing(ApiServers({"a": [True]}), *call)
     assert (await route(monkeypatch, api, 0)).bypassed
     assert "illegal base64" in (await route(monkeypatch, api, 99)).fault
 
 
 @pytest.mark.parametrize(("verb", "resource"), [("get", CONFIG_MAPS), ("list", PODS)])
-async def test_no_answer_is_no_result(monkeypatch, verb, resource):
-    api = failing(ApiServers({"a": [True]}), verb, resource, Unavailable("away"))
+@pytest.mark.parametrize("status", [None, 429, 504])
+async def test_a_busy_api_server_is_no_result(monkeypatch, verb, resource, status):
+    api = failing(ApiServers({"a": [True]}), verb, resource, Unavailable("later", status=status))
     with pytest.raises(Unavailable):
         await route(monkeypatch, api, 99)
 
 
 async def test_the_check_of_an_upgrade_does_not_end_at_an_unreadable_kubeadm_config():
     api = failing(ApiServers({"a": [True]}), "get", CONFIG_MAPS)
-    assert await survives_upgrade(api, Fleet(), Policy()) is None
+    assert (await survives_upgrade(api, Fleet(), Policy())).reason == "KubeadmConfigUnknown"
 
 
 async def test_a_restart_shows_although_the_identity_lease_keeps_its_holder():
@@ -95,6 +97,10 @@ async def ready(monkeypatch):
 async def test_an_unreadable_config_map_does_not_end_the_reconcile(ready):
     failing(ready.api, "get", CONFIG_MAPS)
     await ready.until(lambda: ready.said("Published") == ("Unknown", "KubernetesUnavailable"))
+    await ready.a_few_rounds()
+    assert [each[:2] for each in ready.controller.failing.present()] == [
+        ("reconcile", FRAME.reason)
+    ]
 
 
 @pytest.mark.parametrize(("error", "status"), [(FRAME, "Unknown"), (Unavailable("away"), "True")])
