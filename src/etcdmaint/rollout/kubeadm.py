@@ -46,7 +46,7 @@ async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condit
     except Unavailable as error:
         if not may_be_unreadable(error):
             raise
-        return Condition(None, "KubeadmConfigUnknown", f"kubeadm-config cannot be read: {error}")
+        return Condition(None, "KubeadmConfigUnknown", str(error))
     except Forbidden as error:
         settings, pods = KubeadmSettings(fault=f"kubeadm-config cannot be read: {error}"), ()
     if settings is None or (settings.fault and not policy.compresses):

@@ -172,11 +172,11 @@ class CompressionController(Controller[TrackedConfiguration]):
 
     @asynccontextmanager
     async def _doubting(self, it: TrackedConfiguration) -> AsyncIterator[None]:
-        """Take back what the status claims if the API server answers with an error once more."""
+        """Take back what the status claims if a check fails again, for an object that cannot be read."""
         try:
             yield
         except Unavailable as error:
-            if error.status and it.failures.count:
+            if may_be_unreadable(error) and it.failures.count:
                 with suppress(KubeError):
                     await self.write_status(it, partial(in_doubt, error, self._deps.clock.now()))
             raise

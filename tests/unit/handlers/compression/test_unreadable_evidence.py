@@ -20,6 +20,11 @@ from tests.unit.storage.fake_etcd import FakeEtcd
 
 FRAME = Unavailable("illegal base64 data at input byte 0", status=500)
 NO_CACHE = Unavailable(f"storage is (re)initializing: failed to list: {FRAME}", status=429)
+PASSING = [
+    Unavailable("no answer"),
+    Unavailable("storage is (re)initializing", status=429),
+    Unavailable("etcdserver: leader changed", status=500),
+]
 
 
 def failing(api, verb, resource, error=FRAME):
@@ -50,9 +55,9 @@ async def test_a_bypass_is_seen_without_kubeadm_config_or_the_pods(monkeypatch, 
 
 
 @pytest.mark.parametrize(("verb", "resource"), [("get", CONFIG_MAPS), ("list", PODS)])
-@pytest.mark.parametrize("status", [None, 429, 504])
-async def test_a_busy_api_server_is_no_result(monkeypatch, verb, resource, status):
-    api = failing(ApiServers({"a": [True]}), verb, resource, Unavailable("later", status=status))
+@pytest.mark.parametrize("error", PASSING, ids=str)
+async def test_a_busy_api_server_is_no_result(monkeypatch, verb, resource, error):
+    api = failing(ApiServers({"a": [True]}), verb, resource, error)
     with pytest.raises(Unavailable):
         await route(monkeypatch, api, 99)
 
@@ -103,7 +108,9 @@ async def test_an_unreadable_config_map_does_not_end_the_reconcile(ready):
     ]
 
 
-@pytest.mark.parametrize(("error", "status"), [(FRAME, "Unknown"), (Unavailable("away"), "True")])
+@pytest.mark.parametrize(
+    ("error", "status"), [(FRAME, "Unknown"), *((each, "True") for each in PASSING)]
+)
 async def test_ready_does_not_outlast_a_secret_that_cannot_be_read(ready, error, status):
     ready.error = error
     await ready.a_few_rounds()
