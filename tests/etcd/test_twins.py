@@ -9,7 +9,7 @@ import re
 
 import pytest
 
-from tests.etcd.twins import Scene, play
+from tests.etcd.twins import OPEN_WAL, Scene, play
 
 pytestmark = pytest.mark.etcd
 
@@ -36,7 +36,12 @@ def test_a_protected_etcd_ends_no_worse_than_its_twin(seed, tmp_path):
     assert protected.alive or not twin.alive, "only the protected etcd died"
     assert not protected.cut_short, "more history went than was allowed"
     assert played.promised or scene.has_obstacle, "it was not Protected"
-    assert played.healed or not played.promised, "it was Protected, and stayed full"
+    if "Not rescued: etcd has filled up." in played.log:
+        # One more fill needs another segment of the log.
+        assert scene.spare_disk < OPEN_WAL / 2, "a volume with room was left full"
+        assert "reason=NoDiskSpace" in played.log.partition("reason=Rescuing")[0], "nobody was told"
+    else:
+        assert played.healed or not played.promised, "it was Protected, and stayed full"
     if not played.healed and protected.compacted >= protected.last_written:
         # Live data is counted after the compaction, so a disk that is too small for it may show only then.
         assert re.search("History was dropped .*reason=NoDiskSpace", played.log), "it went in vain"
