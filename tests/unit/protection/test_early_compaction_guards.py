@@ -23,17 +23,17 @@ def scene(monkeypatch):
     return Protected(monkeypatch)
 
 
-def grow(scene, allowed=EARLY, pause=30):
+async def growing(scene, allowed, pause=30):
     """Fill etcd until the last step finds a compaction due. Return the reason of the condition."""
+    for percent in 70, 74, 78, 82:
+        await scene.sleep(pause)
+        scene.use(percent / 100)
+        reason = await scene.step(allowed)
+    return reason
 
-    async def main():
-        for percent in 70, 74, 78, 82:
-            await scene.sleep(pause)
-            scene.use(percent / 100)
-            reason = await scene.step(allowed)
-        return reason
 
-    return timeless(main())
+def grow(scene, allowed=EARLY, pause=30):
+    return timeless(growing(scene, allowed, pause))
 
 
 def test_without_an_obstacle_it_compacts_once_the_last_compaction_has_ended(scene):
@@ -174,10 +174,7 @@ def test_the_rescue_does_not_let_in_a_writer_that_was_left_to_nospace(
     scene.target = replace(scene.target, volume_size=5200 * MIB)
 
     async def main():
-        for percent in 70, 74, 78, 82:
-            await scene.sleep(30)
-            scene.use(percent / 100)
-            await scene.step(allowed)
+        await growing(scene, allowed)
         assert "is not compacted early" in scene.protector.condition.message
         await scene.sleep(60 * minutes_later)
         scene.use(1)
