@@ -12,7 +12,7 @@ import logging
 import os
 import platform
 import signal
-from collections.abc import Coroutine
+from collections.abc import Collection, Coroutine
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field, replace
 from importlib import metadata
@@ -44,6 +44,7 @@ from etcdmaint.handlers.compression.frames import FrameController
 from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime._failing import show_failing
+from etcdmaint.handlers.runtime._kopf_loop import keep_kopf_running
 from etcdmaint.handlers.runtime._watch_guard import WatchGuard
 from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.controller import Controller, watch_kind
@@ -278,7 +279,6 @@ class Operator:
     async def run(self) -> int:
         """Stand by and lead in turns, until asked to stop or until a part fails."""
         self._handle_signals()
-        # All of these begin before kopf does: it cancels at its end what began after it.
         parts = [
             self._start("heartbeat", self._heartbeat.run()),
             self._start("events", self._events.run()),
@@ -382,24 +382,27 @@ class Operator:
         register_login(registry, self._access, guard)
         for kind in {controller.resource for controller in self._term.controllers}:
             watch_kind(registry, kind, self._controllers)
-        existing = asyncio.all_tasks()
-        tasks = await kopf.spawn_tasks(
-            registry=registry,
-            settings=make_settings(instance=self._identity, namespaces=options.namespaces),
-            clusterwide=not options.namespaces,
-            namespaces=options.namespaces,
-            standalone=True,
-            # Without one kopf asks for the user's name, which a container's user does not have.
-            identity=self._identity,  # type: ignore[arg-type]  # a NewType that kopf keeps to itself
-            stop_flag=self._stop_kopf,
-        )
-        # kopf has just put its own handlers in place, which would not wait for anything.
-        self._handle_signals()
-        await kopf.run_tasks(tasks, ignored=existing)
 
-    def _list_again(self, plural: str) -> None:
+        async def spawn() -> Collection[asyncio.Task[Any]]:
+            tasks = await kopf.spawn_tasks(
+                registry=registry,
+                settings=make_settings(instance=self._identity, namespaces=options.namespaces),
+                clusterwide=not options.namespaces,
+                namespaces=options.namespaces,
+                standalone=True,
+                # Without one kopf asks for the user's name, which a container's user does not have.
+                identity=self._identity,  # type: ignore[arg-type]  # a NewType that kopf keeps to itself
+                stop_flag=self._stop_kopf,
+            )
+            # kopf has just put its own handlers in place, which would not wait for anything.
+            self._handle_signals()
+            return tasks
+
+        await keep_kopf_running(spawn, self._stop_kopf, self._clock, self._list_again)
+
+    def _list_again(self, plural: str | None = None) -> None:
         for controller in self._controllers():
-            if controller.resource.plural == plural:
+            if plural in (None, controller.resource.plural):
                 controller.list_now()
 
     def _handle_signals(self) -> None:

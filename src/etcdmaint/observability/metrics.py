@@ -93,6 +93,11 @@ CONTROLLER_FAILING = StateGauge(
     "nothing fails.",
     ["kind", "operation", "reason"],
 )
+WATCH_RESTARTS = Counter(
+    "etcdmaint_watch_restarts_total",
+    "Times that the watches on the Kubernetes API failed and were started again. Runs and rescues go on "
+    "meanwhile.",
+)
 KIND_INSTALLED = StateGauge(
     "etcdmaint_kind_installed",
     "Whether the Kubernetes API serves this kind: 1 or 0. Absent until it has answered.",
@@ -160,7 +165,7 @@ _begin_at_zero(
 )
 RECLAIMED_BYTES = Counter(
     "etcdmaint_member_reclaimed_bytes_total",
-    "Bytes that defragmentation gave back to the disks; a member that grew counts as zero.",
+    "Bytes that runs and automatic rescues gave back to the disks; a member that grew counts as zero.",
 )
 DEFRAG_DURATION = Histogram(
     "etcdmaint_member_defrag_duration_seconds",

@@ -165,7 +165,6 @@ class VirtualStage(logging.Handler):
                 to, "middlewares", given
             ),
             "kopf.spawn_tasks": self._spawn_watches,
-            "kopf.run_tasks": self._run_watches,
             "random.Random.seed": lambda r, a=None: seed(r, random.random() if a is None else a),
         }
         logger, state = logging.getLogger("etcdmaint"), random.getstate()
@@ -192,13 +191,6 @@ class VirtualStage(logging.Handler):
             for kind in [each.selector]
         ]
         return [asyncio.create_task(each) for each in (stop_flag.wait(), *watches)]
-
-    async def _run_watches(self, tasks, **_):
-        try:
-            await tasks[0]
-        finally:
-            for task in tasks:
-                task.cancel()
 
     def emit(self, record):
         process = PROCESS.get()
@@ -421,6 +413,7 @@ class VirtualStage(logging.Handler):
         self._found(store, members, cluster_id)
         etcd, self._killed = self.etcd, [*self._killed, *old.killed]
         etcd.slowest_compaction, etcd.restored_at = old.slowest_compaction, store.revision
+        etcd.index = len(members)
         for member in etcd.members:
             member.file = file
         for lease, (ttl, _) in leases.items():

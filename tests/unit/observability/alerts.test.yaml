@@ -822,6 +822,23 @@ tests:
         description: Its log has the error. A missing permission or an admission webhook may be the cause.
         runbook: docs/runbooks/OperatorFails.md
 
+- name: Watches that fail again and again warn, and a few restarts during one rescue do not
+  interval: 1m
+  input_series:
+  - {series: 'etcdmaint_watch_restarts_total{job="loop"}', values: 0+2x40 80x40}
+  - {series: 'etcdmaint_watch_restarts_total{job="rescue"}', values: 0x5 1 2 3x75}
+  alert_rule_test:
+  - {alertname: EtcdmaintWatchesKeepFailing, eval_time: 25m}
+  - alertname: EtcdmaintWatchesKeepFailing
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {severity: warning, job: loop}
+      exp_annotations:
+        summary: etcdmaint keeps restarting its watches on the Kubernetes API.
+        description: It can notice new and changed objects late. Its log has the error.
+        runbook: docs/runbooks/OperatorFails.md
+  - {alertname: EtcdmaintWatchesKeepFailing, eval_time: 70m}
+
 - name: One install loses the CRD of its policies, one has no CRD, one has only Cozystack's, and one has no connection
   interval: 1m
   input_series:

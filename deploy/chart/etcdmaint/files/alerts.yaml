@@ -396,6 +396,18 @@ groups:
       summary: etcdmaint keeps failing to work on objects of the kind {{ $labels.kind }}.
       description: Its log has the error. A missing permission or an admission webhook may be the cause.
       runbook: docs/runbooks/OperatorFails.md
+  - alert: EtcdmaintWatchesKeepFailing
+    # A compaction between two pages of a list causes a single restart, which needs no attention.
+    expr: |-
+      max by (cluster, job) (increase(etcdmaint_watch_restarts_total[10m])) > 0
+    for: 30m
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: etcdmaint keeps restarting its watches on the Kubernetes API.
+      description: It can notice new and changed objects late. Its log has the error.
+      runbook: docs/runbooks/OperatorFails.md
   - alert: EtcdmaintCRDMissing
     # Each CRD is optional. One is missing if it had objects, or if the operator has nothing to work on without it.
     expr: |-

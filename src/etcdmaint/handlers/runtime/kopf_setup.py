@@ -1,6 +1,6 @@
 """How kopf behaves in this operator: its settings and its login.
 
-It only watches. A Kubernetes API that is away or answers 401 must never end the process, so it is asked again
+It only watches. A Kubernetes API that is away or answers 401 must not end the watches, so it is asked again
 for ever; and the election is the operator's own, so there is no peering.
 """
 
@@ -35,6 +35,8 @@ def make_settings(*, instance: str, namespaces: Sequence[str]) -> kopf.OperatorS
     """The settings, in force before kopf's first request."""
     settings = kopf.OperatorSettings()
     settings.peering.standalone = True
+    # Else kopf kills the process ten minutes after it has failed, also if it runs again by then.
+    settings.process.ultimate_exiting_timeout = None
     settings.posting.enabled = False
     settings.posting.reporting_component = FIELD_MANAGER
     settings.posting.reporting_instance = instance
@@ -63,7 +65,7 @@ async def whole_answer(
     """Read an answer to its end, as long as kopf still asks again when that fails; watches have none.
 
     kopf reads it later, and takes an API server that ends in the middle, its own new login at that moment
-    or a gateway's page for the end of everything: the operator ended.
+    or a gateway's page for the end of everything.
     """
     response = await handler(request)
     if response.status < 400 and response.content_type != "application/json":
@@ -83,7 +85,7 @@ def register_login(
 ) -> None:
     """Log in with the very credentials that our own requests use.
 
-    The session expires after ten minutes: a 401 that was a mistake must not end the operator.
+    The session expires after ten minutes: a 401 that was a mistake must not end the watches.
     """
     again = False
 
