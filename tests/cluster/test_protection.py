@@ -115,3 +115,5 @@ def test_two_replicas_heal_once_and_not_while_paused(
     plane.kubectl("annotate", "-n", namespace, "ec", "etcd", "etcdmaint.io/paused-")
     assert len(until(lambda: incidents(plane, namespace), "the incident is recorded")) == 1
     assert [member.defrag_count() for member in etcd.members] == [1, 1, 1]
+    counted = r"(?m)^etcdmaint_member_reclaimed_bytes_total (.+)"
+    assert sum(float(re.search(counted, each.metrics())[1]) for each in replicas) > QUOTA

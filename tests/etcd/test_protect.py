@@ -16,6 +16,7 @@ from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._rescue.progress import LoggedProgress
 from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
+from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
@@ -61,6 +62,8 @@ def test_it_heals_names_the_cause_and_shows_metrics(etcd_cluster_factory, versio
     assert "xxxx" not in said
     assert re.findall(r"(\d) of 1 members? defragmented", said) == ["1"]
     assert said.count("the run has started") == 1
+    reclaimed = re.search(r"^etcdmaint_member_reclaimed_bytes_total (.+)", shown, re.MULTILINE)
+    assert f"({format_size(int(float(reclaimed[1])))} reclaimed)" in said
     assert (
         'action_timestamp_seconds{kind="Standalone",name="patroni",namespace="",type="NoSpace"}'
         in shown

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import AsyncExitStack
+from dataclasses import replace
 from typing import Any
 
 from etcdmaint.cli import signals
@@ -10,6 +11,7 @@ from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactors, Count
+from etcdmaint.defrag.run import Instrumentation
 from etcdmaint.diagnosis.latest_writer import latest_writer
 from etcdmaint.protection._rescue.progress import LoggedProgress, log
 from etcdmaint.protection.protector import Protection, rescue_dependencies
@@ -34,8 +36,9 @@ async def serve(
     """
     host = TerminalRun(connection, limits, quiet=True)
     stop = host.asked_to_stop
+    deps = rescue_dependencies(host, LoggedProgress(name), host.clock, stop, host.timing)
     service = ProtectionService(
-        rescue_dependencies(host, LoggedProgress(name), host.clock, stop, host.timing),
+        replace(deps, instrumentation=_rescue_counter(listen_address)),
         allowed,
         find_cause=latest_writer,
         compactors=Compactors(host.clock, _counter(listen_address)),
@@ -61,6 +64,14 @@ def _counter(listen_address: str | None) -> Count:
     from etcdmaint.observability.observers import count_round
 
     return count_round
+
+
+def _rescue_counter(listen_address: str | None) -> Instrumentation:
+    if listen_address is None:
+        return Instrumentation()
+    from etcdmaint.observability._rescues import RescueCounter
+
+    return RescueCounter()
 
 
 async def _serve_metrics(

@@ -33,6 +33,7 @@ from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.kube.targets.cozystack import paused_by
 from etcdmaint.observability import metrics
+from etcdmaint.observability._rescues import RescueCounter
 from etcdmaint.observability.protection import show_last_rescue, show_protection, show_sizes
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._reasons import NotProtected
@@ -101,7 +102,9 @@ class ProtectionController(Controller[ProtectedCluster]):
         progress = LoggedProgress(str(ref))
         rescues = rescue_dependencies(environment, progress, deps.clock, stop, deps.timing)
         protector = Protector(
-            replace(rescues, is_wanted=partial(allows, rescue=False)),
+            replace(
+                rescues, is_wanted=partial(allows, rescue=False), instrumentation=RescueCounter()
+            ),
             latest_writer,
             partial(ClusterClient.connect, observer=deps.observer),
             LateBraking(deps, ref).offer,
