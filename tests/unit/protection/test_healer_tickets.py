@@ -4,15 +4,16 @@ import asyncio
 from dataclasses import replace
 
 import pytest
-from etcdmaint.defrag.tickets import TicketLock
+from etcdmaint.defrag.tickets import RESERVE, TicketLock
 
+from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.protection._rescue.healer import Healer
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Rival, now, timeless
 from tests.unit.defrag.test_lost_calls import LOST, writes
-from tests.unit.protection.test_healer_model import Replica, client, keep_healing
+from tests.unit.protection.test_healer_model import TAKEOVER, Replica, client, hold, keep_healing
 from tests.unit.protection.test_healer_model import prepared as prepared
 
 FULL, SMALL = MemberSizes(QUOTA, 0, QUOTA), MemberSizes(0, 0, QUOTA)
@@ -130,5 +131,50 @@ def test_the_ticket_is_released_through_another_member_if_the_first_stops(prepar
         assert (await healer.heal(client(process), FULL)).status
         assert sum(member.stopped for member in world.members.values()) == 1
         assert world.ticket_holder is None
+
+    timeless(main())
+
+
+@pytest.mark.parametrize("refused_by", ["the health check", "an obstacle"])
+def test_a_healer_that_another_overtakes_during_its_checks_reports_no_refusal(
+    prepared, monkeypatch, refused_by
+):
+    free = PretendedClient._free
+
+    async def answers_a(member, *arguments, **flags):
+        """A member that answers is not waited for as one that may be restarting."""
+        if member._process.holder != "a":
+            await free(member, *arguments, **flags)
+
+    monkeypatch.setattr(PretendedClient, "_free", answers_a)
+
+    async def main():
+        world = await prepared()
+        process, healer = healer_of(world)
+        others = []
+
+        async def find_obstacle(_):
+            others.append(asyncio.create_task(keep_healing(world, "b")))
+            while not world.members[3].busy:
+                await process.sleep(0.1)
+            if refused_by == "an obstacle":
+                return Condition(False, "NoDiskSpace", "Not rescued: a copy takes the room.")
+            return None
+
+        outcome = await healer.heal(client(process), FULL, find_obstacle)
+        assert (outcome, healer.is_overtaken) == (None, True)
+        assert await others[0] == ["Rescued"]
+
+    timeless(main())
+
+
+def test_tickets_that_another_rescue_is_using_up_are_no_refusal(prepared):
+    async def main():
+        world = await prepared(RESERVE + 5)
+        await hold(world)
+        process, healer = healer_of(world)
+        assert await healer.heal(client(process), FULL) is None
+        await process.sleep(TAKEOVER)
+        assert (await healer.heal(client(process), FULL)).reason == "NoTickets"
 
     timeless(main())

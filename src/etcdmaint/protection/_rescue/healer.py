@@ -20,7 +20,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._cluster.view import ClusterConnection, Connect
 from etcdmaint.defrag._duration.turn_limit import predict, still_valid
 from etcdmaint.defrag._locking.lock import blocked_by, read_lock, shown
-from etcdmaint.defrag._locking.tickets import TicketLock, read_tickets, refill
+from etcdmaint.defrag._locking.tickets import TicketLock, Tickets, read_tickets, refill
 from etcdmaint.defrag._member.turns import read_turns
 from etcdmaint.defrag._presence import CUT_OFF_CURE, Presence, is_running
 from etcdmaint.defrag._root import require_root
@@ -84,6 +84,8 @@ class Healer:
     """Heals one cluster. Its methods raise EtcdmaintError, and can be called again."""
 
     def __init__(self, deps: RunDependencies, connect: Connect) -> None:
+        self.is_overtaken = False
+        """Whether the last call of `heal` found that another client has taken a ticket."""
         self._deps = deps
         self._connect = connect
         self._timeout = deps.timing.rpc_timeout
@@ -205,14 +207,31 @@ class Healer:
         self._supply_at, deps = -math.inf, self._deps
         await self._tickets.release_once(member)
         tickets = await self._tickets.read(member)
-        if not self._tickets.suffice(tickets):
+        holder, taken = self._tickets.holder(tickets), self._tickets.taken
+        self.is_overtaken = bool(holder)
+        if not (holder or self._tickets.suffice(tickets)):
             return _NO_TICKETS
         lock = await read_lock(member, timeout=self._timeout)
         other = blocked_by(lock, deps.leadership.holder, "")
-        holder = shown(other.holder) if other else self._tickets.holder(tickets)
         if other or holder:
-            self.say(f"waiting: the cluster is held by {holder}")
+            self.say(f"waiting: the cluster is held by {shown(other.holder) if other else holder}")
             return None
+        outcome = await self._attempt(member, sizes, tickets, find_obstacle, brake, find_remaining)
+        if self._tickets.taken == taken and not (outcome and outcome.status):
+            # The checks ran without a ticket. What they have met may be the rescue of another client.
+            self.is_overtaken = (await self._tickets.read(member)).lowest != tickets.lowest
+        return None if self.is_overtaken else outcome
+
+    async def _attempt(
+        self,
+        member: MemberClient,
+        sizes: MemberSizes,
+        tickets: Tickets,
+        find_obstacle: Callable[[LiveSize], Awaitable[Condition | None]] | None,
+        brake: LateBrake | None,
+        find_remaining: _FindRemaining | None,
+    ) -> Condition | None:
+        deps = self._deps
         share = brake.limit if brake else HEADROOM_LIMIT
         if size := await self._live.too_large(member, sizes, tickets, share):
             obstacle = too_large(size, sizes.quota or 0, leases=self._live.leases)
