@@ -12,6 +12,7 @@ from etcdmaint.api.vocabulary import Role
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, Member
+from etcdmaint.health._history import answers_in, earliest_revision
 from etcdmaint.health.availability import armed_alarms
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.observation import Observation, judge
@@ -45,6 +46,10 @@ class Measurement:
     """By member ID, the share that is taken of each volume that ends before the quota."""
     volume_limit: int | None = None
     """The size of the file at which the first of them is full."""
+    restored: bool = False
+    """Whether the measurement before this one was of another history."""
+    earliest_revision: int = 0
+    """Any lower revision was measured before a restore."""
 
     @property
     def checks_passed(self) -> Condition:
@@ -115,6 +120,7 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
             _row(member, observation, survey.quota(member.id)) for member in observation.members
         ),
         revision=max((answer.header.revision for answer in answers if answer), default=0),
+        earliest_revision=min(map(earliest_revision, answers_in(observation)), default=0),
         alarms=frozenset(alarm.kind for alarm in observation.alarms),
         volume_usage={member_id: disk.usage for member_id, disk in first.items()},
         volume_limit=min(filter(None, limits), default=None),

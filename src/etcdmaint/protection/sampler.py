@@ -16,6 +16,7 @@ from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes
 from etcdmaint.errors import EtcdError, MemberUnreachable
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
+from etcdmaint.health._history import RestoreDetector, answers_in
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size
@@ -35,15 +36,18 @@ _FULLER = 1.05
 class Sampler:
     """Keeps the latest `sizes` of the members that answer, the `alarms`, and each member's `observation`.
 
-    `contradiction` says why the stated quota cannot be right, or is "".
+    `contradiction` says why the stated quota cannot be right, or is "". `restores` counts how often another
+    history has taken the place of the sampled one.
     """
 
     def __init__(self, clock: Clock) -> None:
         self.sizes: dict[int, MemberSizes] = {}
         self.alarms: frozenset[AlarmKind] = frozenset()
         self.contradiction = ""
+        self.restores = 0
         self._clock = clock
         self.observation = Observation(members=(), statuses={})
+        self._detector = RestoreDetector()
         self._fullest = self._samples = 0
         self._scraped_at = -math.inf
         self._silent_since: dict[str, float] = {}
@@ -87,6 +91,11 @@ class Sampler:
         if (stated := _stated_quotas(target)) != self._stated:
             self._stated, self.contradiction = stated, ""
         status = await self._sample(cluster, self.believed(target), urgent, everyone)
+        if self._detector.is_restored(answers_in(self.observation)):
+            self.restores += 1
+            self.sizes, self.observation = {}, Observation(members=(), statuses={})
+            self.contradiction, self._scraped_at = "", -math.inf
+            return await self._sample(cluster, self.believed(target), urgent, everyone)
         earlier = before.status(status.header.member_id)
         if earlier and not was_full and (why := self._contradicts_quota(earlier, status)):
             self.contradiction = why

@@ -59,10 +59,12 @@ class Cluster(FakeCluster):
     metrics_asked: int = 0
     closed: bool = False
     measured: int = 0
+    raft_index: int = 1000
 
     async def statuses(self, timeout: float) -> dict[int, MemberStatus]:
         self.measured += 1
-        found = {member.id: status(member.id, leader=0) for member in self.members}
+        log = {"raft_index": self.raft_index, "raft_applied_index": self.raft_index}
+        found = {member.id: status(member.id, leader=0, **log) for member in self.members}
         return {
             n: replace(each, db_size_quota=0) if self.quota else each for n, each in found.items()
         }

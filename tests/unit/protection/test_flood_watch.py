@@ -47,6 +47,11 @@ class Store:
     def create(self, resource=REPORTS, namespace="shop"):
         self.etcd.put(0, key_of(resource, namespace, str(len(self.etcd.log))), VALUE)
 
+    def restore_with_a_bump(self):
+        for _ in range(100):
+            self.etcd.put(0, b"bump", b"")
+        self.etcd.restored_at = len(self.etcd.log) - 4
+
     async def step(self, seconds=1, **flags):
         self.clock.time += seconds
         used = self.etcd.in_use + self.history
@@ -115,6 +120,7 @@ async def test_a_flood_that_pauses_is_still_told_but_does_not_grow():
         pytest.param(lambda store: setattr(store, "quota", 0), id="no quota"),
         pytest.param(lambda store: setattr(store, "history", -QUOTA // 2), id="emptied"),
         pytest.param(lambda store: store.etcd.log.pop(), id="restored"),
+        pytest.param(lambda store: store.restore_with_a_bump(), id="restored with a bump"),
     ],
 )
 async def test_the_proof_is_dropped_when_the_store_changes(change):

@@ -178,10 +178,13 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         incidents=old.incidents,
         brakes=old.brakes,
     )
-    if not _worth_writing(old, new, now):
+    if not (found.restored or _worth_writing(old, new, now)):
         return None
-    if found.cluster_id in (None, old.cluster_id):
-        new = new.model_copy(update={"sizes": EtcdConnectionStatus.of(obj).sizes})
+    if found.cluster_id in (None, old.cluster_id) and not found.restored:
+        sizes = EtcdConnectionStatus.of(obj).sizes
+        # This also shows a restore that no running leader has seen.
+        kept_sizes = tuple(each for each in sizes if each.revision >= found.earliest_revision)
+        new = new.model_copy(update={"sizes": kept_sizes})
     return _with_forecast(new, found, now).to_wire()
 
 

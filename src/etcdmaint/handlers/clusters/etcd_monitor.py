@@ -27,6 +27,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.handlers.runtime.connection_pool import SharedConnection
 from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.health._history import RestoreDetector, answers_in
 from etcdmaint.health.measurement import Measurement, measurement_of, unreachable
 from etcdmaint.health.performance import RECENT_SECONDS
 from etcdmaint.health.result import Check
@@ -79,6 +80,7 @@ class EtcdMonitor:
         self._survey: Survey | None = None
         self._checks: tuple[Check, ...] = ()
         self._scrapes: deque[Scrape] = deque()
+        self._detector = RestoreDetector()
 
     async def open(self, generation: int, *, urgent: bool = False) -> ClusterClient | None:
         """Connect, and again where the spec (by its generation) or a Secret has changed.
@@ -160,8 +162,8 @@ class EtcdMonitor:
         if self._connection is not None and self._connection.address == address:
             return self._connection
         await self.close()
-        self._survey, self._distrusted = None, False
-        self._scrapes.clear()
+        self._distrusted = False
+        self._forget()
         deps = self._deps
         dial = partial(deps.dial, target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE)
         return await deps.connections.acquire(
@@ -178,7 +180,21 @@ class EtcdMonitor:
             assert self.error is not None
             return unreachable(self.error)
         assert self.target is not None
-        volumes, now = self.target, self._deps.clock.monotonic()
+        target = self.target
+        survey, found = await self._measure(client, target)
+        if self._detector.is_restored(answers_in(survey.observation)):
+            self._forget()
+            _, found = await self._measure(client, target)
+            found.restored = True
+        return found
+
+    def _forget(self) -> None:
+        """Drop the earlier readings, with which the checks compare the next."""
+        self._survey = None
+        self._scrapes.clear()
+
+    async def _measure(self, client: ClusterClient, target: Target) -> tuple[Survey, Measurement]:
+        now = self._deps.clock.monotonic()
         period = self._intervals.refresh_members
         whole = self._survey is None or self._is_due(self._scraped_at, period)
         # A difference in the keys stops the compactor, so it must show here, and until it is gone.
@@ -189,24 +205,24 @@ class EtcdMonitor:
             self._counted_at = now
         survey = await take_survey(
             client,
-            self._probe(client, self.target.kubernetes_prefix),
+            self._probe(client, target.kubernetes_prefix),
             now=self._deps.clock.now().timestamp(),
             timeout=self._intervals.rpc_timeout,
-            quota_bytes=self.target.quota_bytes,
+            quota_bytes=target.quota_bytes,
             count_keys=count,
             previous=None if whole else self._survey,
         )
         if whole:
             self._scraped_at = now
             survey = self._with_earlier(survey)
-        survey = survey.with_disks(volumes)
+        survey = survey.with_disks(target)
         if survey.silent:
             self.distrust()
         before, self._survey = self._survey, survey
         same = not whole and before and before.observation.members == survey.observation.members
         found = measurement_of(survey, of_same_metrics=self._checks if same else ())
         self._checks = found.checks
-        return found
+        return survey, found
 
     async def _probe(self, client: ClusterClient, prefix: str) -> EtcdError | None:
         now = self._deps.clock.monotonic()

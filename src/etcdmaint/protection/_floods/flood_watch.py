@@ -24,6 +24,7 @@ from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue, MemberStatus, prefix_end
+from etcdmaint.health._history import RestoreDetector
 from etcdmaint.protection._floods.flood import STEP, Change, Flood, Inflow, with_deleted_sizes
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.storage.estimate import Packer
@@ -123,6 +124,7 @@ class FloodWatch:
         self._file = math.inf
         self._clock = clock
         self._store = 0, b"", 0
+        self._detector = RestoreDetector()
         self._reset()
 
     def _reset(self) -> None:
@@ -263,8 +265,10 @@ class FloodWatch:
 
     async def _read(self, member: MemberClient, keyspace: Keyspace, quota: int) -> None:
         entries, head = await read_changes(member, self._revision)
-        if head < self._revision:
-            self._reset()  # restored from a snapshot
+        # Asked afterwards, so that no restore can lie between this answer and the changes.
+        status = await member.status(timeout=_STEP_TIMEOUT_SECONDS)
+        if self._detector.is_restored([status]) or head < self._revision:
+            self._reset()
             return
         seen = len({entry.mod_revision for entry in entries})
         scale = (head - self._revision) / seen if self._revision and seen else 1.0

@@ -18,7 +18,7 @@ from types import SimpleNamespace
 from etcdmaint.api.brake import BRAKE_POLICY, Brake
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.etcd.types import Header, KeyValue, RangeResult
+from etcdmaint.etcd.types import Header, KeyValue, MemberStatus, RangeResult
 from etcdmaint.handlers.clusters.floods import ConnectionFloods
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Unavailable
 from etcdmaint.kube.leases import LeaseTiming
@@ -55,7 +55,7 @@ def value_of(manager, size):
 class Etcd:
     """One member, and the cluster that it is."""
 
-    cluster_id = 1
+    cluster_id, restored_at = 1, 0
 
     def __init__(self, strands):
         self.entries, self.keys, self.log = {}, [], [None, None]
@@ -98,7 +98,8 @@ class Etcd:
         return self
 
     async def status(self, **_):
-        return MemberSizes(self.file, self.in_use, QUOTA)
+        header, index = Header(1, 1, len(self.log) - 1), len(self.log) - self.restored_at
+        return MemberStatus(header, "3.7.3", self.file, self.in_use, 1, index, index, 2)
 
     async def range(self, key, end=None, *, limit=0, count_only=False, **_):
         first = bisect_left(self.keys, key)

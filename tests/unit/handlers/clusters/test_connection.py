@@ -208,6 +208,13 @@ def test_a_quota_is_the_members_own_and_else_the_connections(
 # The forecast
 
 
+@pytest.mark.parametrize(("raft_index", "samples"), [(10**9 + 10, 2), (10, 1)])
+def test_a_new_leader_tells_a_bumped_revision_from_writes(raft_index, samples):
+    header = Header(cluster_id=9, member_id=1, revision=10**9)
+    later = look(header=header, raft_index=raft_index, raft_applied_index=raft_index)
+    assert len(wanted_status(obj(look()), later, NOW + timedelta(hours=1))["sizes"]) == samples
+
+
 def test_a_status_keeps_hourly_sizes_and_forecasts_from_them() -> None:
     """They are written with the rest, and are no reason for a write."""
     found = obj(look(db_size_in_use=600 * MIB, db_size=700 * MIB))

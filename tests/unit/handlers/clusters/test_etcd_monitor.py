@@ -67,6 +67,19 @@ async def test_a_quota_that_is_told_late_or_was_raised_counts_within_minutes() -
         assert connection.metrics_asked <= (3 * 1000 / 300 + 1) * len(connection.members)
 
 
+async def test_after_a_restore_no_earlier_scrape_or_size_counts():
+    async with working() as world:
+        await world.connect()
+        (connection,), (it,) = world.dialled, world.connections
+        await world.clock.advance(2 * 3600)
+        assert len(it.obj["status"]["sizes"]) > 1
+        asked, connection.raft_index = connection.metrics_asked, 4
+        await world.clock.advance(30)
+        assert connection.metrics_asked > asked
+        assert not it.etcd._survey.earlier.members
+        assert len(it.obj["status"]["sizes"]) == 1
+
+
 async def test_an_interval_that_is_refused_makes_the_connection_not_ready() -> None:
     fine, refused = Condition(True, "Fine", ""), Condition(False, "IntervalTooShort", "")
     found = Measurement(fine, fine, compacting=refused)
