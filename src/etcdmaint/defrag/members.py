@@ -16,6 +16,7 @@ from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
 from etcdmaint.defrag.run import DesiredMember, LeaderTransfer
 from etcdmaint.errors import ClusterNotHealthy, NoDiskSpace
 from etcdmaint.health._distance import distant_peers
+from etcdmaint.health._member_room import quota_of, stated_quota
 from etcdmaint.health.observation import Observation
 from etcdmaint.target import Target
 
@@ -31,14 +32,8 @@ def member_sizes(target: Target, observation: Observation, member_id: int) -> Me
     status, name = observation.status(member_id), observation.name(member_id)
     if status is None:
         raise ClusterNotHealthy("MemberUnreachable", f"member {name} did not answer")
-    metrics = observation.metrics.get(member_id)
-    desired = desired_member(target, member_id, name)
-    quota = effective_quota(
-        status.db_size_quota,
-        metrics.quota if metrics else None,
-        desired.quota_bytes if desired else None,
-        target.quota_bytes,
-    )
+    stated = stated_quota(target, member_id, name)
+    quota = effective_quota(quota_of(status, observation.metrics.get(member_id), stated))
     return MemberSizes(status.db_size, status.db_size_in_use, quota)
 
 

@@ -167,7 +167,7 @@ def _healthy(survey: Survey) -> Condition:
     return Condition(True, "Healthy", f"Member {leader} leads, and no alarm is armed.")
 
 
-def _row(member: Member, observation: Observation, quota_bytes: int | None) -> ConnectionMember:
+def _row(member: Member, observation: Observation, quota: int | None) -> ConnectionMember:
     status = observation.status(member.id)
     row = ConnectionMember(
         member_id=member.id,
@@ -177,13 +177,12 @@ def _row(member: Member, observation: Observation, quota_bytes: int | None) -> C
     if status is None:
         return row
     role = Role.LEADER if status.leader == member.id else Role.FOLLOWER
-    quota = status.db_size_quota or quota_bytes or 0
     return row.model_copy(
         update={
             "role": Role.LEARNER if member.is_learner else role,
             "version": status.version,
             "db_size": status.db_size,
             "db_size_in_use": status.db_size_in_use,
-            "quota": quota if quota > 0 else None,
+            "quota": quota if quota and quota > 0 else None,
         }
     )

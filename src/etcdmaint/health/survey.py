@@ -16,6 +16,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Member, MemberStatus
 from etcdmaint.health._defragmenting import may_be_blocked
 from etcdmaint.health._disk import Disk, Volumes, disk_of
+from etcdmaint.health._member_room import quota_of
 from etcdmaint.health.consistency import Comparison, compare_members
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.timed_reads import TimedReads
@@ -94,8 +95,7 @@ class Survey:
     def quota(self, member_id: int) -> int | None:
         """Return a member's quota in bytes: negative for none, None if it is not known (D21)."""
         status, metrics = self.observation.status(member_id), self.latest.members.get(member_id)
-        reported = (status.db_size_quota if status else 0) or (metrics.quota if metrics else 0)
-        return reported or self.quota_bytes
+        return quota_of(status, metrics, self.quota_bytes) or None
 
 
 async def scrape(

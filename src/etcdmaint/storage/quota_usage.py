@@ -8,6 +8,7 @@ from dataclasses import replace
 from etcdmaint.errors import ClusterNotHealthy, EtcdError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health._member_room import read_quota
 from etcdmaint.health.room import QuotaUsage as QuotaUsage
 
 
@@ -36,10 +37,7 @@ async def usage_of(
     for member_id, status in statuses.items():
         if not isinstance(status, MemberStatus):
             continue
-        limit = status.db_size_quota
-        if not limit:
-            metrics = await cluster.metrics(member_id)
-            limit = (metrics.quota if metrics else None) or quota or 0
+        limit = await read_quota(cluster, member_id, status, quota)
         if not limit:
             fault = "no member tells its quota: set spec.quotaBackendBytes of the EtcdConnection"
             raise ClusterNotHealthy("UnknownQuota", fault)

@@ -90,7 +90,8 @@ def defrag(
         nonlocal is_full
         cluster = await connection.connect(*arguments, **keywords)
         if is_full is None and (is_full := await _is_full(cluster)) and style not in (JSON, YAML):
-            print_headline(STILL_ARMED if await _all_have_room(cluster) else FULL)
+            has_room = await _all_have_room(cluster, connection.target.quota_bytes)
+            print_headline(STILL_ARMED if has_room else FULL)
         return cluster
 
     async def sweep() -> RunResult | None:
@@ -122,15 +123,14 @@ def defrag(
     return CODES[result.ending]
 
 
-async def _all_have_room(cluster: ClusterClient) -> bool:
+async def _all_have_room(cluster: ClusterClient, stated: int | None) -> bool:
+    from etcdmaint.health._member_room import read_quota
     from etcdmaint.health.quota import has_room
 
     for member_id, status in (await cluster.statuses(1.0)).items():
         if isinstance(status, EtcdError):
             return False
-        # Before 3.6, only /metrics tells the quota.
-        metrics = None if status.db_size_quota else await cluster.metrics(member_id, timeout=1.0)
-        if not has_room(status.db_size, metrics.quota if metrics else status.db_size_quota):
+        if not has_room(status.db_size, await read_quota(cluster, member_id, status, stated, 1.0)):
             return False
     return True
 

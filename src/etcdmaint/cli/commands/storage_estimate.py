@@ -262,6 +262,7 @@ async def _fill(etcd: Reading, given: int | None, otherwise: int | None) -> Fill
     """
     from etcdmaint.defrag.rule import effective_quota
     from etcdmaint.etcd.types import MemberStatus
+    from etcdmaint.health._member_room import read_quota
 
     if not isinstance(etcd, ClusterReading):
         file = await etcd.origin()
@@ -271,9 +272,8 @@ async def _fill(etcd: Reading, given: int | None, otherwise: int | None) -> Fill
     for member_id, status in (await etcd.cluster.statuses(etcd.timeout)).items():
         if isinstance(status, MemberStatus):
             used, in_use = max(used, status.db_size), max(in_use, status.db_size_in_use)
-            metrics = await etcd.cluster.metrics(member_id, timeout=etcd.timeout)
-            told = metrics.quota if metrics else None
-            quotas.append(effective_quota(status.db_size_quota, told, otherwise))
+            found = await read_quota(etcd.cluster, member_id, status, otherwise, etcd.timeout)
+            quotas.append(effective_quota(found))
     if not quotas:
         raise ClusterNotHealthy("NoStatus", "no member reports the size of its file")
     quota = given or min((each for each in quotas if each), default=None)

@@ -10,8 +10,9 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health._member_room import read_members
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._rescue.copies import lacking_for_copies, read_members
+from etcdmaint.protection._rescue.copies import lacking_for_copies
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.target import Target
 

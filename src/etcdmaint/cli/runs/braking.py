@@ -131,6 +131,7 @@ async def prepare_late_brake(
     """Check all that a rescue needs in order to end with this brake. Return it, and a step for the plan."""
     from etcdmaint.cli.source.apiserver import check_etcd
     from etcdmaint.etcd.cluster import ask_any
+    from etcdmaint.health._member_room import quota_of
     from etcdmaint.health.quota import HEADROOM_LIMIT
     from etcdmaint.protection._floods.late_brake import (
         NOT_BRAKED,
@@ -154,9 +155,7 @@ async def prepare_late_brake(
         member_id = status.header.member_id
         size = await read_flood_size(cluster, member_id, keyspace, request.scope)
         metrics = await cluster.metrics(member_id, timeout=timeout)
-    quota = (
-        status.db_size_quota or (metrics and metrics.quota) or connection.target.quota_bytes or 0
-    )
+    quota = quota_of(status, metrics, connection.target.quota_bytes)
     step = f"deny new {request.scope} at once"
     limit = HEADROOM_LIMIT
     if earlier:

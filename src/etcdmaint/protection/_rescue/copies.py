@@ -6,7 +6,6 @@ room for them has none for a defragmentation either: leaving such a compaction o
 
 from __future__ import annotations
 
-import asyncio
 import math
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
@@ -16,7 +15,7 @@ from etcdmaint.compaction.manual import read_compacted
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.health._disk import disk_of
+from etcdmaint.health._member_room import known_disks, read_members
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.room import ValueSizes, copied_by_compaction
 from etcdmaint.protection._rescue.live_data import LiveData
@@ -41,10 +40,8 @@ async def lacking_for_copies(target: Target, seen: Observation, *counts: Values)
 
 
 def _shortages(target: Target, seen: Observation, values: ValueSizes | None) -> Iterator[str]:
-    for member in seen.members:
-        status, metrics = seen.status(member.id), seen.metrics.get(member.id)
-        if (disk := disk_of(target, status, metrics)) is None:
-            continue
+    for each in known_disks(target, seen):
+        member, disk, metrics = each.member, each.disk, each.disk.metrics
         copied = disk.status.db_size_in_use
         if values is not None:
             snapshot = metrics is None or metrics.has_snapshot
@@ -55,17 +52,6 @@ def _shortages(target: Target, seen: Observation, values: ValueSizes | None) -> 
                 f"disk of member {member} has about {format_size(disk.free)} free. "
                 "A full disk stops the member. Enlarge the volume, or delete large objects"
             )
-
-
-async def read_members(cluster: ClusterClient, timeout: float) -> Observation:
-    """Return what `lacking_for_copies` needs of the members that answer."""
-    ids = [member.id for member in cluster.members]
-    statuses, pages = await asyncio.gather(
-        cluster.statuses(timeout),
-        asyncio.gather(*(cluster.metrics(each, timeout=timeout) for each in ids)),
-    )
-    metrics = dict(zip(ids, pages, strict=True))
-    return Observation(members=cluster.members, statuses=statuses, metrics=metrics)
 
 
 class RoundCheck:
