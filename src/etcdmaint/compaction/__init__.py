@@ -6,6 +6,7 @@ It knows etcd and time, and neither Kubernetes objects nor Prometheus. Where to 
 - What holds that election in the background? `compactor`, the daemon: one task for each etcd cluster.
 - How far is a cluster compacted, and by whom? `progress`.
 - What does `etcdmaint compact` do, also on a full etcd? `manual`.
-- How does a compaction stay within the quota? `_steps`.
+- Does a compaction have room, and how far? `_decision`, for every caller.
+- How is one that does not fit taken in steps? `_steps`.
 - When is etcd compacted before the interval is over? `etcdmaint.protection._early_compaction`.
 """

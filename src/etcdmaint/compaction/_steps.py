@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final, Protocol
 
+from etcdmaint.compaction._decision import Limit, Room, Verdict, decide_room, only
 from etcdmaint.compaction._step_size import Backlog, halved_for_bulk, keys_lost, keys_per_revision
 from etcdmaint.compaction.election import (
     PHYSICAL_TIMEOUT,
@@ -35,13 +36,13 @@ from etcdmaint.health.room import (
 _FEW_STEPS: Final = 10
 # With large values it takes longer: a reading at 20 MiB/s gets this far in a quick step of 0.1 s.
 _READ_IN_A_STEP: Final = 2 << 20
-# etcd's default --max-request-bytes.
-_LARGEST_VALUE: Final = 3 << 19
+# Half of the room is left for the work that follows a step.
+_STEP_SHARE: Final = 0.5
 
 
 def needs_no_steps(usage: QuotaUsage) -> bool:
     """Whether the file has room for a copy of all that is in use."""
-    return usage.in_use <= usage.spare - purge_reserve(usage)
+    return decide_room(Room(free=usage.spare - purge_reserve(usage), in_use=usage.in_use)).is_all
 
 
 def next_step(
@@ -51,16 +52,13 @@ def next_step(
 
     `beside` has the values that lie beside the old revisions, where that is known.
     """
-    values = usage.values
-    if backlog.fitting(beside or values, room) == backlog.wanted:
-        return backlog.wanted
-    # A step also copies old revisions that a later one deletes. The sample does not show those.
-    old = max(0, usage.in_use - values.bytes)
-    usual = min(old // backlog.kept, _LARGEST_VALUE)
-    size = max([1, usual, *(size for size, _ in values.classes)])
-    values = ValueSizes.of([*values.classes, (size, old / size)])
-    # The file stays as large as a step has made it, so half is left for the work that follows.
-    return backlog.fitting(values, room / 2) or min(1, backlog.fitting(values, room))
+    return decide_room(_room(usage, room, beside), backlog).revisions
+
+
+def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> Room:
+    return Room(
+        free=free, in_use=usage.in_use, values=usage.values, beside=beside, step_share=_STEP_SHARE
+    )
 
 
 def _backlog(wanted: int, history: History, live: int, pages: list[MemberMetrics]) -> Backlog:
@@ -71,6 +69,15 @@ def _backlog(wanted: int, history: History, live: int, pages: list[MemberMetrics
         history.kept,
         per_revision=keys_per_revision(live, puts, history.revision),
         snapshot=snapshots or not pages,
+    )
+
+
+def _no_room(usage: QuotaUsage) -> ClusterNotHealthy:
+    return ClusterNotHealthy(
+        "NoRoom",
+        f"etcd has no room for the pages that a compaction copies. Its file takes "
+        f"{1 - usage.spare / usage.quota:.0%} of the quota, and {usage.share():.0%} is in use. Run "
+        "`etcdmaint defrag --all`, or raise --quota-backend-bytes. Then run this command again.",
     )
 
 
@@ -101,6 +108,7 @@ class SteppedCompaction:
         self._store = store
         self._timeout = timeout
         self._beside: ValueSizes | None = None
+        self._usage = QuotaUsage()
         self._reserve = self._steps = self._next_reading = 0
         self.compacted = 0
 
@@ -132,9 +140,17 @@ class SteppedCompaction:
                 return
             # Another client has compacted meanwhile, so the step is planned again.
             with contextlib.suppress(RevisionCompacted):
-                if step := await self._plan(history, voters):
-                    await self._compact(list(voters.values()), history, self.compacted + step)
+                if (verdict := await self._plan(history, voters)) is None:
+                    continue
+                if verdict.limit is Limit.SNAPSHOT:
+                    await self._wait_for_snapshot(voters, self._usage.spare)
+                elif verdict.revisions:
+                    await self._compact(
+                        list(voters.values()), history, self.compacted + verdict.revisions
+                    )
                     self._steps += 1
+                else:
+                    raise _no_room(self._usage)
 
     async def _answering_voters(self) -> dict[int, MemberClient]:
         statuses = await self._cluster.statuses(self._timeout)
@@ -143,48 +159,43 @@ class SteppedCompaction:
             return found
         raise MemberUnreachable("no etcd member answers")
 
-    async def _plan(self, history: History, voters: dict[int, MemberClient]) -> int:
-        """Return how many revisions to compact now; 0 if etcd has to be measured again first."""
+    async def _plan(self, history: History, voters: dict[int, MemberClient]) -> Verdict | None:
+        """Return how far to compact now, or None if etcd has to be measured again first."""
         wanted = self._revision - self.compacted
         if await self._is_full():
-            # No client has room to lose.
-            return wanted
-        usage = await self._store.usage()
+            return decide_room(Room(is_full=True), Backlog(wanted, history.kept))
+        usage = self._usage = await self._store.usage()
         if needs_no_steps(usage):
-            return wanted
+            return Verdict(wanted)
         # As a purge, a compaction is the way to a smaller file, so it may use a part of the usual reserve.
         self._reserve = self._reserve or min(purge_reserve(usage), max(0, usage.spare) // 2)
-        room = usage.spare - self._reserve
+        free = usage.spare - self._reserve
         pages = await self._pages(voters)
         backlog = _backlog(wanted, history, usage.values.count, pages)
         member = next(iter(voters.values()))
-        step = await self._step(member, usage, room, backlog)
-        if step < wanted and pages and backlog.snapshot:
-            # No step would free a page for the next one.
-            await self._wait_for_snapshot(voters, usage.spare)
-            return 0
-        if self._steps >= self._next_reading and step * _FEW_STEPS < wanted and room > 0:
+        room = replace(
+            _room(usage, free, self._beside), snapshot_is_read=bool(pages) and backlog.snapshot
+        )
+        verdict = await self._step(member, room, backlog)
+        if verdict.limit is not Limit.QUOTA:
+            return verdict
+        is_small = verdict.revisions * _FEW_STEPS < wanted
+        if self._steps >= self._next_reading and is_small and free > 0:
             deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
             self._beside = await self._store.read_beside(self.compacted, self._revision, deleted)
             # Large values stop counting once the steps have passed them, which only a new reading shows.
             # Other clients use up the room meanwhile, so the steps get at least as much time first.
             cost = max(_FEW_STEPS, usage.values.bytes // _READ_IN_A_STEP)
             self._next_reading = 2 * self._steps + cost
-            return 0
-        if not step:
+            return None
+        if not verdict.revisions:
             # A purge may have left no more. Further steps would only take the rest from other clients.
-            room = usage.spare - purge_reserve(usage, last_resort=True)
-            if await self._step(member, usage, room, backlog) == wanted:
-                return wanted
-            if await self._passes_bulk(member, usage, backlog):
-                return 1
-            raise ClusterNotHealthy(
-                "NoRoom",
-                f"etcd has no room for the pages that a compaction copies. Its file takes "
-                f"{1 - usage.spare / usage.quota:.0%} of the quota, and {usage.share():.0%} is in use. Run "
-                "`etcdmaint defrag --all`, or raise --quota-backend-bytes. Then run this command again.",
-            )
-        return step
+            rest = replace(room, free=usage.spare - purge_reserve(usage, last_resort=True))
+            if (whole := await self._step(member, rest, backlog)).is_all:
+                return whole
+            if await self._passes_bulk(member, free, backlog):
+                return Verdict(wanted) if wanted == 1 else only(1, room)
+        return verdict
 
     async def _is_full(self) -> bool:
         _, alarms = await ask_any(self._cluster, lambda voter: voter.alarms(timeout=self._timeout))
@@ -202,24 +213,25 @@ class SteppedCompaction:
             if not is_read or (await self._store.usage()).spare > spare:
                 return
 
-    async def _passes_bulk(self, member: MemberClient, usage: QuotaUsage, backlog: Backlog) -> bool:
+    async def _passes_bulk(self, member: MemberClient, free: int, backlog: Backlog) -> bool:
         """Whether the next revision has deleted many keys, and the values beside just those fit."""
         first, last = self.compacted, self.compacted + 1
         if (lost := await keys_lost(member, first, last, self._timeout)) <= 1:
             return False
         beside = await self._store.read_beside(first, last, lost)
-        one = replace(backlog, wanted=1, bulk=lost)
-        return one.fitting(beside, usage.spare - self._reserve) == 1
+        return decide_room(
+            Room(free=free, values=beside), replace(backlog, wanted=1, bulk=lost)
+        ).is_all
 
-    async def _step(
-        self, member: MemberClient, usage: QuotaUsage, room: int, backlog: Backlog
-    ) -> int:
+    async def _step(self, member: MemberClient, room: Room, backlog: Backlog) -> Verdict:
+        """Decide, and allow for the keys that the step has lost in bulk."""
+
         def fits(step: int, bulk: int) -> bool:
-            part = replace(backlog, wanted=step, bulk=bulk)
-            return next_step(usage, room, part, self._beside) == step
+            return decide_room(room, replace(backlog, wanted=step, bulk=bulk)).is_all
 
-        step = next_step(usage, room, backlog, self._beside)
-        return await halved_for_bulk(member, self.compacted, step, fits, self._timeout)
+        verdict = decide_room(room, backlog)
+        step = await halved_for_bulk(member, self.compacted, verdict.revisions, fits, self._timeout)
+        return verdict if step == verdict.revisions else only(step, room)
 
     async def _compact(self, voters: list[MemberClient], history: History, revision: int) -> None:
         if revision < self._revision or (history.key_revision or 0) >= revision:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
+from etcdmaint.compaction._decision import Room, decide_room
 from etcdmaint.compaction._step_size import ANY_BULK, Backlog
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.growth import Growth, GrowthSample, Retention
@@ -86,14 +87,18 @@ def step_size(growth: Growth, seen: Observation, free: float, wanted: int, bulk:
     """Return how many of the `wanted` revisions to compact at once, so that the copies fit into `free`."""
     backlog = Backlog(wanted, wanted, seen.per_revision, bulk)
     # A snapshot can begin at any moment, so a step that fits beside one comes first.
-    careful = replace(backlog, snapshot=True).fitting(seen.values, 0.5 * free)
+    careful = _fitting(seen, 0.5 * free, replace(backlog, snapshot=True))
     if seen.gains_little:
         return careful
-    plain, pressing = backlog.fitting(seen.values, 0.9 * free), growth.is_pressing(seen.retention)
+    plain, pressing = _fitting(seen, 0.9 * free, backlog), growth.is_pressing(seen.retention)
     enough = min(wanted, max(1, math.ceil(2 * growth.revision_rate * growth.lead)))
     if pressing and (growth.time_left < 3 * growth.lead or plain < enough):
         return wanted  # No step keeps up with the writes, so the whole is the safer choice.
     return careful if careful >= enough or not (seen.snapshots_seen or pressing) else plain
+
+
+def _fitting(seen: Observation, free: float, backlog: Backlog) -> int:
+    return decide_room(Room(free=free, values=seen.values), backlog).revisions
 
 
 def _is_others_turn(growth: Growth, seen: Observation) -> bool:

@@ -6,20 +6,20 @@ room for them has none for a defragmentation either: leaving such a compaction o
 
 from __future__ import annotations
 
-import math
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from functools import partial
 
 from etcdmaint.clock import Clock
+from etcdmaint.compaction._decision import Room, decide_room
 from etcdmaint.compaction.manual import read_compacted
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health._member_room import known_disks, read_members
 from etcdmaint.health.observation import Observation
-from etcdmaint.health.room import ValueSizes, copied_by_compaction
+from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._rescue.live_data import LiveData
-from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
 
 Values = Callable[[], Awaitable[ValueSizes | None]]
@@ -32,26 +32,12 @@ async def lacking_for_copies(target: Target, seen: Observation, *counts: Values)
     Until the values are counted, all bytes in use may be copied. Each of the `counts` is asked only if
     what is known by then does not fit. A sample would not do: it can miss the large values.
     """
-    lacking = next(_shortages(target, seen, None), "")
+    room = Room(is_full=True, disks=known_disks(target, seen))
+    verdict = decide_room(room)
     for count in counts:
-        if lacking:
-            lacking = next(_shortages(target, seen, await count()), "")
-    return lacking
-
-
-def _shortages(target: Target, seen: Observation, values: ValueSizes | None) -> Iterator[str]:
-    for each in known_disks(target, seen):
-        member, disk, metrics = each.member, each.disk, each.disk.metrics
-        copied = disk.status.db_size_in_use
-        if values is not None:
-            snapshot = metrics is None or metrics.has_snapshot
-            copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
-        if (need := disk.copy_of(copied)) > disk.free:
-            yield (
-                f"a compaction can need up to {format_size(need)} for the pages that it copies, and the "
-                f"disk of member {member} has about {format_size(disk.free)} free. "
-                "A full disk stops the member. Enlarge the volume, or delete large objects"
-            )
+        if not verdict.is_all:
+            verdict = decide_room(replace(room, values=await count()))
+    return verdict.reason
 
 
 class RoundCheck:

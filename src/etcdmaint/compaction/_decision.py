@@ -1,0 +1,119 @@
+"""The one decision on the room for a compaction: all of it, a step, or nothing, and why. Pure.
+
+Regular rounds, `compact` and its advice, purges, migrations, early compaction and the rescue all ask it. They
+choose how much room to offer, and whether to wait, warn or refuse. What is costly to measure can be left out
+at first: an answer of all needs no second question. All sizes are in bytes.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Final
+
+from etcdmaint.compaction._step_size import ANY_BULK, Backlog
+from etcdmaint.health._member_room import MemberDisk
+from etcdmaint.health.room import ValueSizes, copied_by_compaction
+from etcdmaint.quantities import format_size
+
+# etcd's default --max-request-bytes.
+_LARGEST_VALUE: Final = 3 << 19
+
+ANY_HISTORY: Final = Backlog(1, 1, bulk=ANY_BULK)
+"""History that is not counted. It may delete any number of keys, and is not divided."""
+
+
+class Limit(Enum):
+    """What keeps a compaction from taking all of the history."""
+
+    QUOTA = auto()
+    SNAPSHOT = auto()
+    DISK = auto()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Room:
+    """What a caller knows of a cluster."""
+
+    free: float = math.inf
+    """By how much the file may grow. Without a known quota, nothing limits that."""
+    in_use: int | None = None
+    """No compaction copies more."""
+    values: ValueSizes | None = None
+    """The live values. Until they are measured, all that is in use may be copied."""
+    beside: ValueSizes | None = None
+    """Those of the values that lie beside the old revisions."""
+    step_share: float = 1.0
+    """The share of `free` that a step may take if others follow. The file stays as large as it makes it."""
+    snapshot_is_read: bool = False
+    is_full: bool = False
+    """Whether NOSPACE is armed. The quota then has no room left to lose, and only the `disks` count."""
+    disks: Sequence[MemberDisk] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """So many `revisions` can be compacted now. If that is not all, `limit` and `reason` say why."""
+
+    revisions: int
+    limit: Limit | None = None
+    reason: str = ""
+
+    @property
+    def is_all(self) -> bool:
+        """Whether all that is wanted fits at once."""
+        return self.limit is None
+
+
+def decide_room(room: Room, backlog: Backlog = ANY_HISTORY) -> Verdict:
+    """Return how many of the wanted revisions one compaction has room for."""
+    if room.is_full:
+        for each in room.disks:
+            if shortage := _shortage(each, room.values):
+                return Verdict(0, Limit.DISK, shortage)
+        return Verdict(backlog.wanted)
+    if room.free >= (math.inf if room.in_use is None else room.in_use):
+        return Verdict(backlog.wanted)
+    step = _fitting(room, backlog)
+    return Verdict(step) if step == backlog.wanted else only(step, room)
+
+
+def only(step: int, room: Room) -> Verdict:
+    """Return the verdict if the quota has room for no more than a `step` of the wanted revisions."""
+    if room.snapshot_is_read:
+        # No step would free a page for the next one.
+        return Verdict(0, Limit.SNAPSHOT, "no page is freed while a snapshot is read")
+    if step:
+        return Verdict(step, Limit.QUOTA, "the pages that one compaction copies may not fit")
+    return Verdict(0, Limit.QUOTA, "no step has room for the pages that it copies")
+
+
+def _fitting(room: Room, backlog: Backlog) -> int:
+    if (values := room.values) is None:
+        return 0
+    if backlog.fitting(room.beside or values, room.free) == backlog.wanted:
+        return backlog.wanted
+    # A step also copies old revisions that a later one deletes. The sample does not show those.
+    old = max(0, (room.in_use or 0) - values.bytes)
+    usual = min(old // backlog.kept, _LARGEST_VALUE)
+    size = max([1, usual, *(size for size, _ in values.classes)])
+    values = ValueSizes.of([*values.classes, (size, old / size)])
+    step = backlog.fitting(values, room.step_share * room.free)
+    return step or min(1, backlog.fitting(values, room.free))
+
+
+def _shortage(known: MemberDisk, values: ValueSizes | None) -> str:
+    disk, metrics = known.disk, known.disk.metrics
+    copied = disk.status.db_size_in_use
+    if values is not None:
+        snapshot = metrics is None or metrics.has_snapshot
+        copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
+    if (need := disk.copy_of(copied)) <= disk.free:
+        return ""
+    return (
+        f"a compaction can need up to {format_size(need)} for the pages that it copies, and the "
+        f"disk of member {known.member} has about {format_size(disk.free)} free. "
+        "A full disk stops the member. Enlarge the volume, or delete large objects"
+    )
