@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import copy
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -31,7 +32,7 @@ from etcdmaint.defrag.sweep import Sweep
 from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.findings import Facts
-from etcdmaint.errors import EtcdmaintError, KubeError, LockHeld, PermissionDenied
+from etcdmaint.errors import EtcdError, EtcdmaintError, KubeError, LockHeld, PermissionDenied
 from etcdmaint.etcd._absences import Absences
 from etcdmaint.etcd.cluster import ask_any
 
@@ -124,9 +125,19 @@ async def _rescue(connection: ConnectionOptions, call: Call) -> str:
 
 
 async def _compact(connection: ConnectionOptions, _: Call) -> str:
+    from etcdmaint.cli.runs._disk_warning import disk_warning
+    from etcdmaint.cli.runs._stepping import may_fill, why_steps_cannot_help
+
     require_unpaused(connection.target)
+    timeout = connection.command_timeout
     async with await connection.open() as cluster:
-        await state_before_round(cluster, connection.command_timeout)
+        state = await state_before_round(cluster, timeout)
+        if warning := await disk_warning(cluster, connection.target, timeout, counting=timeout):
+            return f"Before the next command: {warning}."
+        # The command goes on if it cannot measure, so that is no obstacle.
+        with suppress(EtcdError):
+            if reason := await why_steps_cannot_help(connection, cluster, state):
+                return f"The next command {may_fill(reason)}."
     return ""
 
 

@@ -100,7 +100,10 @@ async def uncompacted(cluster: ClusterClient, timeout: float | None = None) -> H
 
 
 class SteppedCompaction:
-    """Compacts one cluster up to `revision`. `timeout` is the seconds for a question."""
+    """Compacts one cluster up to `revision`. `timeout` is the seconds for a question.
+
+    History is `compacted` to a revision, by any client. Its own `steps` have `stepped_to` one.
+    """
 
     def __init__(self, cluster: ClusterClient, revision: int, store: Store, timeout: float) -> None:
         self._cluster = cluster
@@ -109,8 +112,8 @@ class SteppedCompaction:
         self._timeout = timeout
         self._beside: ValueSizes | None = None
         self._usage = QuotaUsage()
-        self._reserve = self._steps = self._next_reading = 0
-        self.compacted = 0
+        self._reserve = self._next_reading = 0
+        self.compacted = self.steps = self.stepped_to = 0
 
     async def is_done(self) -> bool:
         """Whether any client has compacted that far. Raises EtcdError."""
@@ -145,12 +148,44 @@ class SteppedCompaction:
                 if verdict.limit is Limit.SNAPSHOT:
                     await self._wait_for_snapshot(voters, self._usage.spare)
                 elif verdict.revisions:
-                    await self._compact(
-                        list(voters.values()), history, self.compacted + verdict.revisions
-                    )
-                    self._steps += 1
+                    await self._take(voters, history, verdict.revisions)
                 else:
                     raise _no_room(self._usage)
+
+    async def preview(self) -> Verdict:
+        """Return how far the first step would go, by a sample. It only reads. Raises EtcdError."""
+        history = await uncompacted(self._cluster, self._timeout)
+        if history.revision < self._revision or self._is_done(history):
+            return Verdict(0)
+        return await self._plan(history, await self._answering_voters(), scans=False) or Verdict(0)
+
+    async def approach(self, key_version: int) -> str:
+        """Take every step but the last, which is the caller's round of the election. Raises EtcdError.
+
+        Return why the rest may not fit, or "". It returns "" too once that round will compact nothing: if
+        compact_rev_key no longer has this version, or etcd was restored or compacted that far.
+        """
+        # The wait for earlier compactions holds up writes behind a long read, so only steps begin with it.
+        if not self.steps and (await self.preview()).is_all:
+            return ""
+        while True:
+            voters = await self._answering_voters()
+            await wait_for_compaction(voters.values(), PHYSICAL_TIMEOUT)
+            history = await uncompacted(self._cluster, self._timeout)
+            is_restored = history.revision < self._revision
+            if is_restored or self._is_done(history) or history.key_version != key_version:
+                return ""
+            with contextlib.suppress(RevisionCompacted):
+                if (verdict := await self._plan(history, voters)) is None:
+                    continue
+                if verdict.is_all or not verdict.revisions:
+                    return verdict.reason
+                await self._take(voters, history, verdict.revisions)
+
+    async def _take(self, voters: dict[int, MemberClient], history: History, step: int) -> None:
+        await self._compact(list(voters.values()), history, self.compacted + step)
+        self.compacted = self.stepped_to = self.compacted + step
+        self.steps += 1
 
     async def _answering_voters(self) -> dict[int, MemberClient]:
         statuses = await self._cluster.statuses(self._timeout)
@@ -159,10 +194,12 @@ class SteppedCompaction:
             return found
         raise MemberUnreachable("no etcd member answers")
 
-    async def _plan(self, history: History, voters: dict[int, MemberClient]) -> Verdict | None:
-        """Return how far to compact now, or None if etcd has to be measured again first."""
+    async def _plan(
+        self, history: History, voters: dict[int, MemberClient], *, scans: bool = True
+    ) -> Verdict | None:
+        """Return how far to compact now, or None if the store was scanned, and has to be measured again."""
         wanted = self._revision - self.compacted
-        if await self._is_full():
+        if await self.is_full():
             return decide_room(Room(is_full=True), Backlog(wanted, history.kept))
         usage = self._usage = await self._store.usage()
         if needs_no_steps(usage):
@@ -180,24 +217,25 @@ class SteppedCompaction:
         if verdict.limit is not Limit.QUOTA:
             return verdict
         is_small = verdict.revisions * _FEW_STEPS < wanted
-        if self._steps >= self._next_reading and is_small and free > 0:
+        if scans and self.steps >= self._next_reading and is_small and free > 0:
             deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
             self._beside = await self._store.read_beside(self.compacted, self._revision, deleted)
             # Large values stop counting once the steps have passed them, which only a new reading shows.
             # Other clients use up the room meanwhile, so the steps get at least as much time first.
             cost = max(_FEW_STEPS, usage.values.bytes // _READ_IN_A_STEP)
-            self._next_reading = 2 * self._steps + cost
+            self._next_reading = 2 * self.steps + cost
             return None
         if not verdict.revisions:
             # A purge may have left no more. Further steps would only take the rest from other clients.
             rest = replace(room, free=usage.spare - purge_reserve(usage, last_resort=True))
             if (whole := await self._step(member, rest, backlog)).is_all:
                 return whole
-            if await self._passes_bulk(member, free, backlog):
+            if scans and await self._passes_bulk(member, free, backlog):
                 return Verdict(wanted) if wanted == 1 else only(1, room)
         return verdict
 
-    async def _is_full(self) -> bool:
+    async def is_full(self) -> bool:
+        """Whether NOSPACE is armed. Raises EtcdError."""
         _, alarms = await ask_any(self._cluster, lambda voter: voter.alarms(timeout=self._timeout))
         return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
 
@@ -207,7 +245,7 @@ class SteppedCompaction:
     async def _wait_for_snapshot(self, voters: Collection[int], spare: int) -> None:
         """Wait without a probe until none is read, etcd is full, or another client has made room."""
         compacted = self.compacted
-        while not (await self.is_done() or self.compacted != compacted or await self._is_full()):
+        while not (await self.is_done() or self.compacted != compacted or await self.is_full()):
             await self._store.wait_for_snapshot()
             is_read = any(page.has_snapshot for page in await self._pages(voters))
             if not is_read or (await self._store.usage()).spare > spare:

@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from etcdmaint.cli import _advice_checks
 from etcdmaint.cli.runs import _stepping
 from etcdmaint.cli.runs._disk_warning import disk_warning
 from etcdmaint.cli.runs.compacting import compact_until_now, hold_round
@@ -118,6 +119,11 @@ async def command(stage):
     stage.said.append(f"{result.exit_code:d} {result.reason}")
 
 
+async def advice(stage):
+    await stage.grow()
+    stage.said.append(await _advice_checks._compact(stage.connection, None))
+
+
 async def operator_round(stage):
     await stage.grow()
     compactors, etcd = Mock(), Mock(client=await stage.connect(), target=stage.target)
@@ -172,18 +178,25 @@ WAITS = "waiting until no snapshot of etcd is read"
 HELD = "is not compacted early: a snapshot is being read"
 NO_ROOM = "is not compacted early: the pages that a compaction copies would not fit"
 EARLY = "compacted early to revision"
-MESSAGES = (DISK, COPIES, UNCHECKED, WAITS, HELD, NO_ROOM, EARLY, "warning:")
+FILLS = "may fill the quota"
+MESSAGES = (FILLS, DISK, COPIES, UNCHECKED, WAITS, HELD, NO_ROOM, EARLY, "warning:")
 
 # For each caller and state: the compactions, the writes of compact_rev_key, and all that is said.
 TABLE = {
     command: {
         "room": ("all", 1, "0 won"),
-        "tight quota": ("all", 1, "0 won"),
-        "no step fits": ("all", 1, "0 won"),
-        "snapshot": ("all", 1, "0 won", "warning:", "frees no page while its snapshot is read"),
+        "tight quota": ("steps", 1, "0 won", "steps, to stay within the quota"),
+        "no step fits": ("all", 1, "0 won", "warning:", FILLS, "because no step has room"),
+        "snapshot": ("all", 1, "0 won", "warning:", FILLS, "while a snapshot is read"),
         "NOSPACE": ("all", 0, "0 raw"),
         "tight disk": ("all", 0, "0 raw", "warning:", DISK),
-        "unknown quota": ("all", 1, "0 won"),
+        "unknown quota": ("all", 1, "0 won", "warning:", UNCHECKED),
+    },
+    advice: dict.fromkeys(STATES, ("nothing", 0))
+    | {
+        "no step fits": ("nothing", 0, FILLS, "because no step has room"),
+        "snapshot": ("nothing", 0, FILLS, "while a snapshot is read"),
+        "tight disk": ("nothing", 0, DISK),
     },
     operator_round: {
         "room": ("all", 1),

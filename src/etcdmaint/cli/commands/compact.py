@@ -41,7 +41,8 @@ def compact(connection: ConnectionOptions, interval: float, watch: bool, style: 
     """Wait for an interval, then compact the history from before it, unless another client has done so.
 
     kube-apiservers and etcdmaint's operator elect by the key compact_rev_key which of them compacts. This
-    command takes part in one such election. `etcdmaint status` shows how far history is compacted.
+    command takes part in one such election. Where one compaction could fill the quota, it takes steps.
+    `etcdmaint status` shows how far history is compacted.
     """
     if watch:
         run(_follow(connection, style), doing="watching for compactions")

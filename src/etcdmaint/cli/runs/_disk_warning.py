@@ -22,15 +22,17 @@ _COUNTING_SECONDS = 10.0
 _LOCAL_SECONDS = 1.0
 
 
-async def disk_warning(cluster: ClusterClient, target: Target, timeout: float) -> str:
-    """Return why a compaction could fill a known volume of a full etcd, or ""."""
+async def disk_warning(
+    cluster: ClusterClient, target: Target, timeout: float, *, counting: float = _COUNTING_SECONDS
+) -> str:
+    """Return why a compaction could fill a known volume of a full etcd, or "". Times are in seconds."""
     seen = await read_members(cluster, timeout if target.volume_size else _LOCAL_SECONDS)
     if not any(alarm.kind is AlarmKind.NOSPACE for alarm in seen.alarms):
         return ""
 
     async def count() -> ValueSizes | None:
         with suppress(EtcdmaintError, TimeoutError), working("measuring what a compaction copies"):
-            async with asyncio.timeout(_COUNTING_SECONDS):
+            async with asyncio.timeout(counting):
                 member, _ = await ask_any(cluster, lambda voter: voter.status(timeout=timeout))
                 return await LiveData(SystemClock(), timeout).count_values(member)
         return None

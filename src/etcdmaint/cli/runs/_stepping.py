@@ -1,8 +1,11 @@
-"""Compacts for a migration, a rewrite or a purge: waits for the history to age, and measures for the steps."""
+"""Compacts in steps for a command: waits for the history to age, and measures for the steps."""
 
 from __future__ import annotations
 
 import asyncio
+import math
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
@@ -12,20 +15,27 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction._steps import SteppedCompaction, needs_no_steps, uncompacted
+from etcdmaint.compaction.election import State
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.defrag._locking.lock import ClusterLockObserver
+from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.health.consistency import require_same_data
+from etcdmaint.health.consistency import MembersDiffer, require_same_data
 from etcdmaint.health.room import QuotaUsage, ValueSizes
-from etcdmaint.quantities import format_duration
+from etcdmaint.quantities import format_count, format_duration
 from etcdmaint.storage._beside import ValuesBeside
 from etcdmaint.storage.quota_usage import quota_usage
 from etcdmaint.storage.scan import MOST_FAILURES, PASSING, ScanProgress
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 
+_UNCHECKED: Final = "warning: the room for this compaction is not checked, because"
 _POLL_SECONDS: Final = 2.0
 # That of a scan by default.
 _BYTES_PER_SECOND: Final = 20 << 20
+# Before its first step, `compact` has no reason yet to wait long for a measurement.
+_FEW_FAILURES: Final = 2
+# The share of the free quota that other clients may fill while `compact` takes steps or measures for them.
+_MOST_FILLED: Final = 0.25
 
 
 async def compact_after(
@@ -62,10 +72,96 @@ async def compact_after(
             await clock.sleep(1.0)
 
 
+def may_fill(reason: str) -> str:
+    """Return the words that follow the name of a compaction whose copies may not fit."""
+    return (
+        f"may fill the quota, because {reason}. etcd then refuses writes until it is defragmented"
+    )
+
+
+async def why_steps_cannot_help(
+    connection: ConnectionOptions, cluster: ClusterClient, state: State
+) -> str:
+    """Return why `compact` could fill the quota if it began now, or "". Raises EtcdError."""
+    store = _Store(connection, cluster, tell=lambda _: None)
+    compaction = SteppedCompaction(cluster, state.revision, store, connection.command_timeout)
+    verdict = await compaction.preview()
+    return "" if verdict.revisions else verdict.reason
+
+
+class StepsBeforeRound:
+    """The steps of `compact` before its round of the election. What fails here does not keep it from that."""
+
+    def __init__(self, connection: ConnectionOptions, cluster: ClusterClient, state: State) -> None:
+        self._cluster = cluster
+        self._state = state
+        self._timeout = connection.command_timeout
+        self._store = _HurriedStore(connection, cluster)
+        self._compaction = SteppedCompaction(cluster, state.revision, self._store, self._timeout)
+
+    @property
+    def compacted(self) -> int:
+        """The revision that the steps have reached; 0 without any."""
+        return self._compaction.stepped_to
+
+    async def sample(self) -> None:
+        """Measure at the start of the wait: values that are deleted during it still get copied."""
+        with suppress(EtcdmaintError):
+            if not await self._compaction.is_full():
+                await self._store.usage()
+
+    async def take(self) -> None:
+        """Return when the rest fits, or warn that it may not. Raises MembersDiffer."""
+        compaction, goal = self._compaction, self._state.revision
+        self._store.watch_writes()
+        try:
+            with working(lambda: f"compacting to revision {goal}: at {compaction.compacted}"):
+                reason = await self._approach()
+        except MembersDiffer:
+            raise
+        except _Outrun:
+            reason = "other clients fill etcd too fast for steps"
+        except EtcdmaintError as error:
+            reason = ""
+            print_note(f"{_UNCHECKED} {error}")
+        finally:
+            # Also after Ctrl-C: that history is gone, and the next run goes on from there.
+            if steps := compaction.steps:
+                took = format_count(steps, "step", "steps")
+                print_note(
+                    f"compacted to revision {self.compacted} in {took}, to stay within the quota"
+                )
+        if reason:
+            print_note(f"warning: this compaction {may_fill(reason)}")
+
+    async def _approach(self) -> str:
+        compaction, failures = self._compaction, 0
+        while True:
+            before = compaction.steps
+            try:
+                if failures:
+                    await self._cluster.refresh()
+                    await require_same_data(self._cluster, timeout=self._timeout)
+                return await compaction.approach(self._state.version)
+            except MembersDiffer:
+                raise
+            except PASSING:
+                failures = failures + 1 if compaction.steps == before else 1
+                if failures > (MOST_FAILURES if compaction.steps else _FEW_FAILURES):
+                    raise
+            await asyncio.sleep(1.0)
+
+
 class _Store:
     """Implements `Store` of a compaction in steps."""
 
-    def __init__(self, connection: ConnectionOptions, cluster: ClusterClient) -> None:
+    def __init__(
+        self,
+        connection: ConnectionOptions,
+        cluster: ClusterClient,
+        tell: Callable[[str], None] = print_note,
+    ) -> None:
+        self._tell = tell
         self._connection = connection
         self._cluster = cluster
         self._keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
@@ -80,7 +176,7 @@ class _Store:
                 usage = await quota_usage(self._cluster, self._connection.target.quota_bytes)
             except ClusterNotHealthy as error:
                 self._knows_quota = False
-                print_note(f"warning: the room for this compaction is not checked, because {error}")
+                self._tell(f"{_UNCHECKED} {error}")
         if needs_no_steps(usage):
             return usage
         return replace(usage, values=await self._sampler.read(self._cluster, self._keyspace))
@@ -88,7 +184,7 @@ class _Store:
     async def wait_for_snapshot(self) -> None:
         if not self._told_of_snapshot:
             self._told_of_snapshot = True
-            print_note(
+            self._tell(
                 "waiting until no snapshot of etcd is read: until then, a compaction frees no page"
             )
         await asyncio.sleep(_POLL_SECONDS)
@@ -104,3 +200,38 @@ class _Store:
             ):
                 await etcd.scanner.feed(progress, take, exact=True)
         return await asyncio.to_thread(found.sizes, deleted_keys)
+
+
+class _Outrun(Exception):
+    """Writes take more room than the steps free, so that the whole compaction is best done at once."""
+
+
+class _HurriedStore(_Store):
+    """The `Store` of `compact`, which has no writes of its own to hold back while it takes its time."""
+
+    _most_in_use: float | None = math.inf
+
+    def watch_writes(self) -> None:
+        """From the next measurement on, raise _Outrun once etcd is much fuller than then."""
+        self._most_in_use = None
+
+    async def usage(self) -> QuotaUsage:
+        usage = await super().usage()
+        if self._most_in_use is None:
+            self._most_in_use = usage.in_use + _MOST_FILLED * max(0, usage.quota - usage.in_use)
+        elif usage.in_use > self._most_in_use and not needs_no_steps(usage):
+            raise _Outrun
+        return usage
+
+    async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
+        """A scan waits while the cluster's lock is held. The sample then has to do."""
+        reading = asyncio.ensure_future(super().read_beside(compacted, revision, deleted_keys))
+        try:
+            while not (await asyncio.wait([reading], timeout=_POLL_SECONDS))[0]:
+                await self.usage()
+                if await ClusterLockObserver(self._cluster).holder():
+                    return await self._sampler.read(self._cluster, self._keyspace)
+            return reading.result()
+        finally:
+            reading.cancel()
+            await asyncio.gather(reading, return_exceptions=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from etcdmaint.cli.console import CommandResult, print_line, print_note
@@ -35,8 +35,12 @@ class CompactResult(CommandResult):
 
 
 async def hold_round(connection: ConnectionOptions, interval: float) -> CompactResult:
-    """Wait for an interval (seconds) and compact what is older, unless another client has. Raises EtcdError."""
+    """Wait for an interval (seconds) and compact what is older, unless another client has. Raises EtcdError.
+
+    Where the whole would not fit into the quota, steps come before the round.
+    """
     from etcdmaint.cli.runs._disk_warning import disk_warning
+    from etcdmaint.cli.runs._stepping import StepsBeforeRound
     from etcdmaint.compaction.election import ask_until_sent
     from etcdmaint.etcd.cluster import voters_of
     from etcdmaint.health.consistency import require_same_data
@@ -50,17 +54,29 @@ async def hold_round(connection: ConnectionOptions, interval: float) -> CompactR
             f"etcd is at revision {state.revision}; waiting {format_duration(interval)}, so that other "
             "clients can compact first and watchers can keep up"
         )
-        await asyncio.sleep(interval)
+        steps = StepsBeforeRound(connection, cluster, state)
+        await asyncio.gather(asyncio.sleep(interval), steps.sample())
         # Members may have come and gone meanwhile.
         await cluster.refresh()
         await require_same_data(cluster, timeout=timeout)
+        await steps.take()
         voters = list(voters_of(cluster).values())
         held = await ask_until_sent(voters, state, timeout=timeout)
         # Under NOSPACE, the round itself has waited.
         if held.revision and not (held.error or held.nospace):
             with working(f"compacting to revision {held.revision}"):
                 await _wait_until_freed(cluster, timeout)
-        return result_of(held, state)
+        return _after_steps(result_of(held, state), steps.compacted)
+
+
+def _after_steps(result: CompactResult, compacted: int) -> CompactResult:
+    """Count in the steps, which a round that has compacted less does not undo."""
+    if compacted <= result.revision:
+        return result
+    message = result.message.replace("nothing was compacted", "nothing more was compacted")
+    # A restored store does not have their compactions.
+    revision = result.revision if result.reason == "restored" else compacted
+    return replace(result, message=message, revision=revision)
 
 
 async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:

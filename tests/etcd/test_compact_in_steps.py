@@ -1,0 +1,115 @@
+"""`etcdmaint compact` on an etcd that one compaction would fill."""
+
+import asyncio
+import json
+import signal
+import subprocess
+import time
+
+import pytest
+
+from tests.controlplane import scale
+from tests.controlplane.processes import wait_until
+from tests.etcd.commandline import patient
+from tests.etcd.compacting import KEY, compacted_to, compactions, read_key
+from tests.etcd.test_compaction_cli import command, run
+from tests.etcd.test_compaction_steps import QUOTA, fill
+from tests.etcd.test_room import committed_size
+
+pytestmark = pytest.mark.etcd
+
+
+@pytest.fixture
+def start(etcd_cluster_factory):
+    def start(version="3.7"):
+        cluster = etcd_cluster_factory(
+            size=1,
+            quota_backend_bytes=QUOTA,
+            extra_arguments=scale.unscaled(version),
+            version=version,
+        )
+        asyncio.run(fill(cluster, 0.7))
+        return cluster, cluster.members[0]
+
+    return start
+
+
+def begin(cluster, interval):
+    arguments = command(cluster, "compact", "--interval", interval, "-o", "json")
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    return subprocess.Popen(arguments, text=True, env=patient(), **pipes)
+
+
+def freeze_after_a_step(begun, member, goal):
+    wait_until(lambda: compacted_to(member) > 1, "a step", 60)
+    begun.send_signal(signal.SIGSTOP)
+    assert compacted_to(member) < goal - 50, "the steps had almost ended"
+
+
+@pytest.mark.parametrize("version", ["3.7", "3.5"])
+def test_steps_begin_after_the_interval_and_only_the_last_writes_the_key(start, version):
+    cluster, member = start(version=version)
+    goal, before = read_key(member).head, time.time()
+    begun = begin(cluster, "3s")
+    assert "waiting 3s" in begun.stderr.readline()
+    member.gateway.put(b"/young", b"1")
+    member.gateway.put(b"/young", b"2")
+    out, err = begun.communicate(timeout=60)
+    assert (begun.returncode, "warning" in err) == (0, False), err
+    assert (json.loads(out)["reason"], json.loads(out)["revision"]) == ("won", goal)
+    (_, first), *_, (last, _) = compactions(member)
+    assert before + 3 <= first
+    assert (last, read_key(member).version, read_key(member).head) == (goal, 1, goal + 3)
+    assert committed_size(member) < 0.95 * QUOTA
+
+
+def test_no_step_is_taken_if_another_compactor_wins_during_the_wait(start):
+    cluster, member = start()
+    begun = begin(cluster, "3s")
+    assert "waiting 3s" in begun.stderr.readline()
+    member.gateway.put(KEY, b"2")
+    out, _ = begun.communicate(timeout=60)
+    assert (begun.returncode, json.loads(out)["reason"], compactions(member)) == (0, "lost", [])
+
+
+def test_the_steps_end_when_another_compactor_wins(start):
+    cluster, member = start()
+    goal, begun = read_key(member).head, begin(cluster, "10ms")
+    try:
+        freeze_after_a_step(begun, member, goal)
+        assert read_key(member).version == 0
+        steps = len(compactions(member))
+        member.gateway.put(KEY, b"2")
+    finally:
+        begun.send_signal(signal.SIGCONT)
+    out, _ = begun.communicate(timeout=60)
+    assert (begun.returncode, json.loads(out)["reason"]) == (0, "lost")
+    assert len(compactions(member)) <= steps + 1, "one may have been planned already"
+    assert json.loads(out)["revision"] == compacted_to(member) < goal
+    assert read_key(member).version == 1
+
+
+def test_an_interruption_leaves_the_key_alone_and_the_next_run_goes_on(start):
+    cluster, member = start()
+    goal, begun = read_key(member).head, begin(cluster, "10ms")
+    try:
+        wait_until(lambda: len(compactions(member)) > 1, "two steps", 60)
+        freeze_after_a_step(begun, member, goal)
+        begun.terminate()
+    finally:
+        begun.send_signal(signal.SIGCONT)
+    _, err = begun.communicate(timeout=60)
+    assert (begun.returncode, read_key(member).version) == (130, 0)
+    assert "compacted to revision" in err
+    again = run(cluster, "compact", "--interval", "10ms")
+    assert (again.returncode, again.stdout) == (0, f"Compacted to revision {goal}.\n")
+    assert committed_size(member) < 0.95 * QUOTA
+
+
+def test_beside_a_snapshot_it_warns_and_compacts_at_once(start):
+    cluster, member = start()
+    with cluster.hold_snapshot(member):
+        done = run(cluster, "compact", "--interval", "10ms", "-o", "json")
+    assert (done.returncode, json.loads(done.stdout)["reason"]) == (0, "won")
+    assert "may fill the quota, because no page is freed while a snapshot is read" in done.stderr
+    assert len(compactions(member)) == 1

@@ -1,0 +1,137 @@
+"""What happens between the steps of `compact`, on a fake. tests/etcd/test_compact_in_steps.py has real etcd."""
+
+import asyncio
+
+import pytest
+
+from etcdmaint.cli.runs import _stepping
+from etcdmaint.cli.runs.compacting import hold_round
+from etcdmaint.compaction.election import KEY
+from etcdmaint.errors import PermissionDenied, RPCTimeout
+from etcdmaint.health.consistency import MembersDiffer
+from etcdmaint.storage.value_sizes import ValueSizeSampler
+from tests.unit.compaction.test_callers import FILLS, INTERVAL, STATES, UNCHECKED, Stage
+from tests.unit.defrag.pretended import Fault, now, timeless
+
+
+@pytest.fixture
+def stage(monkeypatch):
+    return Stage(monkeypatch, STATES["tight quota"])
+
+
+@pytest.fixture
+def said(capsys):
+    return lambda: " ".join(capsys.readouterr().err.split())
+
+
+def compact(stage):
+    async def main():
+        await stage.grow()
+        return await hold_round(stage.connection, INTERVAL)
+
+    return timeless(main())
+
+
+def after_two_steps(stage, change):
+    stage.before("probe", change, when=lambda: len(stage.compactions) == 2)
+
+
+def never_ends(monkeypatch, change):
+    async def scan(*_):
+        change()
+        await asyncio.sleep(3600)
+        raise AssertionError("the scan was waited for")
+
+    monkeypatch.setattr(_stepping._Store, "read_beside", scan)
+
+
+def test_where_the_whole_fits_nothing_but_the_round_is_sent_before_it(monkeypatch):
+    stage = Stage(monkeypatch, STATES["room"])
+    compact(stage)
+    assert stage.writes[0] == "compact"
+    assert "probe" not in stage.world.awaited[: stage.world.awaited.index("election")]
+
+
+def test_a_deleted_key_ends_the_steps_and_the_result_counts_them(stage):
+    stage.announce(0)
+    after_two_steps(stage, lambda: stage.world.keys.pop(KEY))
+    result = compact(stage)
+    assert (result.exit_code, result.reason, len(stage.compactions)) == (0, "lost", 2)
+    assert result.revision == stage.compacted
+    assert "nothing more was compacted" in result.message
+
+
+def test_a_restore_ends_the_steps(stage):
+    after_two_steps(stage, lambda: setattr(stage.world, "revision", stage.goal - 100))
+    result = compact(stage)
+    assert (result.exit_code, result.reason, result.revision) == (1, "restored", 0)
+    assert len(stage.compactions) == 2
+
+
+def test_a_compaction_without_the_election_ends_the_steps(stage):
+    after_two_steps(stage, lambda: setattr(stage, "compacted", stage.goal))
+    result = compact(stage)
+    assert (result.exit_code, result.reason) == (0, "already_compacted")
+
+
+def test_under_nospace_the_rest_is_compacted_at_once(stage):
+    after_two_steps(stage, lambda: stage.world.set_nospace(True))
+    assert (compact(stage).reason, stage.compactions[2:]) == ("raw", [stage.goal])
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        (lambda stage: stage.turn_unhealthy(), "no page is freed while a snapshot is read"),
+        (lambda stage: stage.use(0.87), "other clients fill etcd too fast for steps"),
+    ],
+)
+def test_it_does_not_wait_for_what_takes_its_room(stage, said, change, reason):
+    after_two_steps(stage, lambda: change(stage))
+    assert (compact(stage).reason, stage.compactions[2:]) == ("won", [stage.goal])
+    assert f"{FILLS}, because {reason}" in said()
+
+
+def test_slow_writers_do_not_end_the_steps(stage, said):
+    after_two_steps(stage, lambda: stage.use(0.85))
+    assert compact(stage).reason == "won"
+    assert "warning" not in said()
+
+
+def test_a_scan_is_given_up_if_writers_fill_etcd(stage, said, monkeypatch):
+    never_ends(monkeypatch, lambda: stage.use(0.87))
+    assert (compact(stage).reason, stage.compactions) == ("won", [stage.goal])
+    assert "too fast for steps" in said()
+
+
+def test_the_steps_do_not_wait_for_the_lock_of_a_defragmentation(stage, monkeypatch):
+    never_ends(monkeypatch, stage.lose_lock)
+    assert (compact(stage).reason, stage.sent) == ("won", ("steps", 1))
+
+
+def test_a_lost_step_is_sent_again(stage, said):
+    after_two_steps(stage, lambda: stage.world.strikes.update(compact=Fault.REQUEST_LOST))
+    assert (compact(stage).reason, stage.sent) == ("won", ("steps", 1))
+    assert "warning" not in said()
+
+
+def test_members_that_differ_after_a_fault_are_not_compacted_further(stage):
+    def change():
+        stage.world.strikes["probe"] = Fault.ANSWER_LOST
+        stage.world.members[3].lost_writes = 3
+
+    after_two_steps(stage, change)
+    with pytest.raises(MembersDiffer):
+        compact(stage)
+    assert (len(stage.compactions), stage.announced) == (2, None)
+
+
+@pytest.mark.parametrize("error", [RPCTimeout("late"), PermissionDenied("no role")])
+def test_values_that_cannot_be_sampled_refuse_nothing(stage, said, monkeypatch, error):
+    async def sample(*_):
+        raise error
+
+    monkeypatch.setattr(ValueSizeSampler, "read", sample)
+    stage.before("election", when=lambda: now() < 5 * INTERVAL + 10)
+    assert (compact(stage).reason, stage.writes) == ("won", ["compact"])
+    assert f"{UNCHECKED}, because {error}" in said()
