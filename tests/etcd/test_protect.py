@@ -298,7 +298,7 @@ def test_a_second_rescue_does_not_let_the_same_writer_fill_the_disk(etcd_cluster
         wait_said(service, "Rescued:")
         wait_until(lambda: service.log_text().count("The rescue is on") > 1, "new tickets", 120)
         fill(cluster)
-        wait_said(service, "Not rescued: etcd has filled up again")
+        wait_said(service, "Not rescued: with further writes")
     assert cluster.members[0].defrag_count() == 1
 
 

@@ -83,7 +83,7 @@ def test_a_writer_that_goes_on_is_stopped_by_nospace_before_its_log_fills_the_vo
         wait_until(write, said, 240, pause=0.1)
 
     write_until("History is not compacted early")
-    write_until("Not rescued: etcd has filled up.")
+    write_until("Not rescued: with further writes")
     assert is_full(cluster)
     assert member.defrag_count() == 0
 

@@ -36,7 +36,7 @@ def test_a_protected_etcd_ends_no_worse_than_its_twin(seed, tmp_path):
     assert protected.alive or not twin.alive, "only the protected etcd died"
     assert not protected.cut_short, "more history went than was allowed"
     assert played.promised or scene.has_obstacle, "it was not Protected"
-    if "Not rescued: etcd has filled up." in played.log:
+    if "Not rescued: with further writes" in played.log:
         # One more fill needs another segment of the log.
         assert scene.spare_disk < OPEN_WAL / 2, "a volume with room was left full"
         assert "reason=NoDiskSpace" in played.log.partition("reason=Rescuing")[0], "nobody was told"

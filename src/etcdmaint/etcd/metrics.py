@@ -11,9 +11,10 @@ import math
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from etcdmaint.errors import MemberUnreachable, NotEtcd, RPCTimeout
+from etcdmaint.etcd._raft_log import LogReading, RaftLog, counter_of
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.diagnosis import connection, refusal
 from etcdmaint.etcd.endpoint import Endpoint
@@ -33,7 +34,7 @@ _SAMPLE = re.compile(
             | debugging_mvcc_(?:watch|slow_watcher|events_total|pending_events)
             | debugging_mvcc_index_compaction_pause_duration_milliseconds_count
             | debugging_lease_(?:granted|revoked)
-            | server_feature_enabled
+            | server_feature_enabled | server_version | snap_fsync_duration_seconds_count
             | mvcc_(?:db_total|put_total|delete_total)
         )\w*
         | process_(?:start_time_seconds|resident_memory_bytes|cpu_seconds_total|open_fds|max_fds)
@@ -111,7 +112,8 @@ class MemberMetrics:
     `leader_transfers`: how often a client has moved the leadership away from this member. `peers`: the IDs
     of the members to which it is connected. `compactions_begun` counts each once it has cleared the index,
     and begins with the file. `lease_checkpoints`: whether that feature is on, which etcd tells from 3.6.
-    `round_trips`: `peer_round_trip` by the ID of the peer.
+    `round_trips`: `peer_round_trip` by the ID of the peer. `log` is counted from `log_reading`, and from this
+    process's earlier readings of the member.
     """
 
     defrag_count: int | None = None
@@ -145,6 +147,8 @@ class MemberMetrics:
     compactions_begun: int | None = None
     lease_checkpoints: bool | None = None
     round_trips: Mapping[int, Durations] = field(default_factory=dict)
+    log_reading: LogReading | None = None
+    log: RaftLog | None = None
 
     @property
     def has_snapshot(self) -> bool:
@@ -189,7 +193,10 @@ async def read_metrics(
     found = parse_metrics(body.decode("utf-8", errors="replace"))
     if found is None:
         raise NotEtcd(f"{where}: the page is not etcd's", endpoint=str(endpoint))
-    return found
+    if found.log_reading is None:
+        return found
+    now = asyncio.get_running_loop().time()
+    return replace(found, log=counter_of(dialled, found.server_id).note(found.log_reading, now))
 
 
 async def _read(reader: asyncio.StreamReader) -> bytes:
@@ -263,7 +270,7 @@ def parse_metrics(page: str) -> MemberMetrics | None:
     milliseconds = total(f"{compaction}_sum")
     checkpoints = total("etcd_server_feature_enabled", 'name="LeaseCheckpoint"')
     round_trip = "etcd_network_peer_round_trip_time_seconds"
-    return MemberMetrics(
+    found = MemberMetrics(
         defrag_count=_whole(total("etcd_disk_backend_defrag_duration_seconds_count")),
         defrag_inflight=_whole(total("etcd_disk_defrag_inflight")),
         process_start=total("process_start_time_seconds"),
@@ -305,6 +312,19 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         load=load,
         peers=_peers(samples.get("etcd_network_active_peers", ())),
     )
+    snapshots = _whole(total("etcd_snap_fsync_duration_seconds_count"))
+    if snapshots is None or found.wal_bytes is None:
+        return found
+    counts_twice = any(total("etcd_server_version", f'="{old}.') for old in ("3.4", "3.5"))
+    reading = LogReading(
+        found.wal_bytes,
+        snapshots,
+        found.process_start,
+        found.proposals_applied or 0,
+        found.puts or 0,
+        found.put_bytes if counts_twice else None,
+    )
+    return replace(found, log_reading=reading)
 
 
 def _whole(value: float | None) -> int | None:

@@ -12,17 +12,15 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from etcdmaint.etcd._local_disk import SEGMENT, MeasuredDisk
+from etcdmaint.etcd._raft_log import STEADY_SEGMENTS
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.health.room import disk_need, disk_when_full, wal_size
-from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
 
 # A file at its quota still grows by a commit or two.
 OVERRUN = 2 << 20
-# etcd keeps five segments of its log, and allocates one in advance.
-_KEPT_SEGMENTS = 6
 
 
 class Volumes(Protocol):
@@ -59,32 +57,31 @@ class Disk:
         return 1 - self.free / max(self.size, 1)
 
     @property
-    def _removes_segments(self) -> bool:
-        """Whether etcd is seen to remove old segments already, whatever its --snapshot-count is."""
-        return bool(self.measured and self.metrics and (self.metrics.wal_bytes or 0) > self.wal)
-
-    @property
-    def is_trusted(self) -> bool:
-        """Whether the log is known well enough to leave etcd full for it.
-
-        Before 3.6, /metrics counts small writes twice, and kubeadm lowers --snapshot-count tenfold.
-        """
-        return self.measured or (parse_version(self.status.version) or (0,)) >= (3, 6)
+    def piles_up(self) -> bool:
+        """Whether the log is known to be longer than etcd keeps it anyway, so that each write enlarges it."""
+        # etcd allocates a segment before it removes an old one.
+        if self.measured and (not self.wal or self.wal // SEGMENT > STEADY_SEGMENTS + 1):
+            return bool(self.wal)
+        return bool(self.metrics and self.metrics.log and self.metrics.log.piled_up)
 
     def free_after(self, growth: int, writes: int) -> int:
         """Return what is free once so many bytes of `writes` have enlarged the file by `growth`."""
         now, then = (wal_size(self.status, self.metrics, more) for more in (0, max(0, writes)))
         # After a restart, a measured log can be larger than any estimate.
         logged = max(0, then - max(now, self.wal)) if self.wal else 0
-        if self._removes_segments:
-            logged = 0
         return self.free - max(0, growth) - logged
 
     def taken_when_full(self, quota: int, writes: int) -> int:
-        """Return what the member needs of `size` once so many bytes of `writes` have filled its quota."""
+        """Return what the member needs of `size` once so many bytes of `writes` have filled its quota.
+
+        A log that piles up keeps them all. It also needs the reserve: a file system keeps some of a volume.
+        """
+        kept = 0
+        if self.piles_up:
+            kept, writes = max(0, writes) + disk_need(0, 0, self.size).reserve, 0
         if self.measured:
-            return self.size - self.free_after(quota - self.status.db_size, writes)
-        return disk_when_full(self.status, self.metrics, quota, writes)
+            return kept + self.size - self.free_after(quota - self.status.db_size, writes)
+        return kept + disk_when_full(self.status, self.metrics, quota, writes)
 
     @property
     def largest_file(self) -> int:
@@ -106,12 +103,9 @@ class Disk:
     @property
     def lacks_segment(self) -> bool:
         """Whether the log is seen to have no room for another segment, without which etcd exits."""
-        # etcd allocates a segment before it removes an old one, whose room then serves the next.
-        segments = self.wal // SEGMENT
-        if self._removes_segments and segments == _KEPT_SEGMENTS + 1:
-            return False
-        needed = max(_KEPT_SEGMENTS, wal_size(self.status, self.metrics) // SEGMENT)
-        return self.measured and self.wal > 0 and self.free < SEGMENT and segments <= needed
+        # A steady log's spare segment is about to be removed, and its room then serves the next.
+        has_spare = self.wal // SEGMENT > STEADY_SEGMENTS and not self.piles_up
+        return self.measured and self.wal > 0 and self.free < SEGMENT and not has_spare
 
     def is_nearly_full(self, quota: int | None) -> bool:
         """Whether a person should make room."""

@@ -20,10 +20,16 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdmaint.etcd._local_disk import SEGMENT
+from etcdmaint.etcd._raft_log import (
+    FULL_SEGMENT,
+    OPEN_SEGMENTS,
+    STEADY_LOG,
+    STEADY_SEGMENTS,
+    RaftLog,
+)
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health.quota import HEADROOM_LIMIT
-from etcdmaint.health.versions import parse_version
 
 PAGE: Final = 4096
 
@@ -39,12 +45,6 @@ _LEAST_FILE_RESERVE: Final = 0.01
 _FREE_PAGES_USED: Final = 0.75
 
 _DISK_RESERVE: Final = 512 << 20
-# etcd allocates the open segment and the next one in advance, and keeps at least four full ones.
-_OPEN_SEGMENTS, _FULL_SEGMENTS = 2, 4
-# A segment is cut after the entry that passes its size, so it holds a little more.
-_FULL_SEGMENT: Final = SEGMENT * 103 // 100
-# Fewer writes than this say nothing of their usual size.
-_TELLING_WRITES: Final = 100
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,22 +233,19 @@ class PurgeRound:
 def wal_size(status: MemberStatus, metrics: MemberMetrics | None, more: int = 0) -> int:
     """Estimate what a member's WAL takes of the disk, after `more` bytes of further writes.
 
-    etcd does not report it. The WAL stays until the next raft snapshot, so it follows the size of the writes.
+    etcd keeps four full segments, and all that it has logged since its last raft snapshot. When the next one
+    comes is not known, so a longer log is expected to grow by as much again, at most.
     """
-    written = (metrics.wal_bytes if metrics else None) or 0
-    writes = min((metrics.puts if metrics else None) or 0, status.raft_index)
-    entry = written / writes if writes >= _TELLING_WRITES else 0
-    between_snapshots = 10_000 if (parse_version(status.version) or (0,)) >= (3, 6) else 100_000
-    # The counters begin when the process starts. Earlier writes may have had other sizes.
-    unseen = max(0, status.header.revision - writes)
-    if metrics and writes < _TELLING_WRITES <= min(unseen, status.raft_index):
-        # A full etcd takes no writes after a restart. What it holds was logged, unless it was restored.
-        entry = max(0, status.db_size_in_use - written) / unseen
-        unseen = min(unseen, status.raft_index)
-    earlier = min(entry * unseen, status.db_size)
-    ever = earlier + written + more
-    kept = min(ever, max(_FULL_SEGMENTS * _FULL_SEGMENT, entry * between_snapshots))
-    return _with_open_segments(kept)
+    if metrics is None:
+        return _with_open_segments(min(more, STEADY_LOG))
+    log, revision = metrics.log or RaftLog(metrics.wal_bytes or 0), status.header.revision
+    # The counters begin when the process starts. What it held then was logged, unless it was restored.
+    unseen = (
+        0 if metrics.puts is None else min(max(0, revision - 1 - metrics.puts), status.raft_index)
+    )
+    ever = status.db_size * unseen / max(revision, 1) + log.logged + more
+    held = log.held + log.released + min(more, log.piled_up)
+    return _with_open_segments(max(held, min(ever, STEADY_LOG)))
 
 
 def disk_when_full(
@@ -264,7 +261,7 @@ def wal_of_history(file: int) -> int:
 
 
 def _with_open_segments(logged: float) -> int:
-    return (int(logged / _FULL_SEGMENT) + _OPEN_SEGMENTS) * SEGMENT
+    return (int(logged / FULL_SEGMENT) + OPEN_SEGMENTS) * SEGMENT
 
 
 @dataclass(frozen=True, slots=True)
@@ -290,6 +287,6 @@ def disk_need(
     if urgent:
         reserve = min(reserve, in_use)
     # The member runs, so a WAL that the volume cannot be holding is smaller than estimated, or elsewhere.
-    usual = (segments * SEGMENT for segments in (_OPEN_SEGMENTS + _FULL_SEGMENTS, _OPEN_SEGMENTS))
+    usual = (segments * SEGMENT for segments in (STEADY_SEGMENTS, OPEN_SEGMENTS))
     wal = next((size for size in (wal, *usual, 0) if size <= wal and file + size <= volume), 0)
     return DiskNeed(file, in_use * 11 // 10, wal, reserve)

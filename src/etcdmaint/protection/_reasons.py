@@ -17,6 +17,7 @@ class NotProtected(StrEnum):
     NO_TICKETS = "NoTickets"
     LIVE_DATA_GROWS = "LiveDataGrows"
     LIVE_DATA_TOO_LARGE = "LiveDataTooLarge"
+    LOG_IN_MEMORY = "LogFillsMemory"
     CORRUPT = "CorruptAlarm"
     LEARNER = "Learner"
     RESTARTS = "RestartCountTooHigh"

@@ -39,6 +39,7 @@ from etcdmaint.protection._credentials import CredentialCheck
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._early_compaction.prevention import Prevention
 from etcdmaint.protection._floods.late_brake import LateBrake
+from etcdmaint.protection._fuse import Fuse
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.dialler import RescueDialler
 from etcdmaint.protection._rescue.healer import Healer
@@ -162,8 +163,9 @@ class Protector:
         self._credentials = CredentialCheck(deps.clock, self._dialler, deps.timing.rpc_timeout)
         self._deps = replace(deps, environment=_BelievedEnvironment(deps.environment, self.sampler))
         self._healer = Healer(self._deps, self._dialler.connect)
-        self._obstacles = Obstacles(self._deps, self.sampler)
-        self._prevention = Prevention(deps, self.sampler)
+        self._fuse = Fuse(deps.clock, self.sampler)
+        self._obstacles = Obstacles(self._deps, self.sampler, self._fuse)
+        self._prevention = Prevention(deps, self.sampler, self._fuse)
         self._cluster_id = 0
         self._raft = (0, 0)
         self._cause: IncidentCause | None = None
@@ -175,6 +177,16 @@ class Protector:
     def urgent(self) -> bool:
         """Whether the quota is so near that slow work between two steps has to wait."""
         return self._prevention.urgent
+
+    @property
+    def _hold(self) -> Condition | None:
+        """Why a writer that fills etcd is left to NOSPACE, if one is."""
+        return self._fuse.hold if self._is_full or self._prevention.growth.is_due else None
+
+    @property
+    def holds(self) -> bool:
+        """Whether a writer is left to NOSPACE, because the members cannot bear its raft log."""
+        return self._hold is not None
 
     @property
     def stranded(self) -> int:
@@ -228,7 +240,7 @@ class Protector:
     async def _step(self, cluster: ClusterClient, target: Target, allowed: Protection) -> float:
         if cluster.cluster_id != self._cluster_id:
             self._cluster_id = cluster.cluster_id
-            self._prevention = Prevention(self._deps, self.sampler)
+            self._prevention = Prevention(self._deps, self.sampler, self._fuse)
         try:
             status = await self._prevention.sample(cluster, target)
             (term, index), self._raft = self._raft, (status.raft_term, status.raft_index)
@@ -241,6 +253,7 @@ class Protector:
                 return IDLE_PAUSE
             if self._is_full:
                 return await self._heal(cluster, status, target, allowed)
+            await self._fuse.follow(cluster, target, self._prevention.growth.written)
             await self._prevent(cluster, status, target, allowed)
         except SpaceExceeded:
             return _ALERT_PAUSE
@@ -270,12 +283,14 @@ class Protector:
                 cluster, member_id, self.sampler.believed(target), allowed
             )
             # A compaction may take long. If the last one has failed, that stands until this one has not.
-            if not promise.status or self.condition.status is None:
+            if (not promise.status or self.condition.status is None) and not self.holds:
                 self.condition = promise
         finally:
             # Early compaction helps whatever stands in the way of a rescue.
             if allowed.retention is not None:
                 await self._compact(cluster, member_id, target, allowed.retention)
+        if hold := self._hold:
+            promise = replace(hold, message=f"History is not compacted early: {hold.message}.")
         self.condition = promise
 
     async def _promise(
@@ -321,12 +336,15 @@ class Protector:
         first = kind not in self.acted_at or abs(began - self.acted_at[kind]) > SERIES_GAP
 
         async def find_cause() -> None:
-            if first and self._clock.monotonic() - self._cause_at > _CAUSE_KEEPS:
+            wanted = first or self.holds
+            if wanted and self._clock.monotonic() - self._cause_at > _CAUSE_KEEPS:
                 member = cluster.client(member_id)
                 self._cause = await self._find_cause(member, target.kubernetes_prefix)
-                self._cause_at = self._clock.monotonic()
+                self._cause_at, self._fuse.cause = self._clock.monotonic(), self._cause
 
         kept = await self._prevention.compact(cluster, target, retention, find_cause)
+        if self.holds:
+            await find_cause()
         if kept is not None:
             self.acted_at[kind], cause = self._now(), self._cause if first else None
             self._note(kind, began, action=_COMPACTED, cause=cause, kept=int(kept))
@@ -356,7 +374,7 @@ class Protector:
             self.condition = Condition(None, "Rescuing", "etcd is full, and waits for its rescue.")
             if allowed.rescue:
                 self._recorder.event(Severity.NORMAL, "Rescuing", self.condition.message)
-            cause = await self._find_cause(member, target.kubernetes_prefix)
+            cause = self._fuse.cause = await self._find_cause(member, target.kubernetes_prefix)
             self._note(kind, self._full_since, cause=cause)
             self._recorder.event(Severity.WARNING, kind, describe(self.incidents[-1]))
         self._note(kind, self._full_since)
@@ -376,7 +394,6 @@ class Protector:
                 self._full_since - each.last_seen_at for each in self.incidents if each.type is kind
             )
             again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in earlier)
-            since_hold = self._full_at - self._prevention.held_for_disk_at
             brake = await self._offered_brake(cluster, target)
             share = brake.limit if brake else HEADROOM_LIMIT
             live = self._healer.live
@@ -387,7 +404,6 @@ class Protector:
                 target,
                 estimate,
                 again=again,
-                held=since_hold < _SAME_WRITER_WITHIN.total_seconds(),
                 share=share,
                 counts=(live.counted_values, partial(live.count_values, member)),
             )

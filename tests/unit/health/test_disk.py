@@ -7,6 +7,7 @@ import pytest
 from etcdmaint.defrag._copy_room import unknown_disks, why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health import availability
@@ -96,22 +97,19 @@ def test_one_measurement_says_nothing_of_other_members():
     assert unknown_disks(volume(8192), observation()) == []
 
 
-@pytest.mark.parametrize(("wal", "grows"), [(1100, True), (366, False)])
-def test_a_measured_log_that_etcd_has_shortened_is_not_expected_to_grow(wal, grows):
-    """With kubeadm's --snapshot-count, etcd 3.5 keeps a tenth of the writes that the estimate assumes."""
-    told = status(1, version="3.5.21", raft_index=40_000)
-    metrics = MemberMetrics(wal_bytes=1000 * MIB, puts=40_000)
-    disk = disk_of(volume(free=900, wal=wal), told, metrics)
+@pytest.mark.parametrize(("held", "grows"), [(1000, True), (100, False)])
+def test_only_a_log_that_piles_up_is_expected_to_grow(held, grows):
+    metrics = MemberMetrics(log=RaftLog(90_000 * MIB, held * MIB))
+    disk = disk_of(volume(free=600, wal=max(held + 100, 366)), status(1), metrics)
     assert (disk.free_after(0, 1200 * MIB) < 0) is grows
 
 
 @pytest.mark.parametrize(
-    ("puts", "wal", "lacks"), [(3000, 672, True), (500_000, 672, False), (3000, 428, False)]
+    ("held", "wal", "lacks"), [(0, 672, True), (320, 428, True), (100, 428, False)]
 )
-def test_segments_since_the_last_raft_snapshot_are_no_room(puts, wal, lacks):
-    told = status(1, version="3.7.0", raft_index=puts)
-    metrics = MemberMetrics(wal_bytes=600 * MIB, puts=puts)
-    assert disk_of(volume(free=40, wal=wal), told, metrics).lacks_segment is lacks
+def test_segments_since_the_last_raft_snapshot_are_no_room(held, wal, lacks):
+    metrics = MemberMetrics(log=RaftLog(90_000 * MIB, held * MIB))
+    assert disk_of(volume(free=40, wal=wal), status(1), metrics).lacks_segment is lacks
 
 
 @pytest.mark.parametrize(

@@ -7,13 +7,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdmaint.defrag.rule import MemberSizes, lacking_room
+from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health import room
 from etcdmaint.health.room import QuotaUsage, ValueSizes
 from etcdmaint.storage.estimate import Fill, forecast_file
 from tests.unit.health.observations import status
 
-MIB, GIB = 1 << 20, 1 << 30
+MB, MIB, GIB = 10**6, 1 << 20, 1 << 30
 SMALL = ValueSizes.of([(2048, 500_000)])
 LARGE = ValueSizes.of([(200, 800), (100_000, 800)])
 stores = st.lists(st.tuples(st.integers(60, MIB), st.integers(1, 10**6)), max_size=4).map(
@@ -53,28 +54,22 @@ def test_an_estimate_says_what_a_migration_will_find(values, written, number):
 
 
 @pytest.mark.parametrize(
-    ("version", "written", "puts", "revision", "segments"),
+    ("log", "more", "segments"),
     [
-        ("3.7.3", None, None, 5, 2),
-        ("3.7.3", 126_000_000, 250, 250, 3),
-        ("3.7.3", 10**11, 10**8, 10**8, 6),  # as on a real etcd 3.7
-        ("3.7.3", 48 * 10**6, 120, 5120, 3),
-        ("3.7.3", 10**11, 10**6, 10**6, 17),
-        ("3.5.21", 10**11, 10**6, 10**6, 153),
+        pytest.param(RaftLog(), 0, 2, id="new"),
+        pytest.param(RaftLog(126 * MB, 126 * MB), 0, 3, id="young"),
+        pytest.param(RaftLog(126 * MB, 126 * MB), GIB, 6, id="young, later"),
+        pytest.param(RaftLog(10**11, 5 * MB), 0, 6, id="steady, as on a real etcd 3.7"),
+        pytest.param(RaftLog(10**11, 5 * MB), GIB, 6, id="steady, later"),
+        pytest.param(RaftLog(10**11, 1000 * MB), 0, 17, id="piled up"),
+        pytest.param(RaftLog(10**11, 1000 * MB), 200 * MB, 20, id="piled up, later"),
+        pytest.param(RaftLog(10**11, 400 * MB), 2 * GIB, 10, id="a little, much later"),
+        pytest.param(RaftLog(10**11, guessed=1000 * MB), GIB, 17, id="first reading"),
+        pytest.param(RaftLog(10**11, 5 * MB, released=995 * MB), 0, 17, id="not removed yet"),
     ],
 )
-def test_the_wal_holds_the_writes_since_the_last_raft_snapshot(
-    version, written, puts, revision, segments
-):
-    one = status(1)
-    one = replace(
-        one,
-        db_size=48 * MIB,
-        version=version,
-        raft_index=revision,
-        header=replace(one.header, revision=revision),
-    )
-    assert room.wal_size(one, MemberMetrics(wal_bytes=written, puts=puts)) == segments * 64_000_000
+def test_the_wal_holds_the_writes_since_the_last_raft_snapshot(log, more, segments):
+    assert room.wal_size(status(1), MemberMetrics(log=log), more) == segments * 64 * MB
 
 
 def test_the_wal_counts_unless_the_volume_cannot_be_holding_it():

@@ -22,7 +22,7 @@ class Protected(HistoryScene):
         monkeypatch.setattr(LiveData, "count_values", self._answer("values"))
         for owner, name in (Contents, "live_bytes"), (LiveData, "estimate"), (LiveData, "measure"):
             monkeypatch.setattr(owner, name, self._answer("live"))
-        self.protector = None
+        self.protector = self.cause = None
 
     def _answer(self, name):
         async def answer(*_, **__):
@@ -36,13 +36,21 @@ class Protected(HistoryScene):
         for member in self.world.members.values():
             member.db_size = member.in_use = int(share * QUOTA)
 
+    async def grow(self, allowed, pause=30):
+        """Fill etcd until the last step finds a compaction due. Return the reason of the condition."""
+        for percent in 70, 74, 78, 82:
+            await self.sleep(pause)
+            self.use(percent / 100)
+            reason = await self.step(allowed)
+        return reason
+
     async def step(self, allowed):
         """Take one step, and return the reason of the condition."""
         if self.protector is None:
             deps = rescue_dependencies(self, self, self, self.world.stop_signal(), Timing())
             deps = replace(deps, leadership=self, is_wanted=self._answer("wanted"))
             self.protector = Protector(
-                deps, AsyncMock(return_value=None), self.connect, self._answer("brake")
+                deps, self._answer("cause"), self.connect, self._answer("brake")
             )
         await self.protector.step(await self.connect(), self.target, allowed)
         return self.protector.condition.reason

@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.errors import PermissionDenied, RPCTimeout
-from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.election import EarlyCompactor
@@ -23,17 +22,8 @@ def scene(monkeypatch):
     return Protected(monkeypatch)
 
 
-async def growing(scene, allowed, pause=30):
-    """Fill etcd until the last step finds a compaction due. Return the reason of the condition."""
-    for percent in 70, 74, 78, 82:
-        await scene.sleep(pause)
-        scene.use(percent / 100)
-        reason = await scene.step(allowed)
-    return reason
-
-
 def grow(scene, allowed=EARLY, pause=30):
-    return timeless(growing(scene, allowed, pause))
+    return timeless(scene.grow(allowed, pause))
 
 
 def test_without_an_obstacle_it_compacts_once_the_last_compaction_has_ended(scene):
@@ -76,22 +66,6 @@ def test_history_stays_while_a_snapshot_keeps_its_pages(scene):
     scene.shown["snapshot_streams"] = 1
     grow(scene)
     assert scene.compactions == []
-
-
-def test_history_stays_if_further_writes_would_fill_the_disk(scene):
-    scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
-    scene.target = replace(scene.target, volume_size=5200 * MIB)
-    assert (grow(scene), scene.compactions) == ("NoDiskSpace", [])
-
-
-def test_history_stays_if_further_writes_would_fill_a_measured_disk(scene):
-    def measure(status):
-        # The quota, this log and the writes until NOSPACE need 3,516 MiB of these 3,600.
-        return MeasuredDisk(2500 * MIB - status.db_size, wal=1100 * MIB)
-
-    scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
-    scene.target = replace(scene.target, measure_disk=measure)
-    assert (grow(scene), scene.compactions) == ("NoDiskSpace", [])
 
 
 def test_a_step_ends_before_a_deletion_whose_copies_do_not_fit(scene):
@@ -158,28 +132,3 @@ def test_a_round_that_fails_is_not_taken_for_a_lost_one(scene):
     scene.world.strikes["election"] = Fault.REQUEST_LOST
     with pytest.raises(RPCTimeout):
         hold_round(scene, 5)
-
-
-@pytest.mark.parametrize(
-    ("version", "minutes_later", "rescued"),
-    [("3.7.3", 1, False), ("3.7.3", 31, True), ("3.5.21", 1, True)],
-)
-def test_the_rescue_does_not_let_in_a_writer_that_was_left_to_nospace(
-    scene, version, minutes_later, rescued
-):
-    allowed, scene.live = replace(EARLY, rescue=True), 10 * MIB
-    for member in scene.world.members.values():
-        member.version = version
-    scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
-    scene.target = replace(scene.target, volume_size=5200 * MIB)
-
-    async def main():
-        await growing(scene, allowed)
-        assert "is not compacted early" in scene.protector.condition.message
-        await scene.sleep(60 * minutes_later)
-        scene.use(1)
-        scene.world.set_nospace(True)
-        return await scene.step(allowed)
-
-    assert timeless(main()) == ("Rescued" if rescued else "NoDiskSpace")
-    assert bool(scene.compactions) is rescued

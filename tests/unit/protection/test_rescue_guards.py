@@ -138,22 +138,6 @@ def test_a_member_whose_disk_has_filled_is_never_asked_again(scene, monkeypatch)
     assert defragment.await_count == 1
 
 
-def test_a_second_outage_is_left_if_the_next_writes_would_fill_the_disk(scene):
-    scene.shown.update(puts=1000, wal_bytes=1000 * MIB)
-    state(scene, volume_size=5500 * MIB)
-
-    async def main():
-        assert await scene.step(RESCUE) == "Rescued"
-        await scene.step(RESCUE)
-        await scene.sleep(600)
-        scene.use(1.0)
-        scene.world.nospace = True
-        scene.before("status")
-        return await scene.step(RESCUE)
-
-    assert (timeless(main()), scene.writes) == ("NoDiskSpace", [])
-
-
 def test_no_tickets_are_written_that_would_arm_nospace(monkeypatch):
     scene = Protected(monkeypatch)
     scene.use(1.0)

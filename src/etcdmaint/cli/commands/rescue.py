@@ -29,6 +29,8 @@ from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.health.quota import HEADROOM_LIMIT
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from etcdmaint.cli.reports.scan_report import ScannedResource
     from etcdmaint.compression.resources import Keyspace
     from etcdmaint.protection._floods.late_brake import LateBrake
@@ -96,6 +98,7 @@ def rescue(
     changes anything. If it is interrupted, run it again.
     """
     from etcdmaint.cli.runs._disk_warning import disk_warning
+    from etcdmaint.cli.runs._log_warning import log_warning
     from etcdmaint.cli.runs.terminal import TerminalRun
     from etcdmaint.cli.source.storage_prefix import detected
     from etcdmaint.compaction.manual import ManualCompaction
@@ -143,12 +146,18 @@ def rescue(
         quietly = TerminalRun(connection, options.limits, quiet=True)
         return risk, await rescue_by(quietly, TerminalRun(connection, options.limits)).look()
 
-    async def warn_of_disk() -> str:
-        target = await TerminalRun(connection, options.limits).look()
+    async def warnings(findings: Findings) -> Sequence[str]:
+        target, timeout = (
+            await TerminalRun(connection, options.limits).look(),
+            connection.command_timeout,
+        )
         with contextlib.suppress(EtcdmaintError):
             async with await connection.open() as cluster:
-                return await disk_warning(cluster, target, connection.command_timeout)
-        return ""
+                return await asyncio.gather(
+                    disk_warning(cluster, target, timeout),
+                    log_warning(cluster, target, is_protected=findings.lockable),
+                )
+        return ()
 
     async def heal() -> Rescued | None:
         terminal = TerminalRun(connection, options.limits)
@@ -177,8 +186,9 @@ def rescue(
                 if risk:
                     print_line()
                     print_line(risk)
-        if findings.full and (warning := run(warn_of_disk(), runner, doing="checking the disk")):
-            print_note(f"warning: {warning}")
+        if findings.full:
+            for warning in filter(None, run(warnings(findings), runner, doing="checking the disk")):
+                print_note(f"warning: {warning}")
         if not (options.yes or confirm("Go on?")):
             return ExitCode.FAILED
         rescued = runner.run(heal())

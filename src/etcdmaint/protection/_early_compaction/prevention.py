@@ -24,11 +24,10 @@ from etcdmaint.compaction.election import (
 from etcdmaint.compaction.manual import read_compacted, read_history
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.errors import EtcdError, NoDiskSpace, RevisionCompacted
+from etcdmaint.errors import EtcdError, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._disk import disk_of
 from etcdmaint.health.room import ValueSizes, copied_by_compaction
 from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.decision import (
@@ -41,9 +40,10 @@ from etcdmaint.protection._early_compaction.decision import (
 from etcdmaint.protection._early_compaction.election import EarlyCompactor
 from etcdmaint.protection._early_compaction.growth import Growth, Retention
 from etcdmaint.protection._floods.flood_watch import new_share, read_changes
+from etcdmaint.protection._fuse import Fuse
 from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.sampler import Sampler
-from etcdmaint.quantities import format_size, rough_duration
+from etcdmaint.quantities import rough_duration
 from etcdmaint.target import Target
 
 # Seconds.
@@ -60,15 +60,15 @@ _HELD_SHARE = 0.01
 class Prevention:
     """Early compaction for one cluster. Its methods raise EtcdmaintError, and can be called again."""
 
-    def __init__(self, deps: RunDependencies, sampler: Sampler) -> None:
+    def __init__(self, deps: RunDependencies, sampler: Sampler, fuse: Fuse | None = None) -> None:
         self.growth = Growth()
         self.compactor = EarlyCompactor(deps.clock, deps.timing.rpc_timeout)
         self.contents = Contents(deps.clock)
-        self.held_for_disk_at = -math.inf
         self._deps = deps
         self._clock = deps.clock
         self._timeout = deps.timing.rpc_timeout
         self._sampler = sampler
+        self._fuse = fuse or Fuse(deps.clock, sampler)
         self._backends = Backends(deps.clock)
         self._followed = self._head = self._bulk_after = 0
         # When our last compaction began, and by how much the bytes in use exceeded `Growth.written` then.
@@ -132,13 +132,16 @@ class Prevention:
             await self._values_if_time(cluster, target)
         if self.urgent and growth.is_due:
             await self._read_new_share(member, target)
+            await self._fuse.note_burst(cluster, target)
         elif not (growth.is_due or self.urgent):
             self._told.clear()
             growth.new_share, self._flood_until, self._bulk_after = 0.0, 0, 0
         seen = await self._observe(cluster, target, retention)
         if isinstance(step := decide(growth, seen), Step):
             await before()
-            step = await self._confirm(cluster, target, seen)
+            if (confirmed := await self._confirm(cluster, target, seen)) is None:
+                return None
+            step = confirmed
         if isinstance(step, Hold):
             return self._held_back(step)
         revision, kept = step.revision, growth.age_of(step.revision)
@@ -190,8 +193,8 @@ class Prevention:
 
     async def _confirm(
         self, cluster: ClusterClient, target: Target, seen: Observation
-    ) -> Step | Hold:
-        """Let earlier compactions end, and decide again by a new sample. Raises NoDiskSpace."""
+    ) -> Step | Hold | None:
+        """Let earlier compactions end, and decide again by a new sample. None if the fuse holds."""
         growth, member, compacted = self.growth, cluster.client(self._followed), seen.compacted
         if not await self._wait_until_finished(cluster, target, compacted):
             return Hold.INTERRUPTED
@@ -200,7 +203,11 @@ class Prevention:
             return step
         if max(1, await read_compacted(member, timeout=self._timeout)) != compacted:
             return Hold.OVERTAKEN
-        self._check_disk(target, growth.frees(step.goal, compacted))
+        # The writer gets the room that is left, and what this compaction frees.
+        sizes, freed = self._sampler.sizes[self._followed], growth.frees(step.goal, compacted)
+        writes = (sizes.quota or 0) - sizes.db_size_in_use + int(freed)
+        if await self._fuse.check(cluster, target, writes, goes_on=True):
+            return None
         size, fits = step.revision - compacted, partial(may_pass, growth, seen)
         try:
             size = await halved_for_bulk(member, compacted, size, fits, self._timeout)
@@ -297,28 +304,6 @@ class Prevention:
         if self.growth.time_left < 3 * self.growth.lead:
             return self.contents.latest
         return await self.contents.values(cluster, target, self.growth.time_left)
-
-    def _check_disk(self, target: Target, freed: float) -> None:
-        """Raise NoDiskSpace if the disk holds the writes up to NOSPACE, but not `freed` bytes more.
-
-        They all go into the WAL. NOSPACE only refuses them, and a full disk stops every member.
-        """
-        target, seen = self._sampler.believed(target), self._sampler.observation
-        # All grow alike, and only the sizes of the followed member are current.
-        sizes, metrics = self._sampler.sizes[self._followed], self._backends.metrics(self._followed)
-        for member_id in [self._followed] if target.volume_size else self._sampler.sizes:
-            if not (sizes.quota and (disk := disk_of(target, seen.status(member_id), metrics))):
-                continue
-            left = sizes.quota - sizes.db_size_in_use
-            without, after = (disk.taken_when_full(sizes.quota, left + n) for n in (0, int(freed)))
-            if without <= disk.size < after:
-                if disk.is_trusted:
-                    self.held_for_disk_at = self._clock.monotonic()
-                raise NoDiskSpace(
-                    "History is not compacted early: with further writes, the file and the write-ahead log "
-                    f"would need about {format_size(after)} of a volume of {format_size(disk.size)}. "
-                    "Enlarge it."
-                )
 
     def _holds_pages(self, member_id: int) -> bool:
         """Whether a snapshot keeps a member from freeing pages.

@@ -12,7 +12,6 @@ import math
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
-from functools import partial
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag._copy_room import why_copy_does_not_fit
@@ -40,11 +39,11 @@ from etcdmaint.health._disk import disk_of
 from etcdmaint.health.observation import judge
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.versions import refused_releases
+from etcdmaint.protection._fuse import Fuse
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.copies import Values, lacking_for_copies
 from etcdmaint.protection._rescue.live_data import too_large
 from etcdmaint.protection.sampler import Sampler
-from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
 
 LiveSize = Callable[[], Awaitable[int]]
@@ -72,8 +71,9 @@ class _Limits:
 class Obstacles:
     """Judges the cluster that the sampler has seen. Its methods raise EtcdError."""
 
-    def __init__(self, deps: RunDependencies, sampler: Sampler) -> None:
+    def __init__(self, deps: RunDependencies, sampler: Sampler, fuse: Fuse | None = None) -> None:
         self._deps = deps
+        self._fuse = fuse or Fuse(deps.clock, sampler)
         self._sampler = sampler
         self._limits: dict[int, _Limits] = {}
         self._read_for: tuple[Target, frozenset[AlarmKind]] | None = None
@@ -112,7 +112,6 @@ class Obstacles:
         target: Target,
         *live: LiveSize,
         again: bool = False,
-        held: bool = False,
         share: Fraction = HEADROOM_LIMIT,
         counts: Sequence[Values] = (),
     ) -> Condition | None:
@@ -121,20 +120,17 @@ class Obstacles:
         `live` tell the size of the live data, each better than the one before and at a higher cost.
         The next is asked only to confirm an obstacle.
         `again`: this outage follows closely on another, so its writer is still at work.
-        `held`: early compaction has left it to NOSPACE to stop that writer, before it fills a disk.
         `share`: how much of the quota the live data may take.
         `counts`: as for `lacking_for_copies`. Without any, only the room for the defragmentation is checked.
         """
         if not (full := self._full):
             return None  # the alarm only has to be disarmed
-        obstacle = self._of_cluster(target, full) or await self._of_rescue(
-            cluster, member, target, live, share, counts
+        again = again or self._fuse.holds
+        obstacle = (
+            self._of_cluster(target, full)
+            or await self._of_rescue(cluster, member, target, live, share, counts)
+            or await self._of_next_fill(cluster, target, live, again=again)
         )
-        if (again or held) and not obstacle:
-            of_next_fill = partial(self._of_next_fill, full, target, again=again)
-            obstacle = of_next_fill(0)
-            for measure in live:
-                obstacle = obstacle and of_next_fill(await measure())
         return obstacle and replace(obstacle, message=f"Not rescued: {obstacle.message}.")
 
     async def remaining(
@@ -175,24 +171,13 @@ class Obstacles:
         lacking = await lacking_for_copies(target, seen, *counts) if counts else ""
         return Condition(False, NoDiskSpace.reason, lacking) if lacking else None
 
-    def _of_next_fill(
-        self, members: Sequence[Member], target: Target, live: int, *, again: bool
+    async def _of_next_fill(
+        self, cluster: ClusterClient, target: Target, live: Sequence[LiveSize], *, again: bool
     ) -> Condition | None:
-        """Return an obstacle if the writes that a rescue lets in would fill a disk, and stop its member."""
-        for member in members:
-            status = self._sampler.observation.status(member.id)
-            quota, metrics = self._sampler.sizes[member.id].quota, self._limits[member.id].metrics
-            if not (quota and (disk := disk_of(target, status, metrics))):
-                continue
-            now, need = (disk.taken_when_full(quota, n) for n in (0, quota - live))
-            if now <= disk.size < need:
-                why = (
-                    f"etcd has filled up{' again' * again}. Once more would take member {member} to about "
-                    f"{format_size(need)} with its write-ahead log, on a volume of {format_size(disk.size)}. "
-                    "Stop the writer or enlarge the volume, and run `etcdmaint rescue`"
-                )
-                return Condition(False, NoDiskSpace.reason, why)
-        return None
+        """Return an obstacle if a member could not bear the writes that a rescue lets in."""
+        # The smallest quota ends the next fill.
+        quota = min((each.quota for each in self._sampler.sizes.values() if each.quota), default=0)
+        return await self._fuse.check(cluster, target, quota, *live, goes_on=again)
 
     def _of_cluster(self, target: Target, members: Sequence[Member]) -> Condition | None:
         """Return an obstacle that does not depend on sizes, if these members have to be defragmented."""
@@ -280,7 +265,7 @@ class Obstacles:
         members: Sequence[Member],
     ) -> None:
         clock, timing = self._deps.clock, self._deps.timing
-        valid = _VALID_WHEN_BLOCKED if self._blocked else _VALID
+        valid = _VALID_WHEN_BLOCKED if self._blocked or self._sampler.alarms else _VALID
         known = (target, self._sampler.alarms) == self._read_for and all(
             each.id in self._limits for each in members
         )

@@ -1,0 +1,76 @@
+"""The one rule for whether a member can bear one more fill of its quota. Pure.
+
+NOSPACE stops a writer before the raft log fills the disk or the memory, and no compaction shortens that log.
+So whatever lets the writer go on asks here first. All sizes are in bytes.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health._disk import Disk
+from etcdmaint.health.versions import parse_version
+from etcdmaint.quantities import format_size
+
+# A host's memory is not known. One that bears a full etcd is taken to bear so much more of its log.
+_QUOTAS_IN_MEMORY, _LEAST_IN_MEMORY = 2, 4 << 30
+
+
+@dataclass(frozen=True, slots=True)
+class Overload:
+    """What a member would need. `why` begins with a verb, and has the member for its subject."""
+
+    of_memory: bool
+    why: str
+
+
+def keeps_log_in_memory(status: MemberStatus) -> bool:
+    """Whether all entries since the last raft snapshot are in memory. From 3.6 on, only 5,000 are."""
+    return (parse_version(status.version) or (3, 6)) < (3, 6)
+
+
+def overload_of(
+    status: MemberStatus,
+    disk: Disk | None,
+    quota: int,
+    writes: int,
+    *,
+    let_in: int = 0,
+    goes_on: bool = False,
+) -> Overload | None:
+    """Return why a member cannot bear the `writes` that fill its quota once more, or None.
+
+    `let_in` is the part of its held log that NOSPACE would have kept out. A log that does not pile up is
+    an obstacle only if the writer is known to go on, since most bursts end.
+    """
+    if disk and (need := disk.taken_when_full(quota, writes)) > disk.size:
+        # If the member seems not to fit as it is, the size is wrong or the log is elsewhere.
+        is_plausible = disk.taken_when_full(quota, 0) <= disk.size
+        if disk.piles_up or (goes_on and is_plausible):
+            why = (
+                f"would need about {format_size(need)} for its file and its write-ahead log, "
+                f"on a volume of {format_size(disk.size)}"
+            )
+            return Overload(False, why)
+    limit = max(_QUOTAS_IN_MEMORY * quota, _LEAST_IN_MEMORY)
+    if keeps_log_in_memory(status) and let_in + writes > limit:
+        why = (
+            f"would keep over {format_size(limit)} more of its log in memory. "
+            "Before 3.6, etcd frees that only after --snapshot-count requests"
+        )
+        return Overload(True, why)
+    return None
+
+
+def overload_at_first_sight(
+    status: MemberStatus,
+    disk: Disk | None,
+    metrics: MemberMetrics | None,
+    quota: int,
+    live: int = 0,
+) -> Overload | None:
+    """As `overload_of`, for a command that has not watched the member. NOSPACE alone lets in one quota."""
+    held = metrics.log.counted if metrics and metrics.log else 0
+    return overload_of(status, disk, quota, quota - live, let_in=max(0, held - quota))

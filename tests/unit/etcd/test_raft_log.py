@@ -1,0 +1,97 @@
+"""The count of a member's raft log, from one reading of /metrics to the next."""
+
+import random
+
+import pytest
+
+from etcdmaint.etcd._raft_log import LogCounter, LogReading, RaftLog
+from etcdmaint.etcd.metrics import parse_metrics
+
+MB = 10**6
+
+
+def reading(logged, snapshots=0, start=1.0, index=1000, **more):
+    return LogReading(logged * MB, snapshots, start, index, **more)
+
+
+def after(*readings, seconds=60):
+    counter = LogCounter()
+    return [counter.note(each, number * seconds) for number, each in enumerate(readings)][-1]
+
+
+def test_without_a_snapshot_one_reading_tells_the_log():
+    assert after(reading(900)) == RaftLog(900 * MB, counted=900 * MB)
+
+
+def test_after_a_snapshot_a_first_reading_gives_only_a_mean():
+    log = after(reading(9000, snapshots=8))
+    assert (log.held, log.piled_up, log.released) == (1000 * MB, 0, 0)
+
+
+def test_a_burst_on_an_old_member_counts_whole():
+    log = after(reading(900_000, snapshots=8999), reading(903_000, snapshots=8999))
+    assert (log.counted, log.guessed) == (3000 * MB, 100 * MB)
+
+
+@pytest.mark.parametrize(("seconds", "released"), [(29, 3001), (30, 0)])
+def test_a_snapshot_releases_the_log_and_etcd_removes_it_within_half_a_minute(seconds, released):
+    log = after(reading(3000), reading(3002, 1), reading(3005, 1), seconds=seconds)
+    assert (log.held, log.released) == (4 * MB, released * MB)
+
+
+def test_a_restart_keeps_the_log_and_a_restore_does_not():
+    assert after(reading(3000), reading(5, start=2.0)).held == 3005 * MB
+    assert after(reading(3000), reading(5, start=2.0, index=4)).held == 5 * MB
+    assert after(reading(3000, 7), reading(6, 1, start=2.0)).held == 3 * MB
+
+
+def test_neither_a_step_of_the_clock_nor_a_late_answer_is_a_restart():
+    assert after(reading(3000), reading(3001, start=2.0)).held == 3001 * MB
+    assert after(reading(3000), reading(2990), reading(3001)).held == 3001 * MB
+
+
+@pytest.mark.parametrize(
+    "name", ["disk_wal_write_bytes_total", "snap_fsync_duration_seconds_count"]
+)
+def test_a_page_with_one_of_the_counters_tells_nothing(name):
+    assert parse_metrics(f"etcd_{name} 1\n").log_reading is None
+
+
+@pytest.mark.parametrize(
+    ("entries", "twice", "logged"),
+    [
+        pytest.param(10_000, True, 402.56, id="small values count once"),
+        pytest.param(20_000, True, 800, id="failed transactions count"),
+        pytest.param(10_000, False, 800, id="from 3.6 on the counter is right"),
+    ],
+)
+def test_what_etcd_counts_twice_is_counted_once(entries, twice, logged):
+    stored = {"puts": 10_000, "stored": 400 * MB if twice else None}
+    assert after(reading(800, index=entries, **stored)).held == round(logged * MB)
+
+
+@pytest.mark.parametrize(
+    ("version", "twice"), [("3.4.37", True), ("3.5.21", True), ("3.6.5", False)]
+)
+def test_the_page_has_the_counters(version, twice):
+    found = parse_metrics(
+        f'etcd_server_version{{server_version="{version}"}} 1\n'
+        "etcd_snap_db_fsync_duration_seconds_count 9\n"
+        "etcd_snap_fsync_duration_seconds_count 2\n"
+        "etcd_disk_wal_write_bytes_total 700\n"
+        "etcd_debugging_mvcc_total_put_size_in_bytes 300\n"
+    )
+    assert found.log_reading == LogReading(700, 2, stored=300 if twice else None)
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_the_count_is_wrong_by_no_more_than_the_writes_between_two_readings(seed):
+    pick, counter, logged, snapshots, held = random.Random(seed), LogCounter(), 0, 0, 0
+    for now in range(300):
+        for _ in range(pick.randrange(8)):
+            size = pick.randrange(9)
+            logged, held = logged + size, held + size
+            if pick.random() < 0.01:
+                snapshots, held = snapshots + 1, 0
+        log = counter.note(reading(logged, snapshots), now)
+        assert log.counted <= held * MB < log.counted + 64 * MB
