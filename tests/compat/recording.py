@@ -59,6 +59,8 @@ def record(root, folder, scratch):
     if (root / "src/etcdmaint/kube/targets/_resolver.py").exists():
         stored["objects"].insert(-1, setup_stories.without_a_kind(root, scratch))
         stored["rewritten"] = setup_stories.rewritten(scratch, framed)
+    if (root / "src/etcdmaint/rollout/_selected.py").exists():
+        stored["objects"].insert(-1, stories.unverified(root, scratch))
     for each in [*stored["objects"], *stored.get("brakes", ())]:
         del each["metadata"]["managedFields"]
     text = yaml.safe_dump(stored, default_flow_style=None, width=120)

@@ -66,7 +66,11 @@ def applied(scratch):
     with reachable_plane(folder) as plane:
         team = Team(plane, folder, _etcdmaint)
         for mode in ("observe", "protect", "off"):
-            team.release(mode=mode, connection={"compaction": {"interval": "10m"}})
+            team.release(
+                mode=mode,
+                connection={"compaction": {"interval": "10m"}},
+                extraArgs=["--quota-backend-bytes=3Gi"],
+            )
             found[mode] = [team.get(path) for path in (CONNECTION, POLICY)]
     return found
 

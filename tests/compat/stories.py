@@ -18,6 +18,7 @@ from tests.controlplane.gateway import UNANSWERED, text
 from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.processes import wait_until
 from tests.controlplane.static_pod import StaticPod
+from tests.unit.compression.encryption.files import document, entry, keyed
 
 TICKETS = b"etcdmaint.io/ticket/"
 
@@ -165,6 +166,44 @@ def migrated(root, scratch):
             member.gateway.compact(member.status().revision)
             wait_until(lambda: reached("Complete"), "the end of the migration", 600, pause=0.2)
     return list(phases.values())
+
+
+def unverified(root, scratch):
+    """A StorageCompressionConfiguration that has stopped compressing an encrypted resource."""
+    (folder := scratch / "unverified").mkdir()
+    (keys := folder / "keys.json").write_bytes(
+        document(entry([keyed("aescbc", "one")], "configmaps"))
+    )
+    options = {"program": "kube-apiserver-1.38", "encryption_config": keys}
+    with (
+        ControlPlane(folder / "plane", controllers=True, **options) as plane,
+        StaticPod(plane, folder / "etc") as pod,
+    ):
+
+        def having(field):
+            with contextlib.suppress(ApiError, *UNANSWERED):
+                found = plane.api.request("GET", OBJECT)
+                return found["status"].get("migration", {}).get(field) and found
+
+        install_crds(root, plane)
+        objects.connect(plane, "kube-system", plane.etcd, name="kube-etcd", kubernetesStorage={})
+        it = Compressing(plane, pod, None)
+        spec = {
+            "clusterRef": {"kind": "EtcdConnection", "name": "kube-etcd"},
+            "resources": [{"resources": ["configmaps"], "algorithm": "Deflate"}],
+            "migration": {"enabled": True},
+        }
+        objects.create(plane, "kube-system", "StorageCompressionConfiguration", "kube-etcd", spec)
+        with operator(plane, "--migration-object=kube-system/kube-etcd"):
+            it.wait("Ready", "NotLoaded")
+            it.etcdmaint("compression", "install", "--yes")
+            wait_until(lambda: having("selected"), "the selection is remembered", 300, pause=0.2)
+            it.fill("configmaps", range(3))
+            others = [{"resources": ["pods"], "algorithm": "Deflate"}]
+            plane.api.request("PATCH", OBJECT, {"spec": {"resources": others}})
+            it.wait("Ready", "NotLoaded")
+            it.etcdmaint("compression", "install", "--yes", "--accept-growth")
+            return wait_until(lambda: having("unverified"), "the plan", 300, pause=0.2)
 
 
 def install_crds(root, plane):

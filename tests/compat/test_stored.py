@@ -132,6 +132,19 @@ def test_a_run_that_has_begun_keeps_its_connection_where_etcdclusters_are_served
     assert ClusterResolver().key(stored) == ("default", "etcd", "EtcdConnection")
 
 
+def test_what_a_migration_has_selected_and_cannot_verify_is_among_what_is_read():
+    objects = surface.stored("e722134f")["objects"]
+    (stored,) = (each for each in objects if "unverified" in each["status"].get("migration", ()))
+    migration = StorageCompressionStatus.of(stored).migration
+    assert (migration.selected, migration.unverified) == ({"pods": True}, ("configmaps",))
+
+
+@pytest.mark.parametrize("mode", ["observe", "protect", "off"])
+def test_the_applied_flags_are_among_what_is_read(mode):
+    connection, _ = surface.stored("e722134f")["applied"][mode]
+    assert AppliedValues.of(connection).applied_flags == {"quotaBackendBytes": str(3 << 30)}
+
+
 @pytest.mark.etcd
 @pytest.mark.parametrize("release", surface.releases_with("rewritten"))
 async def test_the_key_of_a_rewrite_still_asks_for_an_audit(release, etcd_cluster_factory):
