@@ -222,7 +222,7 @@ TABLE = {
         "no step fits": ("nothing", 0, "NoRoom"),
         "snapshot": ("steps", 1, WAITS),
         "NOSPACE": ("all", 0),
-        "tight disk": ("all", 0),
+        "tight disk": ("all", 0, "warning:", DISK),
         "unknown quota": ("all", 1, "warning:", UNCHECKED),
     },
     early_compaction: {

@@ -11,6 +11,7 @@ from typing import Final
 
 from etcdmaint.cli.console import print_note
 from etcdmaint.cli.progress import working
+from etcdmaint.cli.runs._disk_warning import disk_warning
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
 from etcdmaint.clock import SystemClock
@@ -46,6 +47,8 @@ async def compact_after(
     await require_same_data(cluster, timeout=timeout, thorough=False)
     revision = (await uncompacted(cluster, timeout)).revision
     due = clock.monotonic() + interval
+    if warning := await disk_warning(cluster, connection.target, timeout):
+        print_note(f"warning: {warning}")
     print_note(
         f"etcd is at revision {revision}; waiting {format_duration(interval)}, so that other clients can "
         "compact first and watchers can keep up"
