@@ -14,7 +14,8 @@ from functools import partial
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
-from etcdmaint.compaction._step_size import ANY_BULK, halved_for_bulk, keys_lost, keys_per_revision
+from etcdmaint.compaction._decision import ANY_HISTORY, Room, decide_room
+from etcdmaint.compaction._step_size import halved_for_bulk, keys_lost, keys_per_revision
 from etcdmaint.compaction.election import (
     PHYSICAL_TIMEOUT,
     advertised,
@@ -28,7 +29,7 @@ from etcdmaint.errors import EtcdError, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health.room import ValueSizes, copied_by_compaction
+from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.decision import (
     Hold,
@@ -256,20 +257,23 @@ class Prevention:
         sizes = self._sampler.sizes.get(self._followed)
         if not (sizes and sizes.quota) or self._sampler.alarms:
             return True
-        free = sizes.quota - sizes.db_size_in_use
-        if sizes.db_size_in_use <= free:
+        room = Room(free=sizes.quota - sizes.db_size_in_use, in_use=sizes.db_size_in_use)
+        if decide_room(room).is_all:
             return True
         member, values = cluster.client(self._followed), await self._values_if_time(cluster, target)
         await self._backends.read(cluster, self._sampler.sizes)
-        snapshot = any(map(self._holds_pages, self._sampler.sizes))
-        if copied_by_compaction(values, ANY_BULK, snapshot=snapshot) <= free:
+        room = replace(room, values=values)
+        backlog = replace(ANY_HISTORY, snapshot=any(map(self._holds_pages, self._sampler.sizes)))
+        if decide_room(room, backlog).is_all:
             return True
         history = await read_history(member, timeout=self._timeout)
         usual = history.kept * keys_per_revision(
             values.count, self._backends.puts, history.revision
         )
         lost = await keys_lost(member, history.compacted_revision, history.revision, self._timeout)
-        return copied_by_compaction(values, max(usual, lost), snapshot=snapshot) <= free
+        # A round takes no steps, so its history counts as one revision with all of these keys.
+        further = math.ceil(max(usual, lost)) - 1
+        return decide_room(room, replace(backlog, bulk=further)).is_all
 
     async def _run(
         self, cluster: ClusterClient, target: Target, revision: int, version: int
