@@ -10,9 +10,9 @@ from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._disk import disk_of
+from etcdmaint.health._member_room import read_members
 from etcdmaint.health._next_fill import overload_at_first_sight
 from etcdmaint.health.observation import Observation
-from etcdmaint.protection._rescue.copies import read_members
 from etcdmaint.target import Target
 
 # A member that is down must not prolong the outage.
