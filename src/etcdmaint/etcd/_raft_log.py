@@ -46,8 +46,8 @@ class RaftLog:
 
     @property
     def piled_up(self) -> int:
-        """What is known to be held beyond the segments that etcd keeps anyway."""
-        return max(0, self.counted - STEADY_LOG)
+        """What is known to lie on the disk beyond the segments that etcd keeps anyway."""
+        return max(0, self.counted + self.released - STEADY_LOG)
 
 
 @dataclass(frozen=True, slots=True)

@@ -45,19 +45,16 @@ def overload_of(
     `let_in` is the part of its held log that NOSPACE would have kept out. A log that does not pile up is
     an obstacle only if the writer is known to go on, since most bursts end.
     """
-    if disk and (need := disk.taken_when_full(quota, writes)) > disk.size:
+    if disk and disk.taken_when_full(quota, writes) > disk.size:
         # If the member seems not to fit as it is, the size is wrong or the log is elsewhere.
         is_plausible = disk.taken_when_full(quota, 0) <= disk.size
         if disk.piles_up or (goes_on and is_plausible):
-            why = (
-                f"would need about {format_size(need)} for its file and its write-ahead log, "
-                f"on a volume of {format_size(disk.size)}"
-            )
+            why = f"could fill its volume of {format_size(disk.size)} with its write-ahead log"
             return Overload(False, why)
     limit = max(_QUOTAS_IN_MEMORY * quota, _LEAST_IN_MEMORY)
     if keeps_log_in_memory(status) and let_in + writes > limit:
         why = (
-            f"would keep over {format_size(limit)} more of its log in memory. "
+            f"could keep over {format_size(limit)} more of its log in memory. "
             "Before 3.6, etcd frees that only after --snapshot-count requests"
         )
         return Overload(True, why)

@@ -111,9 +111,11 @@ def test_a_hold_names_the_writer_and_ends_when_etcd_has_released_its_log(scene):
         for _ in range(50):
             assert await fill(scene, BOTH) == "NoDiskSpace"
         assert scene.protector.condition.message.endswith(
-            "on a volume of 8Gi. Stop price-syncer, and run `etcdmaint rescue`."
+            "volume of 8Gi with its write-ahead log. Stop price-syncer, and run `etcdmaint rescue`."
         )
         assert scene.protector.holds
+        scene.shown["log"] = RaftLog(AGE + 5200 * MIB, released=5200 * MIB)
+        assert await fill(scene, BOTH) == "NoDiskSpace"
         holds(scene, 1, earlier=5200)
         return await fill(scene, BOTH)
 
@@ -204,7 +206,7 @@ def test_a_missed_reading_ends_no_hold_and_lasting_silence_causes_none(scene, mi
 @pytest.mark.parametrize(
     ("version", "volume", "counted", "is_protected", "told"),
     [
-        ("3.7.3", 8192, 5200, False, "member m1 would need about 9.5Gi"),
+        ("3.7.3", 8192, 5200, False, "member m1 could fill its volume of 8Gi"),
         ("3.7.3", 8192, 0, True, "Quota protection may have left etcd full"),
         ("3.7.3", 8192, 0, False, ""),
         ("3.7.3", 0, 5200, True, ""),
