@@ -387,6 +387,12 @@ PROTECTION_READY = StateGauge(
     "condition Protected. Unknown counts as 1. Floods and brakes have metrics of their own.",
     [*_CLUSTER, "reason"],
 )
+PROTECTION_HOLDS = StateGauge(
+    "etcdmaint_quota_protection_holds",
+    "Whether this process leaves a writer to NOSPACE, because the raft log of further writes would fill a "
+    "member's disk or memory: 1 or 0.",
+    _CLUSTER,
+)
 PROTECTION_LAST_ACTION = StateGauge(
     "etcdmaint_quota_protection_last_action_timestamp_seconds",
     "When this process last compacted that cluster early (EarlyCompaction) or rescued it (NoSpace), as "

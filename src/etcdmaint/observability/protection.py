@@ -25,6 +25,7 @@ def show_protection(protector: Protector, condition: Condition, *labels: str) ->
     """Show whether the protection can act, when it last did, and its latest incident of each cause."""
     metrics.PROTECTION_ENABLED.show(True, *labels)
     metrics.PROTECTION_READY.show(condition.status is not False, *labels, condition.reason)
+    metrics.PROTECTION_HOLDS.show(protector.holds, *labels)
     if labels in _last_brakes:
         scope, set_at = _last_brakes[labels]
         narrowing = scope.namespace, scope.user, scope.manager

@@ -691,6 +691,27 @@ tests:
         runbook: docs/runbooks/Flood.md
   - {alertname: EtcdBrakeInForce, eval_time: 40m}
 
+- name: One of two replicas holds for some minutes
+  interval: 1m
+  input_series:
+  - series: etcdmaint_quota_protection_holds{namespace="a", kind="EtcdConnection", name="etcd", instance="one"}
+    values: 0x4 1x8 0x30
+  - series: etcdmaint_quota_protection_holds{namespace="a", kind="EtcdConnection", name="etcd", instance="two"}
+    values: 0x40
+  alert_rule_test:
+  - {alertname: EtcdProtectionHolds, eval_time: 0m}
+  - alertname: EtcdProtectionHolds
+    eval_time: 10m
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: a, name: etcd, kind: EtcdConnection}
+      exp_annotations:
+        summary: A client fills etcd a/etcd, and quota protection has stopped making room.
+        description: >-
+          Its writes would fill a member's disk or memory. Stop the client first: the log of etcdmaint names it.
+          Then run `etcdmaint rescue` if etcd is full.
+        runbook: docs/runbooks/QuotaProtection.md
+  - {alertname: EtcdProtectionHolds, eval_time: 40m}
+
 - name: Live data fills one etcd, and another is paused
   interval: 30s
   input_series:

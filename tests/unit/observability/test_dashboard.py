@@ -64,7 +64,7 @@ def test_an_outage_without_a_rescue_is_marked_and_another_applications_keys_are_
         )
         return Incident(type="NoSpace", first_seen_at=at, last_seen_at=at, cause=cause)
 
-    protector = SimpleNamespace(acted_at={}, incidents=(outage(100), outage(900)))
+    protector = SimpleNamespace(holds=False, acted_at={}, incidents=(outage(100), outage(900)))
     metrics.PROTECTION_INCIDENT.samples.clear()
 
     show_protection(protector, Condition(False, "RescueOff", ""), "a", "etcd", "EtcdConnection")

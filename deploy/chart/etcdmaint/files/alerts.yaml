@@ -38,6 +38,17 @@ groups:
         The NOSPACE alarm is armed. Unless quota protection heals it within minutes, run `etcdmaint rescue`
         on a member's host as root.
       runbook: docs/runbooks/NoSpaceAlarm.md
+  - alert: EtcdProtectionHolds
+    expr: max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_holds) == 1
+    keep_firing_for: 10m
+    labels:
+      severity: critical
+    annotations:
+      summary: A client fills etcd {{ $labels.namespace }}/{{ $labels.name }}, and quota protection has stopped making room.
+      description: >-
+        Its writes would fill a member's disk or memory. Stop the client first: the log of etcdmaint names it.
+        Then run `etcdmaint rescue` if etcd is full.
+      runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdWasRescued
     # Most outages end between two scrapes, so EtcdNoSpace does not see them.
     expr: |-
