@@ -1,0 +1,63 @@
+"""The raft log is counted as etcd holds it, and protection kills no old member that NOSPACE keeps alive."""
+
+import contextlib
+import time
+
+import pytest
+
+from etcdmaint.health import room
+from tests.controlplane.bulk import BulkWriter
+from tests.etcd.aged_twins import HOT, AgedScene, is_alive, log_on_disk
+from tests.etcd.compacting import connect
+from tests.etcd.protecting import is_full, protect, wait_said
+from tests.etcd.twins import MIB
+from tests.sampling import soak
+
+pytestmark = pytest.mark.etcd
+
+HELD = "Not rescued: with further writes"
+
+
+@pytest.fixture
+def stack():
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+@pytest.mark.parametrize("version", ["3.5", *soak("3.4", "3.6", "3.7")])
+async def test_a_burst_on_an_old_member_is_counted_as_it_lies_on_the_disk(version, tmp_path, stack):
+    """Before 3.6, etcd's own counter has each of these values twice."""
+    scene = AgedScene(version, count=6000, size=100_000, quota=1024 * MIB, volume=0)
+    (member,) = (cluster := scene.start(tmp_path, stack)).members
+    async with await connect(cluster) as client:
+        assert not (await client.metrics(member.id)).log.counted
+        with BulkWriter(member.gateway) as writer:
+            for _ in range(3600):
+                writer.put([HOT], b"x" * scene.size)
+        status, metrics = await client.client(member.id).status(), await client.metrics(member.id)
+    assert metrics.log.counted == pytest.approx(3600 * scene.size, rel=0.01)
+    assert room.wal_size(status, metrics) == pytest.approx(log_on_disk(member), rel=0.02)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(8))
+def test_protection_kills_no_old_member_whose_twin_lives(seed, tmp_path, stack):
+    print(scene := AgedScene.draw(seed))
+    with contextlib.ExitStack() as unprotected:
+        twin = scene.start(tmp_path / "twin", unprotected)
+        without = scene.run_away(twin, lambda refused: refused)
+        assert is_alive(twin), "the scene itself kills etcd"
+    cluster = scene.start(tmp_path / "protected", stack)
+    stated = [f"--volume-size={scene.volume}"] * scene.stated
+    service = stack.enter_context(protect(cluster, "--keep=2s", *stated))
+    wait_said(service, "The rescue is on")
+
+    def is_over(_):
+        time.sleep(0.2)  # A client backs off.
+        return HELD in service.log_text()
+
+    written = scene.run_away(cluster, is_over)
+    print(written, without, service.log_text())
+    assert is_alive(cluster)
+    assert written > 1.5 * without, "the writer was held while the volume had room"
+    assert is_full(cluster) or HELD not in service.log_text()
