@@ -44,6 +44,7 @@ from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.dialler import RescueDialler
 from etcdmaint.protection._rescue.healer import Healer
 from etcdmaint.protection._rescue.obstacles import Obstacles
+from etcdmaint.protection._rescue.refusal import WithdrawnRefusal
 from etcdmaint.protection.incidents import (
     RESCUED,
     SERIES_GAP,
@@ -158,20 +159,25 @@ class Protector:
         self._timeout = deps.timing.rpc_timeout
         self._find_cause = find_cause
         self._find_brake = find_brake
-        self._brake: LateBrake | None = None
         self._dialler = RescueDialler(connect)
         self._credentials = CredentialCheck(deps.clock, self._dialler, deps.timing.rpc_timeout)
         self._deps = replace(deps, environment=_BelievedEnvironment(deps.environment, self.sampler))
-        self._healer = Healer(self._deps, self._dialler.connect)
-        self._fuse = Fuse(deps.clock, self.sampler)
-        self._obstacles = Obstacles(self._deps, self.sampler, self._fuse)
-        self._prevention = Prevention(deps, self.sampler, self._fuse)
-        self._cluster_id = 0
-        self._raft = (0, 0)
-        self._cause: IncidentCause | None = None
-        self._cause_at = self._offered_at = self._full_at = -math.inf
+        self._refusal = WithdrawnRefusal()
+        self._full_at = -math.inf
         self._full_since: datetime | None = None
         self._dated = self._clock.now(), self._clock.monotonic()
+        self._begin_history()
+
+    def _begin_history(self) -> None:
+        """Build all that holds rates and samples of the store. None of it is true after a restore."""
+        self._restores = self.sampler.restores
+        self._healer = Healer(self._deps, self._dialler.connect)
+        self._fuse = Fuse(self._clock, self.sampler)
+        self._obstacles = Obstacles(self._deps, self.sampler, self._fuse)
+        self._prevention = Prevention(self._deps, self.sampler, self._fuse)
+        self._brake: LateBrake | None = None
+        self._cause: IncidentCause | None = None
+        self._cause_at = self._offered_at = -math.inf
 
     @property
     def urgent(self) -> bool:
@@ -238,14 +244,11 @@ class Protector:
             self._recorder.event(severity, now.reason, now.message)
 
     async def _step(self, cluster: ClusterClient, target: Target, allowed: Protection) -> float:
-        if cluster.cluster_id != self._cluster_id:
-            self._cluster_id = cluster.cluster_id
-            self._prevention = Prevention(self._deps, self.sampler, self._fuse)
         try:
             status = await self._prevention.sample(cluster, target)
-            (term, index), self._raft = self._raft, (status.raft_term, status.raft_index)
-            if status.raft_term != term or status.raft_index < index:
-                self._healer.recheck()
+            if self.sampler.restores != self._restores:
+                self._begin_history()
+                status = await self._prevention.sample(cluster, target)
             if target.paused or allowed == Protection():
                 self._full_since = None
                 why = f"Not protected: {target.paused or 'no action is allowed'}."
@@ -253,6 +256,7 @@ class Protector:
                 return IDLE_PAUSE
             if self._is_full:
                 return await self._heal(cluster, status, target, allowed)
+            self._settle_refusal(allowed)
             await self._fuse.follow(cluster, target, self._prevention.growth.written)
             await self._prevent(cluster, status, target, allowed)
         except SpaceExceeded:
@@ -273,6 +277,14 @@ class Protector:
     @property
     def _is_full(self) -> bool:
         return AlarmKind.NOSPACE in self.sampler.alarms
+
+    def _settle_refusal(self, allowed: Protection) -> None:
+        """While etcd takes writes: if it was full at the last step, another client has ended that."""
+        now = self._clock.monotonic()
+        if self._full_since and allowed.rescue:
+            self.incidents = self._refusal.withdraw(self.incidents, self._full_since)
+            self._refusal.note_end(now)
+        self.incidents = self._refusal.tell_if_due(self.incidents, now)
 
     async def _prevent(
         self, cluster: ClusterClient, status: MemberStatus, target: Target, allowed: Protection
@@ -412,6 +424,8 @@ class Protector:
                 member, self.sampler.sizes[member_id], find_obstacle, brake, find_remaining
             )
         if outcome is None:
+            if self._healer.is_overtaken:
+                self.incidents = self._refusal.withdraw(self.incidents, self._full_since)
             return _ALERT_PAUSE
         self.condition = outcome
         self._note(kind, self._full_since, action=outcome.message)

@@ -1,0 +1,38 @@
+"""A protector forgets the earlier history after a restore, and only then. etcd is a stand-in."""
+
+import asyncio
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.defrag.run import Timing
+from etcdmaint.protection.protector import IDLE_PAUSE, Protection, Protector, rescue_dependencies
+from etcdmaint.protection.sampler import Sampler
+from tests.unit.clock import FakeClock
+from tests.unit.protection.test_protector import QUOTA, TARGET, cluster_of, using
+
+BUMP = 10**9
+
+
+def bumped(percent, raft_index, **changes):
+    one = using(percent, raft_index=raft_index, raft_applied_index=raft_index, **changes)
+    return cluster_of(replace(one, header=replace(one.header, revision=BUMP + percent)))
+
+
+@pytest.mark.parametrize(("raft_index", "restored"), [(4, True), (BUMP + 2000, False)])
+async def test_a_bumped_revision_is_no_burst_and_a_burst_is_no_restore(raft_index, restored):
+    clock = FakeClock(stepped=True)
+    deps = rescue_dependencies(None, Mock(), clock, asyncio.Event(), Timing())
+    one = Protector(deps, AsyncMock())
+    for cluster in (cluster_of(using(10)), cluster_of(using(20)), bumped(15, raft_index)):
+        await clock.advance(IDLE_PAUSE)
+        await one.step(cluster, TARGET, Protection())
+    assert (one.urgent, one.pause == IDLE_PAUSE) == (not restored, restored)
+
+
+async def test_a_bumped_revision_does_not_contradict_the_stated_quota():
+    sampler, stated = Sampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
+    for cluster in (cluster_of(using(101, db_size_quota=0)), bumped(50, 4, db_size_quota=0)):
+        await sampler.sample(cluster, stated)
+    assert (sampler.contradiction, sampler.sizes[1].quota) == ("", QUOTA)

@@ -1,0 +1,59 @@
+"""What a replica that was refused records when another client rescues etcd. The healer is a stand-in."""
+
+import pytest
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.protection.incidents import news_in, with_incident
+from etcdmaint.protection.protector import Protection
+from tests.unit.clock import FakeClock
+from tests.unit.protection.test_protector import TARGET, cluster_of, rescuer, using
+
+FULL = using(100, errors=("memberID:1 alarm:NOSPACE ",))
+HEALED = using(100, db_size=1000, db_size_in_use=1000)
+REFUSAL = "Not rescued: member etcd-2 does not answer."
+
+
+class Replica:
+    def __init__(self, monkeypatch):
+        self.clock = FakeClock(stepped=True)
+        self.protector, self.healer = rescuer(monkeypatch, self.clock)
+
+    async def step(self, status, outcome=None, *, overtaken=False, rescue=True):
+        """Return the action of the outage, 15 seconds after the last step."""
+        await self.clock.advance(15)
+        self.healer.heal.return_value, self.healer.is_overtaken = outcome, overtaken
+        await self.protector.step(cluster_of(status), TARGET, Protection(rescue=rescue))
+        (outage,) = self.protector.incidents
+        return outage.action
+
+
+@pytest.fixture
+async def refused(monkeypatch):
+    replica = Replica(monkeypatch)
+    await replica.step(FULL, Condition(False, "MemberUnreachable", REFUSAL))
+    return replica
+
+
+async def test_a_refusal_stands_until_another_client_takes_a_ticket(refused):
+    assert await refused.step(FULL) == REFUSAL
+    assert await refused.step(FULL, overtaken=True) is None
+    assert await refused.step(FULL, Condition(False, "MemberUnreachable", REFUSAL)) == REFUSAL
+
+
+@pytest.mark.parametrize("seen_at_work", [True, False])
+async def test_the_rescuer_has_time_to_report_before_the_refusal_is_told(refused, seen_at_work):
+    await refused.step(FULL, overtaken=seen_at_work)
+    assert [await refused.step(HEALED) for _ in range(2)] == [None, None]
+    assert await refused.step(HEALED) == (
+        "Another client ended the outage. The automatic rescue had failed: "
+        "member etcd-2 does not answer."
+    )
+    (ours,) = refused.protector.incidents
+    recorded = (ours.model_copy(update={"action": "Rescued: disarmed NOSPACE."}),)
+    assert news_in(with_incident(recorded, ours), recorded) == []
+
+
+async def test_its_own_rescue_is_the_last_word(refused):
+    await refused.step(FULL, overtaken=True)
+    await refused.step(FULL, Condition(True, "Rescued", "Rescued: all."))
+    assert [await refused.step(HEALED) for _ in range(4)] == ["Rescued: all."] * 4
