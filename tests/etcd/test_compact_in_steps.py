@@ -21,9 +21,9 @@ pytestmark = pytest.mark.etcd
 
 @pytest.fixture
 def start(etcd_cluster_factory):
-    def start(version="3.7"):
+    def start(version="3.7", size=1):
         cluster = etcd_cluster_factory(
-            size=1,
+            size=size,
             quota_backend_bytes=QUOTA,
             extra_arguments=scale.unscaled(version),
             version=version,
@@ -104,6 +104,22 @@ def test_an_interruption_leaves_the_key_alone_and_the_next_run_goes_on(start):
     again = run(cluster, "compact", "--interval", "10ms")
     assert (again.returncode, again.stdout) == (0, f"Compacted to revision {goal}.\n")
     assert committed_size(member) < 0.95 * QUOTA
+
+
+def test_the_steps_go_on_without_the_member_that_took_them(start):
+    cluster, member = start(size=3)
+    goal, begun = read_key(member).head, begin(cluster, "10ms")
+    # etcd lists its members by their IDs.
+    first, *others = sorted(cluster.members, key=lambda each: int(each.id_hex, 16))
+    try:
+        freeze_after_a_step(begun, first, goal)
+        first.kill()
+    finally:
+        begun.send_signal(signal.SIGCONT)
+    out, err = begun.communicate(timeout=120)
+    assert (begun.returncode, json.loads(out)["reason"]) == (0, "won"), err
+    assert "this compaction" not in err
+    assert all(committed_size(each) < 0.95 * QUOTA for each in others)
 
 
 def test_beside_a_snapshot_it_warns_and_compacts_at_once(start):

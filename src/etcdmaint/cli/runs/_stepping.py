@@ -227,14 +227,18 @@ class _HurriedStore(_Store):
         return usage
 
     async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
-        """A scan waits while the cluster's lock is held. The sample then has to do."""
+        """The sample has to do if the scan fails, or waits for the cluster's lock. Steps are then smaller."""
         reading = asyncio.ensure_future(super().read_beside(compacted, revision, deleted_keys))
         try:
             while not (await asyncio.wait([reading], timeout=_POLL_SECONDS))[0]:
                 await self.usage()
                 if await ClusterLockObserver(self._cluster).holder():
-                    return await self._sampler.read(self._cluster, self._keyspace)
-            return reading.result()
+                    break
+            else:
+                # It connects anew, which fails if the only given endpoint is down.
+                with suppress(EtcdmaintError):
+                    return reading.result()
         finally:
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)
+        return await self._sampler.read(self._cluster, self._keyspace)

@@ -1,13 +1,14 @@
 """What happens between the steps of `compact`, on a fake. tests/etcd/test_compact_in_steps.py has real etcd."""
 
 import asyncio
+from unittest.mock import AsyncMock
 
 import pytest
 
 from etcdmaint.cli.runs import _stepping
 from etcdmaint.cli.runs.compacting import hold_round
 from etcdmaint.compaction.election import KEY
-from etcdmaint.errors import PermissionDenied, RPCTimeout
+from etcdmaint.errors import MemberUnreachable, PermissionDenied, RPCTimeout
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 from tests.unit.compaction.test_callers import FILLS, INTERVAL, STATES, UNCHECKED, Stage
@@ -107,6 +108,13 @@ def test_a_scan_is_given_up_if_writers_fill_etcd(stage, said, monkeypatch):
 def test_the_steps_do_not_wait_for_the_lock_of_a_defragmentation(stage, monkeypatch):
     never_ends(monkeypatch, stage.lose_lock)
     assert (compact(stage).reason, stage.sent) == ("won", ("steps", 1))
+
+
+def test_the_steps_go_on_if_the_store_cannot_be_scanned(stage, said, monkeypatch):
+    scan = AsyncMock(side_effect=MemberUnreachable("the seed is down"))
+    monkeypatch.setattr(_stepping._Store, "read_beside", scan)
+    assert (compact(stage).reason, stage.sent, scan.called) == ("won", ("steps", 1), True)
+    assert "warning" not in said()
 
 
 def test_a_lost_step_is_sent_again(stage, said):
