@@ -32,10 +32,12 @@ async def test_a_burst_on_an_old_member_is_counted_as_it_lies_on_the_disk(versio
     async with await connect(cluster) as client:
         assert not (await client.metrics(member.id)).log.counted
         with BulkWriter(member.gateway) as writer:
-            for _ in range(3600):
+            for number in range(3600):
                 writer.put([HOT], b"x" * scene.size)
+                if number % 100 == 0:
+                    member.gateway.delete(HOT)
         status, metrics = await client.client(member.id).status(), await client.metrics(member.id)
-    assert metrics.log.counted == pytest.approx(3600 * scene.size, rel=0.01)
+    assert metrics.log.counted == pytest.approx(3600 * scene.size, rel=0.05)
     assert room.wal_size(status, metrics) == pytest.approx(log_on_disk(member), rel=0.02)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcdmaint.defrag.rule import MemberSizes, lacking_room
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
@@ -29,6 +31,10 @@ def why_copy_does_not_fit(
     growth = sizes.db_size - status.db_size
     if target.volume_size:
         wal = wal_size(status, metrics, growth)
+        if not urgent and metrics and (log := metrics.log):
+            # What can wait also leaves room for a log that was not counted, if it is as long as usual.
+            usual = replace(metrics, log=replace(log, counted=log.mean))
+            wal = max(wal, wal_size(status, usual))
         return lacking_room(sizes, target.volume_size, urgent=urgent, wal=wal)
     if (disk := disk_of(target, status, metrics)) is None:
         return None

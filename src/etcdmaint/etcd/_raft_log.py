@@ -21,28 +21,23 @@ FULL_SEGMENT = SEGMENT * 103 // 100
 STEADY_LOG = FULL_SEGMENTS * FULL_SEGMENT
 # etcd removes the segments before a snapshot within so many seconds.
 _PURGE_SECONDS = 30.0
-# What an entry takes beside its keys and values, and etcd's default --max-request-bytes.
-_ENTRY_BYTES, _LARGEST_ENTRY = 256, 3 << 19
+# What an entry takes beside its keys and values.
+_ENTRY_BYTES = 256
 
 
 @dataclass(frozen=True, slots=True)
 class RaftLog:
     """A member's log at one reading.
 
-    `logged` only grows, and `counted` of it is known to follow the last snapshot. That snapshot fell between
-    two readings, or before the first. `guessed` is the part in between, as the mean of the intervals there.
-    `released` came before the snapshot, and may still be on the disk.
+    `logged` only grows, and `counted` of it follows the last snapshot. `released` came before that, and may
+    still be on the disk. If the snapshot came before the first reading, the count begins there, and `mean` is
+    what the member has logged between two snapshots on average.
     """
 
     logged: int = 0
     counted: int = 0
-    guessed: int = 0
+    mean: int = 0
     released: int = 0
-
-    @property
-    def held(self) -> int:
-        """What follows the last snapshot, as far as that can be told."""
-        return self.counted + self.guessed
 
     @property
     def piled_up(self) -> int:
@@ -67,14 +62,15 @@ class LogReading:
     def logged_since(self, last: LogReading) -> int:
         """Return what the log has grown by.
 
-        Before 3.6, etcd counts an entry a second time if it passes through the buffer. The log then has no
-        more than the values that were stored, and the largest request for each entry that stored none.
+        Before 3.6, etcd counts an entry a second time if it passes through the buffer, so the stored values
+        are counted instead. An entry without one may be a failed transaction, and counts as two of the mean.
         """
         counted = self.logged - last.logged
         if self.stored is None:
             return counted
         stored, entries = max(0, self.stored - (last.stored or 0)), max(0, self.index - last.index)
-        others = entries * _ENTRY_BYTES + max(0, entries - self.puts + last.puts) * _LARGEST_ENTRY
+        without_put = max(0, entries - self.puts + last.puts)
+        others = entries * _ENTRY_BYTES + 2 * without_put * counted // max(entries, 1)
         # An entry is stored after it is logged, so one span can store more than it logs.
         return stored + min(max(0, counted - stored), others)
 
@@ -85,6 +81,7 @@ class LogCounter:
     def __init__(self) -> None:
         self._last: LogReading | None = None
         self._log = RaftLog()
+        self._index_before = 0
         self._released = deque[tuple[float, int]]()
 
     def note(self, reading: LogReading, now: float) -> RaftLog:
@@ -94,19 +91,22 @@ class LogCounter:
         if reading.logged < last.logged or reading.snapshots < last.snapshots:
             if reading.started == last.started:
                 return log  # Two readings have overtaken each other.
-            if reading.index < last.index:
-                log = RaftLog(log.logged)  # It was restored, and has a new log.
-            last = LogReading()
+            self._index_before, last = last.index, LogReading()
+        # A restarted member replays its log before it stores anything. A restored one has a new log.
+        if reading.puts:
+            if reading.index < self._index_before:
+                log = RaftLog(log.logged)
+            self._index_before = 0
         added = reading.logged_since(last)
-        counted, guessed = log.counted + added, log.guessed
+        counted, mean = log.counted + added, log.mean
         if snapshots := reading.snapshots - last.snapshots:
-            counted, guessed = 0, added // (snapshots + 1)
-            if last.logged:
-                self._released.append((now + _PURGE_SECONDS, log.held + guessed))
+            share = added // (snapshots + 1)
+            counted, mean = (share, 0) if last.logged else (0, share)
+            self._released.append((now + _PURGE_SECONDS, log.counted + counted))
         while self._released and self._released[0][0] <= now:
             self._released.popleft()
         released = sum(size for _, size in self._released)
-        self._last, self._log = reading, RaftLog(log.logged + added, counted, guessed, released)
+        self._last, self._log = reading, RaftLog(log.logged + added, counted, mean, released)
         return self._log
 
 

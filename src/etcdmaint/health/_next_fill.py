@@ -20,10 +20,11 @@ _QUOTAS_IN_MEMORY, _LEAST_IN_MEMORY = 2, 4 << 30
 
 @dataclass(frozen=True, slots=True)
 class Overload:
-    """What a member would need. `why` begins with a verb, and has the member for its subject."""
+    """What a member cannot bear. `why` begins with a verb, and has the member for its subject."""
 
-    of_memory: bool
     why: str
+    of_memory: bool = False
+    piles_up: bool = False
 
 
 def keeps_log_in_memory(status: MemberStatus) -> bool:
@@ -39,25 +40,28 @@ def overload_of(
     *,
     let_in: int = 0,
     goes_on: bool = False,
+    has_piled_up: bool = False,
 ) -> Overload | None:
     """Return why a member cannot bear the `writes` that fill its quota once more, or None.
 
     `let_in` is the part of its held log that NOSPACE would have kept out. A log that does not pile up is
-    an obstacle only if the writer is known to go on, since most bursts end.
+    an obstacle only if the writer is known to go on, since most bursts end. If that writer `has_piled_up`
+    the log, it will do so again after a snapshot.
     """
-    if disk and disk.taken_when_full(quota, writes) > disk.size:
+    piles_up = bool(disk and (disk.piles_up or has_piled_up))
+    if disk and disk.taken_when_full(quota, writes, piles_up=piles_up) > disk.size:
         # If the member seems not to fit as it is, the size is wrong or the log is elsewhere.
         is_plausible = disk.taken_when_full(quota, 0) <= disk.size
-        if disk.piles_up or (goes_on and is_plausible):
+        if piles_up or (goes_on and is_plausible):
             why = f"could fill its volume of {format_size(disk.size)} with its write-ahead log"
-            return Overload(False, why)
+            return Overload(why, piles_up=piles_up)
     limit = max(_QUOTAS_IN_MEMORY * quota, _LEAST_IN_MEMORY)
     if keeps_log_in_memory(status) and let_in + writes > limit:
         why = (
             f"could keep over {format_size(limit)} more of its log in memory. "
             "Before 3.6, etcd frees that only after --snapshot-count requests"
         )
-        return Overload(True, why)
+        return Overload(why, of_memory=True)
     return None
 
 

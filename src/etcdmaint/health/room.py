@@ -244,7 +244,7 @@ def wal_size(status: MemberStatus, metrics: MemberMetrics | None, more: int = 0)
         0 if metrics.puts is None else min(max(0, revision - 1 - metrics.puts), status.raft_index)
     )
     ever = status.db_size * unseen / max(revision, 1) + log.logged + more
-    held = log.held + log.released + min(more, log.piled_up)
+    held = log.counted + log.released + min(more, log.piled_up)
     return _with_open_segments(max(held, min(ever, STEADY_LOG)))
 
 

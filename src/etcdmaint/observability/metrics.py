@@ -389,8 +389,8 @@ PROTECTION_READY = StateGauge(
 )
 PROTECTION_HOLDS = StateGauge(
     "etcdmaint_quota_protection_holds",
-    "Whether this process leaves a writer to NOSPACE, because the raft log of further writes would fill a "
-    "member's disk or memory: 1 or 0.",
+    "Whether this process leaves a writer to NOSPACE, because the raft log of further writes could fill a "
+    "member's disk or memory: 1 or 0. It is 0 while the quota is over five minutes away.",
     _CLUSTER,
 )
 PROTECTION_LAST_ACTION = StateGauge(

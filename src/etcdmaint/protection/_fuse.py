@@ -20,15 +20,17 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._disk import disk_of
 from etcdmaint.health._next_fill import Overload, keeps_log_in_memory, overload_of
+from etcdmaint.health.survey import METRICS_SECONDS
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.target import Target
 
-# Seconds for a reading, between two, and after one has failed.
-_TIMEOUT, _INTERVAL, _RETRY = 1.0, 1.0, 10.0
+# Seconds between two readings, and after one has failed.
+_INTERVAL, _RETRY = 1.0, 10.0
 # Seconds. A busy member misses a reading now and then, and that must not let the writer in.
 _READING_KEEPS = 600.0
 # Seconds for which an answer stands while nobody asks, as between two early compactions.
+# Under NOSPACE it stands until the next.
 _HOLD_KEEPS = 60.0
 
 
@@ -44,7 +46,7 @@ class Fuse:
         self._sampler = sampler
         self._due: dict[int, float] = {}
         self._readings: dict[int, tuple[float, MemberMetrics]] = {}
-        # What each member had logged when NOSPACE was first about to stop the writer.
+        # What each member had logged when protection first let the writer go on.
         self._marks: dict[int, int] = {}
         self._hold: tuple[str, Overload] | None = None
         self._asked_at = self._written = -math.inf
@@ -52,34 +54,37 @@ class Fuse:
     @property
     def holds(self) -> bool:
         """Whether the last answer was no."""
-        return self._hold is not None and self._clock.monotonic() - self._asked_at < _HOLD_KEEPS
+        return self._hold is not None
 
     @property
     def hold(self) -> Condition | None:
         """Why the writer may not go on, and what a person does. The message continues a sentence."""
-        if not (self._hold and self.holds):
+        if self._hold is None:
             return None
         member, overload = self._hold
-        then = ", and run" if self._sampler.alarms else ". If etcd is full by then, run"
+        then = ". Then run `etcdmaint compact`, or `etcdmaint rescue` if etcd is full"
+        if self._sampler.alarms:
+            then = ", and run `etcdmaint rescue`"
         why = (
-            f"with further writes, member {member} {overload.why}. "
-            f"Stop {_writer(self.cause)}{then} `etcdmaint rescue`"
+            f"with further writes, member {member} {overload.why}. Stop {_writer(self.cause)}{then}"
         )
         if overload.of_memory:
             return Condition(False, NotProtected.LOG_IN_MEMORY, why)
         return Condition(False, NoDiskSpace.reason, why)
 
     async def follow(self, cluster: ClusterClient, target: Target, written: float) -> None:
-        """Read the logs each time the sum of the bytes `written` has grown by a segment.
+        """While etcd takes writes: read the logs each time the bytes `written` have grown by a segment.
 
         That places each raft snapshot closely enough, and costs a quiet cluster nothing.
         """
+        if self._clock.monotonic() - self._asked_at >= _HOLD_KEEPS:
+            self._hold = None
         if abs(written - self._written) >= SEGMENT:
             self._written = written
             await self._read(cluster, target)
 
     async def note_burst(self, cluster: ClusterClient, target: Target) -> None:
-        """Note that only protection can let the writer go on from here. Any replica may be the one to act."""
+        """Note that this process or another one lets the writer go on."""
         await self._read(cluster, target)
         for member_id in self._sampler.sizes:
             if (log := self._log(member_id)) and self._let_in(member_id, log) is None:
@@ -112,8 +117,16 @@ class Fuse:
                 continue
             disk, log = disk_of(target, status, self._metrics(member_id)), self._log(member_id)
             let_in = (log and self._let_in(member_id, log)) or 0
-            found = overload_of(status, disk, sizes.quota, writes, let_in=let_in, goes_on=goes_on)
-            if found:
+            piled = self._hold is not None and self._hold[1].piles_up and bool(disk and disk.wal)
+            if found := overload_of(
+                status,
+                disk,
+                sizes.quota,
+                writes,
+                let_in=let_in,
+                goes_on=goes_on,
+                has_piled_up=piled,
+            ):
                 return seen.name(member_id), found
         return None
 
@@ -140,7 +153,9 @@ class Fuse:
             and (status := seen.status(member_id))
             and (keeps_log_in_memory(status) or disk_of(target, status))
         ]
-        pages = await asyncio.gather(*(cluster.metrics(each, timeout=_TIMEOUT) for each in wanted))
+        pages = await asyncio.gather(
+            *(cluster.metrics(each, timeout=METRICS_SECONDS) for each in wanted)
+        )
         now = self._clock.monotonic()
         for member_id, metrics in zip(wanted, pages, strict=True):
             self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)

@@ -191,8 +191,8 @@ class Protector:
 
     @property
     def holds(self) -> bool:
-        """Whether a writer is left to NOSPACE, because the members cannot bear its raft log."""
-        return self._hold is not None
+        """Whether etcd is full, or is within minutes, and stays so because of a writer's raft log."""
+        return self._hold is not None and (self._is_full or self.urgent)
 
     @property
     def stranded(self) -> int:
@@ -249,6 +249,8 @@ class Protector:
             if self.sampler.restores != self._restores:
                 self._begin_history()
                 status = await self._prevention.sample(cluster, target)
+            if allowed != Protection() and not self._is_full:
+                await self._fuse.follow(cluster, target, self._prevention.growth.written)
             if target.paused or allowed == Protection():
                 self._full_since = None
                 why = f"Not protected: {target.paused or 'no action is allowed'}."
@@ -257,7 +259,6 @@ class Protector:
             if self._is_full:
                 return await self._heal(cluster, status, target, allowed)
             self._settle_refusal(allowed)
-            await self._fuse.follow(cluster, target, self._prevention.growth.written)
             await self._prevent(cluster, status, target, allowed)
         except SpaceExceeded:
             return _ALERT_PAUSE
@@ -295,7 +296,7 @@ class Protector:
                 cluster, member_id, self.sampler.believed(target), allowed
             )
             # A compaction may take long. If the last one has failed, that stands until this one has not.
-            if (not promise.status or self.condition.status is None) and not self.holds:
+            if (not promise.status or self.condition.status is None) and not self._hold:
                 self.condition = promise
         finally:
             # Early compaction helps whatever stands in the way of a rescue.
@@ -348,14 +349,14 @@ class Protector:
         first = kind not in self.acted_at or abs(began - self.acted_at[kind]) > SERIES_GAP
 
         async def find_cause() -> None:
-            wanted = first or self.holds
+            wanted = first or self._hold
             if wanted and self._clock.monotonic() - self._cause_at > _CAUSE_KEEPS:
                 member = cluster.client(member_id)
                 self._cause = await self._find_cause(member, target.kubernetes_prefix)
                 self._cause_at, self._fuse.cause = self._clock.monotonic(), self._cause
 
         kept = await self._prevention.compact(cluster, target, retention, find_cause)
-        if self.holds:
+        if self._hold:
             await find_cause()
         if kept is not None:
             self.acted_at[kind], cause = self._now(), self._cause if first else None

@@ -25,29 +25,32 @@ def test_without_a_snapshot_one_reading_tells_the_log():
 
 def test_after_a_snapshot_a_first_reading_gives_only_a_mean():
     log = after(reading(9000, snapshots=8))
-    assert (log.held, log.piled_up, log.released) == (1000 * MB, 0, 0)
+    assert (log.mean, log.counted, log.released) == (1000 * MB, 0, 0)
 
 
 def test_a_burst_on_an_old_member_counts_whole():
     log = after(reading(900_000, snapshots=8999), reading(903_000, snapshots=8999))
-    assert (log.counted, log.guessed) == (3000 * MB, 100 * MB)
+    assert (log.counted, log.mean) == (3000 * MB, 100 * MB)
 
 
 @pytest.mark.parametrize(("seconds", "released"), [(29, 3001), (30, 0)])
 def test_a_snapshot_releases_the_log_and_etcd_removes_it_within_half_a_minute(seconds, released):
     log = after(reading(3000), reading(3002, 1), reading(3005, 1), seconds=seconds)
-    assert (log.held, log.released) == (4 * MB, released * MB)
+    assert (log.counted, log.released) == (4 * MB, released * MB)
 
 
 def test_a_restart_keeps_the_log_and_a_restore_does_not():
-    assert after(reading(3000), reading(5, start=2.0)).held == 3005 * MB
-    assert after(reading(3000), reading(5, start=2.0, index=4)).held == 5 * MB
-    assert after(reading(3000, 7), reading(6, 1, start=2.0)).held == 3 * MB
+    replaying = reading(0, start=2.0, index=4)
+    assert after(reading(3000), replaying, reading(5, start=2.0, puts=9)).counted == 3005 * MB
+    assert (
+        after(reading(3000), replaying, reading(5, start=2.0, index=13, puts=9)).counted == 5 * MB
+    )
+    assert after(reading(3000, 7), reading(6, 1, start=2.0)).counted == 0
 
 
 def test_neither_a_step_of_the_clock_nor_a_late_answer_is_a_restart():
-    assert after(reading(3000), reading(3001, start=2.0)).held == 3001 * MB
-    assert after(reading(3000), reading(2990), reading(3001)).held == 3001 * MB
+    assert after(reading(3000), reading(3001, start=2.0)).counted == 3001 * MB
+    assert after(reading(3000), reading(2990), reading(3001)).counted == 3001 * MB
 
 
 @pytest.mark.parametrize(
@@ -61,13 +64,14 @@ def test_a_page_with_one_of_the_counters_tells_nothing(name):
     ("entries", "twice", "logged"),
     [
         pytest.param(10_000, True, 402.56, id="small values count once"),
+        pytest.param(10_100, True, 418.427184, id="deletions add little"),
         pytest.param(20_000, True, 800, id="failed transactions count"),
         pytest.param(10_000, False, 800, id="from 3.6 on the counter is right"),
     ],
 )
 def test_what_etcd_counts_twice_is_counted_once(entries, twice, logged):
     stored = {"puts": 10_000, "stored": 400 * MB if twice else None}
-    assert after(reading(800, index=entries, **stored)).held == round(logged * MB)
+    assert after(reading(800, index=entries, **stored)).counted == round(logged * MB)
 
 
 @pytest.mark.parametrize(
@@ -94,4 +98,4 @@ def test_the_count_is_wrong_by_no_more_than_the_writes_between_two_readings(seed
             if pick.random() < 0.01:
                 snapshots, held = snapshots + 1, 0
         log = counter.note(reading(logged, snapshots), now)
-        assert log.counted <= held * MB < log.counted + 64 * MB
+        assert log.counted == pytest.approx(held * MB, abs=64 * MB)

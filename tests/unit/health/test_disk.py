@@ -126,3 +126,11 @@ def test_segments_since_the_last_raft_snapshot_are_no_room(held, wal, lacks):
 def test_space_fails_without_room_for_a_segment_of_the_log(target, fails):
     check = availability.space(surveyed(target, 4, quota=8, logged=900))
     assert check.has_failed is ("a new segment of its log needs 61" in check.message) is fails
+
+
+@pytest.mark.parametrize("urgent", [False, True])
+def test_a_mean_of_the_log_refuses_only_what_can_wait(urgent):
+    metrics = MemberMetrics(log=RaftLog(90_000 * MIB, mean=4800 * MIB))
+    sizes = MemberSizes(2048 * MIB, 900 * MIB, 2048 * MIB)
+    why = why_copy_does_not_fit(volume(8192), status(1), metrics, sizes, urgent=urgent)
+    assert (why is None) is urgent

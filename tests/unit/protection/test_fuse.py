@@ -28,9 +28,9 @@ def scene(monkeypatch):
     return scene
 
 
-def holds(scene, counted, guessed=0, earlier=0):
+def holds(scene, counted, mean=0, earlier=0):
     """So many MiB follow the last snapshot, and `earlier` ones came before it."""
-    scene.shown["log"] = RaftLog(AGE + (earlier + counted) * MIB, counted * MIB, guessed * MIB)
+    scene.shown["log"] = RaftLog(AGE + (earlier + counted) * MIB, counted * MIB, mean * MIB)
 
 
 def runs(scene, version):
@@ -64,18 +64,17 @@ def test_history_stays_if_further_writes_would_fill_the_disk(scene, version, hel
 
 
 @pytest.mark.parametrize(
-    ("counted", "guessed", "reason"),
+    ("counted", "mean", "reason"),
     [
         pytest.param(3300, 0, "Rescued", id="a fill and the reserve fit"),
         pytest.param(3700, 0, "NoDiskSpace", id="the reserve does not"),
         pytest.param(7000, 0, "NoDiskSpace", id="the log seems larger than the volume"),
         pytest.param(0, 4500, "Rescued", id="a mean refuses nothing"),
-        pytest.param(2000, 2500, "NoDiskSpace", id="but it counts once the log piles up"),
     ],
 )
-def test_the_rescue_needs_room_for_one_more_fill(scene, counted, guessed, reason):
+def test_the_rescue_needs_room_for_one_more_fill(scene, counted, mean, reason):
     on_volume(scene, 8192)
-    holds(scene, counted, guessed)
+    holds(scene, counted, mean)
     assert timeless(fill(scene)) == reason
     assert ("defragment" in scene.writes) is (reason == "Rescued")
 
@@ -106,7 +105,7 @@ def test_a_hold_names_the_writer_and_ends_when_etcd_has_released_its_log(scene):
     async def main():
         await scene.grow(BOTH)
         assert scene.protector.condition.message.endswith(
-            "Stop price-syncer. If etcd is full by then, run `etcdmaint rescue`."
+            "Stop price-syncer. Then run `etcdmaint compact`, or `etcdmaint rescue` if etcd is full."
         )
         for _ in range(50):
             assert await fill(scene, BOTH) == "NoDiskSpace"
@@ -120,6 +119,62 @@ def test_a_hold_names_the_writer_and_ends_when_etcd_has_released_its_log(scene):
         return await fill(scene, BOTH)
 
     assert (timeless(main()), scene.protector.holds) == ("Rescued", False)
+
+
+def test_a_volume_that_cannot_hold_one_fill_of_this_writer_stays_full(scene):
+    on_volume(scene, 4096)
+
+    async def main():
+        holds(scene, 1200)
+        first = await fill(scene)
+        holds(scene, 1, earlier=1200)
+        return first, await fill(scene)
+
+    assert timeless(main()) == ("NoDiskSpace", "NoDiskSpace")
+
+
+@pytest.mark.parametrize(("allowed", "live"), [(BOTH, 1000), (replace(BOTH, rescue=False), 10)])
+def test_a_person_is_paged_also_if_something_else_keeps_etcd_full(scene, allowed, live):
+    on_volume(scene, 8192)
+    holds(scene, 5400)
+    scene.live = live * MIB
+
+    async def main():
+        if not allowed.rescue:
+            await scene.grow(allowed)
+        for _ in range(3):
+            await fill(scene, allowed)
+        return scene.protector.holds, scene.protector.condition.message
+
+    pages, told = timeless(main())
+    assert pages
+    assert "further writes" not in told
+
+
+def test_nobody_is_paged_for_a_writer_that_has_stopped(scene):
+    on_volume(scene, 8192)
+    holds(scene, 5200)
+
+    async def main():
+        await scene.grow(BOTH)
+        for _ in range(3):
+            await scene.sleep(15)
+            reason = await scene.step(BOTH)
+        return reason, scene.protector.holds
+
+    assert timeless(main()) == ("NoDiskSpace", False)
+
+
+def test_a_burst_in_which_nothing_was_compacted_is_no_first_action(scene):
+    runs(scene, "3.5.21")
+    holds(scene, 1500)
+
+    async def main():
+        await scene.grow(Protection(Retention(3600, 3600), rescue=True))
+        holds(scene, 5000)
+        return await fill(scene)
+
+    assert timeless(main()) == "Rescued"
 
 
 def test_a_writer_of_the_smaller_part_is_not_named(scene):
@@ -179,9 +234,11 @@ def test_a_replica_that_has_left_the_compactions_to_another_holds_too(scene):
     holds(scene, 1500)
 
     async def main():
-        scene.wanted = False  # It starts no round.
-        await scene.grow(BOTH)
-        scene.wanted = True
+        for percent in 70, 74, 78, 82:
+            await scene.sleep(30)
+            scene.use(percent / 100)
+            scene.announce(scene.world.revision - 1000)
+            await scene.step(BOTH)
         holds(scene, 5000)
         return await fill(scene, BOTH)
 

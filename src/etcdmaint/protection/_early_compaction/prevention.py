@@ -133,11 +133,12 @@ class Prevention:
             await self._values_if_time(cluster, target)
         if self.urgent and growth.is_due:
             await self._read_new_share(member, target)
-            await self._fuse.note_burst(cluster, target)
         elif not (growth.is_due or self.urgent):
             self._told.clear()
             growth.new_share, self._flood_until, self._bulk_after = 0.0, 0, 0
         seen = await self._observe(cluster, target, retention)
+        if self.urgent and seen.key_version and growth.age_of(seen.key_revision) < growth.lead:
+            await self._fuse.note_burst(cluster, target)  # Another replica may win every round.
         if isinstance(step := decide(growth, seen), Step):
             await before()
             if (confirmed := await self._confirm(cluster, target, seen)) is None:

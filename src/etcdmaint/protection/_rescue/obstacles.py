@@ -126,11 +126,13 @@ class Obstacles:
         if not (full := self._full):
             return None  # the alarm only has to be disarmed
         again = again or self._fuse.holds
-        obstacle = (
-            self._of_cluster(target, full)
-            or await self._of_rescue(cluster, member, target, live, share, counts)
-            or await self._of_next_fill(cluster, target, live, again=again)
+        obstacle = self._of_cluster(target, full) or await self._of_rescue(
+            cluster, member, target, live, share, counts
         )
+        # If the log has taken the room of the copies, the writer has to be stopped too.
+        if obstacle is None or obstacle.reason == NoDiskSpace.reason:
+            hold = await self._of_next_fill(cluster, target, live, again=again)
+            obstacle = obstacle or hold
         return obstacle and replace(obstacle, message=f"Not rescued: {obstacle.message}.")
 
     async def remaining(
