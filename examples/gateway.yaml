@@ -18,7 +18,7 @@ spec:
   containers:
     - name: gateway
       # No image is published under this name: import the one that `make image` builds, or name your own.
-      image: ghcr.io/etcdmaint/etcdmaint:0.5.0
+      image: ghcr.io/etcdmaint/etcdmaint:0.6.0
       imagePullPolicy: Never
       args:
         - gateway

@@ -40,3 +40,7 @@ b230bc8f:
   chart:
     - why: Not lost. This value is the chart's own version, and nobody sets it.
       gone: ["values | defaultsVersion=0.4.0"]
+e722134f:
+  chart:
+    - why: Not lost. This value is the chart's own version, and nobody sets it.
+      gone: ["values | defaultsVersion=0.5.0"]

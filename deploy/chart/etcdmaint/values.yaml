@@ -254,4 +254,4 @@ extraEnv: []
 extraObjects: []
 
 # -- Do not set this. It tells the chart whether `helm upgrade --reuse-values` gave it older defaults.
-defaultsVersion: 0.5.0
+defaultsVersion: 0.6.0
