@@ -79,7 +79,7 @@ _YOUNG_OBJECTS = 10_000
 class OperatorOptions:
     """Every flag of `etcdmaint operator`; durations in seconds.
 
-    The last five have no flag: tests shrink what runs, measuring and listing wait for.
+    `timing` and the four after it have no flag: tests shrink what runs, measuring and listing wait for.
     """
 
     kubeconfig: str = ""
@@ -105,6 +105,7 @@ class OperatorOptions:
     compression_intervals: CompressionIntervals = field(default_factory=CompressionIntervals)
     list_interval: float = 600.0
     other_controller_wait: float = 60.0
+    log_level: str = "info"
 
 
 async def run_operator(options: OperatorOptions) -> int:
@@ -112,7 +113,8 @@ async def run_operator(options: OperatorOptions) -> int:
 
     Raises InvalidInput for an option that cannot be used.
     """
-    configure(LogFormat(options.log_format))
+    level = logging.getLevelNamesMapping()[options.log_level.upper()]
+    configure(LogFormat(options.log_format), level=level)
     raise_file_limit()
     # Each full collection would visit all imported code. A batch of RPCs should end before it counts as old.
     gc.freeze()
