@@ -328,6 +328,7 @@ def test_the_uninstall_hook_is_a_command_that_parses(tmp_path: Path, values: Pat
         ("replicaCount=two", "replicaCount"),
         ("operator.drain=45", "drain"),
         ("operator.logFormat=xml", "logFormat"),
+        ("operator.logLevel=loud", "logLevel"),
         ("operator.maxConcurrentRuns=0", "maxConcurrentRuns"),
         ("operator.unknown=1", "unknown"),
         ("watchNamespaces=team-a", "watchNamespaces"),
@@ -466,6 +467,17 @@ def test_alerts_are_made_where_their_kind_is_served_and_are_those_of_the_file(
     (group,) = named(published, "PrometheusRule", "x-etcdmaint")["spec"]["groups"]
     urls = {each["annotations"]["runbook_url"] for each in group["rules"]}
     assert "https://docs.example/NoSpaceAlarm.md" in urls
+
+
+def test_the_log_level_is_passed_only_if_it_is_not_the_default(tmp_path: Path) -> None:
+    """An earlier image does not know the flag."""
+
+    def flags(*values: str) -> list[str]:
+        pod = named(rendered(tmp_path, *values), "Deployment", "x-etcdmaint")["spec"]["template"]
+        return [each for each in pod["spec"]["containers"][0]["args"] if "log-level" in each]
+
+    assert flags() == flags("--set=operator.logLevel=null") == []
+    assert flags("--set=operator.logLevel=debug") == ["--log-level=debug"]
 
 
 def test_the_dashboard_is_a_config_map_that_grafanas_sidecar_finds(tmp_path: Path) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 import shutil
@@ -155,7 +156,7 @@ def test_each_fault_of_the_credentials_is_named_and_heals(
     connect(plane, namespace, etcd, tls=TLS, auth={"credentialsSecretRef": {"name": "etcd-root"}})
     auth = {"credentialsSecretRef": {"name": "plain-root"}, "allowPlaintextPassword": True}
     connect(plane, namespace, plain, name="plain", auth=auth)
-    operator = start_operator(connection_intervals={"retry": 0.5})
+    operator = start_operator(connection_intervals={"retry": 0.5}, log_level="debug")
 
     def told() -> str:
         return str(condition(connection(plane, namespace), "Reachable").get("message", ""))
@@ -198,6 +199,9 @@ def test_each_fault_of_the_credentials_is_named_and_heals(
     seen = operator.log.read_text() + str(connection(plane, namespace)) + operator.metrics()
     for secret in ("rubbish of mine", "PRIVATE KEY", "wrong-one", "right-one"):
         assert secret not in seen
+        assert base64.b64encode(secret.encode()).decode() not in seen
+    debugging = {each["logger"] for each in operator.records() if each["level"] == "debug"}
+    assert {name for name in debugging if not name.startswith("etcdmaint.")} == set()
 
 
 def test_an_etcd_is_reached_where_it_was_last_seen_and_not_confused_with_its_twin(

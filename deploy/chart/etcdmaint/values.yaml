@@ -115,6 +115,8 @@ crds:
 operator:
   # -- json or text.
   logFormat: json
+  # -- debug, info, warning or error.
+  logLevel: info
   listenAddress: 0.0.0.0:8080
   # -- How many etcd clusters may be defragmented at the same time.
   maxConcurrentRuns: 8

@@ -48,7 +48,10 @@ class LogFormat(StrEnum):
 def configure(
     log_format: LogFormat, *, level: int = logging.INFO, stream: TextIO | None = None
 ) -> None:
-    """Send every record to `stream` (stderr) in that format; a second call replaces the first."""
+    """Send every record to `stream` (stderr) in that format; a second call replaces the first.
+
+    A `level` below INFO applies only to etcdmaint's own loggers.
+    """
     handler = _LineHandler(stream or sys.stderr)
     handler.setFormatter(_JsonLine() if log_format is LogFormat.JSON else _TextLine())
     handler.addFilter(lambda record: not str(record.msg).startswith(_SAID_ELSEWHERE))
@@ -56,7 +59,9 @@ def configure(
     for former in [each for each in root.handlers if isinstance(each, _LineHandler)]:
         root.removeHandler(former)
     root.addHandler(handler)
-    root.setLevel(level)
+    # A library's debug lines can hold requests, answers and tokens.
+    root.setLevel(max(level, logging.INFO))
+    logging.getLogger("etcdmaint").setLevel(level if level < logging.INFO else logging.NOTSET)
     for name, floor in _LEVELS.items():
         logging.getLogger(name).setLevel(max(level, floor))
 

@@ -102,6 +102,7 @@ TABLE: dict[str, dict[str, tuple[str, ...]]] = {
         "--namespace": NO_NAMESPACE,
         "--listen-address": NO_LISTENING,
         "--log-format": NO_CHOICE,
+        "--log-level": NO_CHOICE,
         "--lease-namespace": NO_NAMESPACE,
         "--lease-name": NO_NAME,
         "--control-plane-namespace": NO_NAMESPACE,

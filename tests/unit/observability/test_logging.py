@@ -22,6 +22,7 @@ def written() -> Iterator[io.StringIO]:
     yield io.StringIO()
     root.handlers[:] = handlers
     root.setLevel(level)
+    logging.getLogger("etcdmaint").setLevel(logging.NOTSET)
 
 
 def lines(stream: io.StringIO) -> list[dict[str, object]]:
@@ -159,6 +160,22 @@ def test_the_kubernetes_client_never_prints_bodies(written: io.StringIO) -> None
     logging.getLogger("kubernetes.aio.client.rest").debug("response body: hunter2")
     logging.getLogger("etcdmaint").debug("seen")
     assert [line["message"] for line in lines(written)] == ["seen"]
+
+
+@pytest.mark.parametrize("library", ["client", "oauthlib.oauth2", "aiohttp.server", "grpc", "new"])
+def test_debug_turns_on_no_library(written: io.StringIO, library: str) -> None:
+    configure(LogFormat.JSON, level=logging.DEBUG, stream=written)
+    logging.getLogger(library).debug("token: hunter2")
+    logging.getLogger("etcdmaint.kube.events").debug("seen")
+    assert [line["message"] for line in lines(written)] == ["seen"]
+
+
+def test_a_higher_level_replaces_debug(written: io.StringIO) -> None:
+    configure(LogFormat.JSON, level=logging.DEBUG, stream=written)
+    configure(LogFormat.JSON, level=logging.WARNING, stream=written)
+    for level in (logging.DEBUG, logging.INFO, logging.WARNING):
+        logging.getLogger("etcdmaint.operator").log(level, "a line")
+    assert [line["level"] for line in lines(written)] == ["warning"]
 
 
 def test_configuring_twice_does_not_double_the_lines(written: io.StringIO) -> None:

@@ -11,6 +11,7 @@ imagePullSecrets: [{name: pull}]
 commonLabels: {team: storage}
 operator:
   logFormat: text
+  logLevel: debug
   takeOver: true
   acceptOlderCRD: true
   drain: 20s

@@ -18,6 +18,8 @@ crds:
     install: true
   etcdDefragPolicy:
     install: true
+operator:
+  logLevel: info
 serviceMonitor:
   renameClusterLabel: false
 prometheusRule:

@@ -14,6 +14,8 @@ had is left alone: if it is missing, the user has removed it with null.
 {{- /* Some charts of 0.2.0 lack these values, and the others accept null for them. */ -}}
 {{- include "etcdmaint.fill" (list .Values (dict "brake" $added.brake "crds" (pick $added.crds "etcdBrake"))) -}}
 {{- include "etcdmaint.checkSections" .Values -}}
+{{- /* No chart up to 0.5.0 has operator.logLevel, and null means its default. */ -}}
+{{- include "etcdmaint.fill" (list .Values.operator $added.operator) -}}
 {{- end -}}
 
 {{/* A key with only comments below it is null, and Helm then drops the defaults of that whole section. */}}

@@ -61,6 +61,10 @@ spec:
         - operator
         - --listen-address={{ .Values.operator.listenAddress }}
         - --log-format={{ .Values.operator.logFormat }}
+        {{- /* A pinned image of 0.5.0 or earlier does not know this flag. */}}
+        {{- if ne .Values.operator.logLevel "info" }}
+        - --log-level={{ .Values.operator.logLevel }}
+        {{- end }}
         - --lease-name={{ include "etcdmaint.leaseName" . }}
         - --lease-namespace={{ include "etcdmaint.namespace" . }}
         - --lease-duration={{ .Values.leaderElection.leaseDuration }}

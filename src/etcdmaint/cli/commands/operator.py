@@ -47,6 +47,12 @@ _OPTIONS = (
         "--log-format", "How to write the log.", default="text", type=click.Choice(["text", "json"])
     ),
     option(
+        "--log-level",
+        "The least severe lines to log. debug adds only etcdmaint's own lines, and none of its libraries.",
+        default="info",
+        type=click.Choice(["debug", "info", "warning", "error"]),
+    ),
+    option(
         "--lease-namespace",
         "Namespace of the Lease. Default: the Pod's own, else default.",
         type=LABEL,
