@@ -181,17 +181,38 @@ def deploy(options: argparse.Namespace) -> None:
     earlier_pods, notes = _install(cluster, release, flags)
     name = registry.image(tag) + (f"@{digest}" if digest else "")
     _wait(cluster, release, name, earlier_pods, options.timeout)
-    for paragraph in advice(notes):
+    for paragraph in (*job_warnings(cluster, release), *advice(notes, release)):
         print(f"\n{paragraph}")
 
 
-def advice(notes: str) -> list[str]:
+def job_warnings(cluster: Cluster, release: Release) -> list[str]:
+    """A paragraph with the warnings in the connect Job's log, such as that of another CronJob."""
+    try:
+        log = cluster.connect_log(release)
+    except CannotDeploy as error:
+        return [
+            (
+                "Suspend any other CronJob that defragments this etcd. The connect Job warns of one, but "
+                f"its log cannot be read: {_printable(str(error))}"
+            )
+        ]
+    found = re.findall(r"(?m)^etcdmaint: warning: (.*)", _printable(log))
+    return ["\n  ".join(("WARNING from the connect Job:", *found))] if found else []
+
+
+def advice(notes: str, release: Release) -> list[str]:
     """The paragraphs of the chart's notes that still ask for an action when etcd is protected."""
+    upgrade = f"helm upgrade -n {release.namespace} {release.name} {CHART.relative_to(image.ROOT)}"
     return [
-        paragraph.replace(" CHART ", f" {CHART.relative_to(image.ROOT)} ")
+        re.sub(r", upgrade with (\S+)\.$", rf":\n  {upgrade} --reuse-values --set \1", paragraph)
         for paragraph in notes.split("\n\n")
         if paragraph.startswith(("WARNING:", "Brakes "))
     ]
+
+
+def _printable(text: str) -> str:
+    """Pods and etcd choose these words."""
+    return re.sub(r"[\x00-\x09\x0b-\x1f\x7f-\x9f]", "?", text)
 
 
 def _settings(options: argparse.Namespace, earlier: Object, source: dict[str, str]) -> list[str]:
@@ -243,8 +264,7 @@ def _wait(
         except CannotDeploy as error:
             # An API server stands still while its member of etcd is defragmented.
             outcome, text = Outcome.WAIT, str(error)
-        # Pods and etcd choose these words.
-        text = re.sub(r"[\x00-\x09\x0b-\x1f\x7f-\x9f]", "?", text)
+        text = _printable(text)
         if outcome is Outcome.DONE:
             print(text)
             return

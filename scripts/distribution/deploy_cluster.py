@@ -134,6 +134,19 @@ class Cluster:
         pods = [pod for pod in pods if pod["metadata"]["namespace"] in places]
         return deployment, component("connect"), pods
 
+    def connect_log(self, release: Release) -> str:
+        """The log of the connect Job's successful Pod; "" without a Job. Raises CannotDeploy."""
+        _, job, pods = self.workloads(release)
+        if job is None:
+            return ""
+        # Of several attempts, `kubectl logs job/NAME` may choose a failed one.
+        for pod in pods:
+            owners = [each["uid"] for each in pod["metadata"].get("ownerReferences", ())]
+            if job["metadata"]["uid"] in owners and pod["status"].get("phase") == "Succeeded":
+                name = pod["metadata"]["name"]
+                return self.kubectl("logs", "--namespace=kube-system", name, "--container=connect")
+        raise CannotDeploy(f"the Pod of Job kube-system/{job['metadata']['name']} is gone")
+
     def read(self, release: Release) -> Reading:
         """Everything that tells how far the release is."""
         deployment, job, pods = self.workloads(release)

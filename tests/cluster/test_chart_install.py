@@ -117,7 +117,7 @@ def test_a_namespace_with_pod_security_restricted_takes_the_pods_of_the_defaults
     assert all("hostNetwork" in fault for fault in faults)
 
 
-def test_what_stays_goes_with_the_commands_of_the_notes(
+def test_what_stays_goes_with_the_commands_of_the_page_that_the_notes_name(
     plane: ControlPlane, tmp_path: Path, release: str
 ) -> None:
     for name in ("kube-etcd-ca", "kube-etcd-client"):
@@ -130,13 +130,16 @@ def test_what_stays_goes_with_the_commands_of_the_notes(
     notes = helm("get", "notes", release, "--namespace=sys", folder=tmp_path, kubeconfig=admin)
     gone = ("uninstall", release, "--namespace=sys", "--no-hooks")
     helm(*gone, folder=tmp_path, kubeconfig=admin)
-    commands = re.findall(r"kubectl (delete .*)", notes.stdout)
+    page = re.search(r"Before you uninstall, read (\S+)\. ", notes.stdout)[1]
+    stays = (CHART.parents[2] / page).read_text().partition("## What stays")[2]
+    stays = stays.replace("\\\n", "").replace("-n etcdmaint etcdmaint", "-n sys x-etcdmaint")
+    commands = re.findall(r"kubectl (delete [^#`\n]*)", stays)
     for command in commands:
         plane.kubectl(*command.split())
     left = "crd,secrets,leases"
     found = plane.kubectl("get", left, "--all-namespaces", "--output=name").stdout.split()
-    assert len(commands) == 3
-    assert "images import" in notes.stdout
+    assert len(commands) == 4
+    assert "NO IMAGE IS PUBLISHED" in notes.stdout
     assert [each for each in found if "etcd" in each] == []
 
 

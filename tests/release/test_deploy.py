@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -212,7 +213,9 @@ def test_an_upgrade_finds_the_release_and_keeps_its_values(
         read = plane.kubectl("get", "deployment", "--namespace=ops", "mine-etcdmaint", "-ojson")
     finally:
         output(logged_in, helm, "uninstall", *where, "--no-hooks")
-    (brakes,) = deploy.advice(notes)
+    (brakes,) = deploy.advice(notes, Release("mine", "ops", True))
+    assert re.findall(r"(?m)^  (\w+ \w+)", notes) == ["kubectl get", "kubectl logs"]
+    assert "Suspend any other CronJob" in notes
     assert brakes.endswith("mine deploy/chart/etcdmaint --reuse-values --set brake.enabled=true")
     spec = json.loads(read.stdout)["spec"]
     pod = spec["template"]["spec"]

@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from etcdmaint.cli.console import print_note
+from scripts.distribution.deploy import job_warnings
 from scripts.distribution.deploy_cluster import Cluster, Release
 from scripts.distribution.deploy_progress import Outcome, Reading, progress
 
@@ -95,3 +97,33 @@ def test_the_job_that_a_failed_upgrade_has_left_does_not_count(monkeypatch):
     jobs = [{"kind": "Job", "metadata": own | {"creationTimestamp": at}} for at in "132"]
     monkeypatch.setattr(Cluster, "items", lambda *_: jobs)  # a fake of kubectl
     assert Cluster("a", "b", "").workloads(Release("x", "sys", True))[1] is jobs[1]
+
+
+def warnings_of(monkeypatch, connect_job, phases, log):
+    """With a fake of kubectl, which has a log only for the Pod that has succeeded."""
+    pods = [pod(phase, "Job") | {"status": {"phase": phase}} for phase in phases]
+    monkeypatch.setattr(Cluster, "workloads", lambda *_: (deployment(), connect_job, pods))
+    monkeypatch.setattr(Cluster, "kubectl", lambda _, *words: log if "Succeeded" in words else "")
+    return job_warnings(Cluster("a", "b", ""), Release("x", "sys", True))
+
+
+def test_the_warnings_of_the_job_are_repeated(monkeypatch, capsys):
+    monkeypatch.setattr("sys.argv", ["etcdmaint"])
+    print_note("kube-etcd: set spec.volumeSize")
+    print_note("warning: kube-etcd: by its name, CronJob ops/defrag may also defragment this etcd")
+    log = capsys.readouterr().err + "etcdmaint: warning: \x1b[2J\n"
+    assert warnings_of(monkeypatch, job(), ["Failed", "Succeeded"], log) == [
+        (
+            "WARNING from the connect Job:\n"
+            "  kube-etcd: by its name, CronJob ops/defrag may also defragment this etcd\n"
+            "  ?[2J"
+        )
+    ]
+    assert warnings_of(monkeypatch, job(), ["Succeeded"], "unchanged\n") == []
+    assert warnings_of(monkeypatch, None, [], log) == []
+
+
+def test_a_log_that_is_gone_is_not_taken_for_one_without_a_warning(monkeypatch):
+    (said,) = warnings_of(monkeypatch, job(), [], "")
+    assert said.startswith("Suspend any other CronJob")
+    assert said.endswith("cannot be read: the Pod of Job kube-system/j is gone")
