@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from etcdmaint.defrag._checks.context import Context
+from etcdmaint.defrag._dry_run_result import WOULD_DEFRAGMENT
 from etcdmaint.defrag._root import require_root
 from etcdmaint.defrag.alarms import why_kept
 from etcdmaint.defrag.members import member_sizes
@@ -26,7 +27,7 @@ async def foresee(it: Context, rows: Sequence[MemberRow], skipped: tuple[str, st
         record.note_once(what, why)
         record.amend(obstacles={**record.state.obstacles, reason: why})
 
-    due = {row.member_id for row in rows if row.reason == "WouldDefragment"}
+    due = {row.member_id for row in rows if row.reason == WOULD_DEFRAGMENT}
     full = any(alarm.kind is AlarmKind.NOSPACE for alarm in it.seen.alarms)
     client = it.lock.client()
     try:

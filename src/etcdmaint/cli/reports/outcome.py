@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from etcdmaint.cli.console import CommandResult, document_of, print_line, print_note, print_table
@@ -13,6 +13,7 @@ from etcdmaint.cli.reports._certificates import for_wrong_name
 from etcdmaint.cli.reports.refusals import ACCEPT_DOWN as ACCEPT_DOWN
 from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
 from etcdmaint.cli.runs.terminal import took
+from etcdmaint.defrag._dry_run_result import WOULD_DEFRAGMENT, reclaim_clause, would_reclaim
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Phase, Role, RunResult
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import LockHeld
@@ -47,6 +48,7 @@ _LASTING = frozenset(
 )
 """Reasons that waiting does not remove."""
 _COLUMNS = ("MEMBER", "ROLE", "OUTCOME", "BEFORE", "AFTER", "RECLAIMED", "TOOK", "WHY")
+_DRY_COLUMNS = ("MEMBER", "ROLE", "OUTCOME", "DB SIZE", "IN USE", "WOULD RECLAIM", "WHY")
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,28 +76,32 @@ class DefragResult(CommandResult):
     def tell(self, *, wide: bool) -> None:
         """The members, and what was reclaimed."""
         on_terminal = sys.stdout.isatty()
-        if on_terminal and self.run.state.rows:
+        if on_terminal and self.run.state.rows and not self.run.state.dry_run:
             print_line()
         # `advise` ends with an alarm that is left.
         advised = on_terminal and self.run.ending is Ending.ALARM_LEFT
         self.tell_except([self.run.state.alarm_notes] if advised else [], wide=wide)
 
-    def tell_except(self, known: Collection[str], *, wide: bool) -> None:
+    def tell_except(self, known: Collection[str], *, wide: bool, table: bool = True) -> None:
         """The same, without the notes that the person has read already."""
         state = self.run.state
-        if state.rows:
+        if state.rows and table:
             members = sorted(state.rows, key=lambda row: row.name)
-            columns = (*_COLUMNS, "ID", "QUOTA") if wide else _COLUMNS
+            columns = _DRY_COLUMNS if state.dry_run else _COLUMNS
+            if sys.stdout.isatty() and not wide and _none_is_due(members):
+                # `advise` compares them with the rule, once.
+                members = [replace(row, message="") for row in members]
             print_table(
-                columns,
-                [_cells(row, wide=wide) for row in members],
-                numbers=frozenset({"BEFORE", "AFTER", "RECLAIMED", "TOOK"}),
+                (*columns, "ID", "QUOTA") if wide else columns,
+                [_cells(row, wide=wide, dry_run=state.dry_run) for row in members],
+                numbers=frozenset(columns[3:-1]),
                 reason="WHY",
             )
             print_line()
         if state.phase is Phase.COMPLETE:
             summary = state.message.removesuffix("".join(f". {note}" for note in state.notes))
             notes = [n for n in state.notes if n not in known and n not in summary]
+            summary += reclaim_clause(state)
             # A script finds the sum in the last line.
             for line in (
                 (summary, *notes) if sys.stdout.isatty() else [". ".join((summary, *notes))]
@@ -108,22 +114,36 @@ class DefragResult(CommandResult):
             )
 
 
-def _cells(row: MemberRow, *, wide: bool) -> list[str]:
-    sizes = (row.db_size_before, row.db_size_after, row.reclaimed_bytes)
-    why = (
-        f"{row.reason}: {row.message}" if row.reason and row.message else row.message or row.reason
-    )
-    if row.outcome is Outcome.DEFRAGMENTED and not (row.reason or wide) and sys.stdout.isatty():
-        why = ""  # the figures say enough
+def _cells(row: MemberRow, *, wide: bool, dry_run: bool) -> list[str]:
     return [
         row.name,
         str(row.role or ""),
-        row.outcome.value,
-        *("" if size is None else format_size(size) for size in sizes),
-        "" if row.outcome is Outcome.SKIPPED else took(row),
-        why,
+        *(_foreseen(row) if dry_run else _done(row, wide=wide)),
         *([f"{row.member_id:016x}", format_size(row.quota_bytes or 0)] if wide else []),
     ]
+
+
+def _done(row: MemberRow, *, wide: bool) -> list[str]:
+    why = _why(row)
+    if row.outcome is Outcome.DEFRAGMENTED and not (row.reason or wide) and sys.stdout.isatty():
+        why = ""  # the figures say enough
+    sizes = _sizes(row.db_size_before, row.db_size_after, row.reclaimed_bytes)
+    return [row.outcome.value, *sizes, "" if row.outcome is Outcome.SKIPPED else took(row), why]
+
+
+def _foreseen(row: MemberRow) -> list[str]:
+    sizes = _sizes(row.db_size_before, row.db_size_in_use_before, would_reclaim(row))
+    if row.reason == WOULD_DEFRAGMENT:
+        return [WOULD_DEFRAGMENT, *sizes, row.message]
+    return ["WouldSkip", *sizes, _why(row)]
+
+
+def _sizes(*sizes: int | None) -> list[str]:
+    return ["" if size is None else format_size(size) for size in sizes]
+
+
+def _why(row: MemberRow) -> str:
+    return ": ".join(filter(None, (row.reason, row.message)))
 
 
 def advise(result: RunResult, rule: Rule, *, full: bool = False) -> None:
@@ -163,10 +183,14 @@ def _before_real_run(reason: str) -> str:
     return advice_for(reason) or NEXT_STEPS.get(reason, "")
 
 
+def _none_is_due(rows: Collection[MemberRow]) -> bool:
+    return all(row.reason == "BelowThreshold" for row in rows if row.role != Role.LEARNER)
+
+
 def _not_due(result: RunResult, rule: Rule) -> str:
     """Compare the free space with the rule if no member was defragmented for it; else ""."""
     rows = result.state.rows
-    if not rows or any(row.reason != "BelowThreshold" for row in rows if row.role != Role.LEARNER):
+    if not rows or not _none_is_due(rows):
         return ""
     if result.state.noted("Compacting"):
         return (

@@ -201,3 +201,39 @@ def test_a_name_that_the_certificate_lacks_is_mended_in_the_endpoints(capsys):
     told = capsys.readouterr().err
     assert "refused; list every member in --endpoints by a name" in told
     assert "--accept-down" not in told
+
+
+def test_a_dry_run_says_what_would_be_done_and_its_document_keeps_the_outcome(capsys) -> None:
+    due = replace(
+        SKIPPED,
+        name="etcd-0",
+        reason="WouldDefragment",
+        message="it is due",
+        db_size_in_use_before=80 << 20,
+    )
+    message = "dry run: 1 of 2 members would be defragmented"
+    dry = DefragResult(
+        result(rows=(due, replace(SKIPPED, message="")), message=message, dry_run=True)
+    )
+    dry.tell(wide=False)
+    assert capsys.readouterr().out.splitlines() == [
+        "MEMBER   ROLE     OUTCOME           DB SIZE   IN USE   WOULD RECLAIM   WHY",
+        "etcd-0   leader   WouldDefragment     480Mi     80Mi           400Mi   it is due",
+        "etcd-1   leader   WouldSkip           480Mi                            BelowThreshold",
+        "",
+        f"{message}, to reclaim about 400Mi",
+    ]
+    document = dry.document()
+    assert [row["outcome"] for row in document["members"]] == ["Skipped", "Skipped"]
+    assert (document["message"], document["reclaimedBytes"]) == (message, 0)
+
+
+@pytest.mark.parametrize(("is_terminal", "wide"), [(True, False), (True, True), (False, False)])
+def test_a_terminal_is_not_told_the_rule_for_each_member_if_none_is_due(
+    is_terminal, wide, capsys, monkeypatch
+) -> None:
+    monkeypatch.setattr("sys.stdout.isatty", lambda: is_terminal)
+    DefragResult(result(rows=(SKIPPED,))).tell(wide=wide)
+    told = " ".join(capsys.readouterr().out.split())
+    assert "BelowThreshold" in told
+    assert (SKIPPED.message in told) == (wide or not is_terminal)
