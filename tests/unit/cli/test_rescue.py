@@ -14,7 +14,7 @@ import pytest
 from etcdmaint.cli.commands.rescue import _finish, refused, result_of, show_plan
 from etcdmaint.cli.source import scanning, storage_prefix
 from etcdmaint.cli.source.scanning import ClusterReading
-from etcdmaint.defrag.record import Ending, RunOver
+from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Phase, RunOver, RunResult, RunState
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.protection._rescue import rescue
 from etcdmaint.protection._rescue.rescue import Findings, Rescued
@@ -65,6 +65,37 @@ def test_an_alarm_that_stays_is_told_with_what_can_be_deleted_now(
     assert _finish(result_of(rescued), "table") == 4
     told = capsys.readouterr()
     assert "Pods, Namespaces and objects with a finalizer cannot" in told.err
+
+
+@pytest.mark.parametrize(
+    ("ending", "note", "message"),
+    [
+        (Ending.DONE, "NOSPACE was disarmed for a", "NOSPACE is disarmed"),
+        (Ending.ALARM_LEFT, "NOSPACE stays armed: a is full", "NOSPACE stays armed: a is full"),
+    ],
+)
+@pytest.mark.parametrize("reason", ["", "MemberDown"])
+def test_a_terminal_is_told_the_alarm_once_and_the_members_only_if_one_is_special(
+    ending, note, message, reason, capsys, monkeypatch
+):
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    rows = (
+        MemberRow(name="a", member_id=1, outcome=Outcome.DEFRAGMENTED),
+        MemberRow(
+            name="b",
+            member_id=2,
+            outcome=Outcome.SKIPPED if reason else Outcome.DEFRAGMENTED,
+            reason=reason,
+        ),
+    )
+    state = RunState(phase=Phase.COMPLETE, message="The sum", rows=rows, notes=(note, "A warning"))
+    result = result_of(Rescued(ending, "", message, sweeps=(RunResult(state, ending),)))
+    _finish(result, "table")
+    told = "".join(capsys.readouterr())
+    assert (told.count("NOSPACE"), "OUTCOME" in told) == (1, bool(reason))
+    assert "The sum\nA warning\n" in told
+    _finish(result, "wide")
+    assert {"OUTCOME", "NOSPACE"} <= set(capsys.readouterr().out.split())
 
 
 class Counted:

@@ -356,3 +356,32 @@ async def test_with_an_etcdconnection_the_operators_forecast_is_told() -> None:
         assert found is not None
         assert found.in_use.startswith("not known: ")
         assert why in found.in_use
+
+
+NEXT = "`etcdmaint diagnose` says what to do."
+
+
+@pytest.mark.parametrize(
+    ("second", "headline"),
+    [
+        (said(2, db_size=800), None),
+        (
+            said(2, db_size=860),
+            "etcd is nearly full: etcd-1 has 86 % of its quota, mostly free pages.",
+        ),
+        (
+            said(2, db_size=910, db_size_in_use=900),
+            "etcd is nearly full: etcd-1 has 91 % of its quota, mostly pages in use.",
+        ),
+        (HANGING, "1 of 2 members gives no status: etcd-1."),
+        (
+            said(2, errors=("memberID:2 alarm:NOSPACE ", "memberID:2 alarm:CORRUPT ")),
+            "etcd has found that a member's data differs (CORRUPT).",
+        ),
+    ],
+)
+def test_the_state_and_the_next_step_come_before_the_table(second, headline, capsys, monkeypatch):
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    report({1: said(1), 2: second}).tell(wide=False)
+    first = capsys.readouterr().out.partition("\n\n")[0]
+    assert first == f"{headline}\n{NEXT}" if headline else "MEMBER" in first

@@ -18,9 +18,10 @@ from etcdmaint.diagnosis.summary import ClusterSummary, read_error_of, read_summ
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import Observation
-from etcdmaint.health.quota import has_room
+from etcdmaint.health.quota import NEARLY_FULL, has_room
 from etcdmaint.health.result import CheckName
 from etcdmaint.health.survey import Scrape, Survey
+from etcdmaint.quantities import format_part
 
 if TYPE_CHECKING:
     from etcdmaint.api.connection import ForecastStatus
@@ -31,6 +32,7 @@ _COLUMNS = (
     *("ID", "ENDPOINT", "VERSION", "TERM"),
 )
 _NARROW = 9
+_DIAGNOSE = "`etcdmaint diagnose` says what to do."
 _NUMBERS = frozenset({"DB SIZE", "IN USE", "RECLAIMABLE", "QUOTA", "LAG", "TERM"})
 # The table and the lines below it show these.
 _SHOWN_ELSEWHERE = (CheckName.ALARMS, CheckName.MEMBERS, CheckName.QUORUM)
@@ -56,10 +58,10 @@ class ClusterReport(ClusterSummary, CommandResult):
 
     def tell(self, *, wide: bool) -> None:
         """A line for each member, and a sentence for whatever is the cluster's."""
-        armed = chain(self.alarms, *(member.alarms for member in self.members))
-        if is_full := AlarmKind.NOSPACE in armed:
-            roomy = all(has_room(member.db_size, member.quota) for member in self.members)
-            print_headline(STILL_ARMED if roomy else FULL)
+        armed = set(chain(self.alarms, *(member.alarms for member in self.members)))
+        is_full = AlarmKind.NOSPACE in armed
+        if headline := self._headline(armed):
+            print_headline(headline)
         width = len(_COLUMNS) if wide else _NARROW
         rows = [member.cells()[:width] for member in self.members]
         print_table(_COLUMNS[:width], rows, numbers=_NUMBERS)
@@ -82,6 +84,25 @@ class ClusterReport(ClusterSummary, CommandResult):
         if wide and self.checks:
             print_line()
             print_rows(self.checks, "name", "result", "message")
+
+    def _headline(self, armed: set[AlarmKind]) -> str:
+        """Return the most urgent state and the next command; "" if nothing is urgent."""
+        if AlarmKind.CORRUPT in armed:
+            return f"etcd has found that a member's data differs (CORRUPT).\n{_DIAGNOSE}"
+        if AlarmKind.NOSPACE in armed:
+            roomy = all(has_room(member.db_size, member.quota) for member in self.members)
+            return STILL_ARMED if roomy else FULL
+        if silent := [each.name for each in self.members if each.error and not each.defragmenting]:
+            part = format_part(len(silent), len(self.members), "member", "gives", "give")
+            return f"{part} no status: {', '.join(silent)}.\n{_DIAGNOSE}"
+        fullest = max(self.members, key=lambda each: each.usage, default=None)
+        if fullest and fullest.usage > NEARLY_FULL:
+            is_free = (fullest.reclaimable or 0) > (fullest.db_size_in_use or 0)
+            return (
+                f"etcd is nearly full: {fullest.name} has {int(100 * fullest.usage)} % of its quota, "
+                f"mostly {'free pages' if is_free else 'pages in use'}.\n{_DIAGNOSE}"
+            )
+        return ""
 
     def _lock_line(self) -> str:
         from etcdmaint.defrag._locking.lock import age, shown

@@ -62,6 +62,7 @@ class RescueResult(CommandResult):
         from etcdmaint.cli.reports.scan_report import told_apart
         from etcdmaint.defrag.record import ALARM_KEPT
 
+        is_brief = sys.stdout.isatty() and not wide
         if self.runs and sys.stdout.isatty():
             print_line()
         if self.exit_code == ExitCode.DONE:
@@ -74,10 +75,19 @@ class RescueResult(CommandResult):
             state = each.run.state
             skipped = all(row.reason in _NOT_DUE for row in state.rows)
             if state.defragmented or (number == len(self.runs) and not skipped):
-                print_line()
                 # A later run has the last word on the alarm.
-                outdated = state.noted(*ALARM_KEPT) if number < len(self.runs) else []
-                each.tell_except((*self.known, *outdated), wide=wide)
+                known = [
+                    *self.known,
+                    *(state.noted(*ALARM_KEPT) if number < len(self.runs) else ()),
+                ]
+                if is_brief:
+                    # The rescue's own message says these.
+                    known += [note for note in state.notes if note in self.message]
+                    known += state.noted("AlarmDisarmed") if self.exit_code == ExitCode.DONE else ()
+                # The progress has shown each member that was defragmented.
+                if table := not is_brief or any(row.reason for row in state.rows):
+                    print_line()
+                each.tell_except(known, wide=wide, table=table)
         if self.largest_resources:
             print_line()
             print_line("What fills etcd now, and how often it was written:")
@@ -90,11 +100,10 @@ class RescueResult(CommandResult):
                 print_line("`etcdmaint diagnose` prints the command.")
             elif self.exit_code == ExitCode.DONE:
                 print_line()
-                print_line("Next: find the client that writes the most, with `etcdmaint top`.")
-                print_line(
-                    "Then run `etcdmaint diagnose` while the clients write. It says what keeps etcd from "
-                    "filling again: less history, a larger quota, or quota protection."
-                )
+                print_line("Next: run `etcdmaint diagnose` while the clients write.")
+                print_line("It says who writes the most, and what keeps etcd from filling again.")
+            elif sys.stdout.isatty():
+                print_line()  # The cause and the next step follow on standard error.
 
 
 def refused(refusal: RunOver) -> RescueResult:
@@ -219,8 +228,10 @@ def show_plan(
     print_line(f"NOSPACE is armed for {', '.join(findings.full)}: etcd takes no writes.")
     print_line()
     first = [row for row in findings.rows if row.reason == "WouldDefragment"]
+    columns: tuple[str, ...] = ("MEMBER", "ROLE", "DB SIZE", "IN USE", "QUOTA")
+    columns += ("FIRST",) if first else ()
     print_table(
-        ("MEMBER", "ROLE", "DB SIZE", "IN USE", "QUOTA", "FIRST"),
+        columns,
         [
             (
                 row.name,
@@ -229,11 +240,11 @@ def show_plan(
                 "-" if (used := row.db_size_in_use_before) is None else format_size(used),
                 "-" if row.quota_bytes is None else format_size(row.quota_bytes),
                 f"defragment: {row.message}" if row in first else "-",
-            )
+            )[: len(columns)]
             for row in sorted(findings.rows, key=lambda row: row.name)
         ],
         numbers=frozenset({"DB SIZE", "IN USE", "QUOTA"}),
-        reason="FIRST",
+        reason="FIRST" if first else "",
     )
     print_line()
     if findings.holder:
