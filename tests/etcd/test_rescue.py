@@ -164,7 +164,7 @@ def test_nothing_is_touched_without_a_yes(rescue, etcd_cluster_factory: EtcdClus
             stderr=subprocess.STDOUT,
             text=True,
         ).stdout
-        assert re.match(r"etcdmaint: etcd is full.*diagnose.*rescue", told), told
+        assert re.match(r"etcdmaint: etcd is full.*rescue.*diagnose", told), told
         assert "--all" not in told
     for answers in ("n\n", ""):
         done = rescue(cluster, answers=answers)

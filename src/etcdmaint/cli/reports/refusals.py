@@ -5,7 +5,7 @@ from __future__ import annotations
 ACCEPT_DOWN = "--accept-down MEMBER goes on without a member that is down"
 FULL = (
     "etcd is full (NOSPACE) and takes no writes.\n"
-    "`etcdmaint diagnose` says what fills it. `etcdmaint rescue` makes room."
+    "`etcdmaint rescue` makes room. `etcdmaint diagnose` says what fills it."
 )
 STILL_ARMED = (
     "etcd takes no writes: NOSPACE is still armed, although no member is full.\n"
