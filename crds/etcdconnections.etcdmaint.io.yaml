@@ -34,9 +34,26 @@ spec:
           description: Whether old revisions are compacted.
           priority: 1
           jsonPath: .status.conditions[?(@.type=="Compacting")].status
+        - name: Size
+          type: string
+          description: The size of the fullest member's file.
+          jsonPath: .status.size
+        - name: Quota-Used
+          type: string
+          description: That file's share of the quota.
+          jsonPath: .status.quotaUsed
+        - name: Last-Incident
+          type: string
+          description: The last incident that quota protection has recorded.
+          jsonPath: .status.incidents[-1:].type
+        - name: Incident-Age
+          type: date
+          description: When that incident was last seen.
+          jsonPath: .status.incidents[-1:].lastSeenAt
         - name: Forecast
           type: string
           description: When the size in use reaches the quota.
+          priority: 1
           jsonPath: .status.forecast.inUse
         - name: Certificate-Expires
           type: string
@@ -52,9 +69,9 @@ spec:
           jsonPath: .status.protected
         - name: Message
           type: string
-          description: What is not healthy.
+          description: What is wrong.
           priority: 1
-          jsonPath: .status.conditions[?(@.type=="Healthy")].message
+          jsonPath: .status.message
       schema:
         openAPIV3Schema:
           description: >-
@@ -336,6 +353,17 @@ spec:
                   format: int64
                 protected:
                   description: The status of the condition Protected, or Off if the spec asks for no quota protection.
+                  type: string
+                size:
+                  description: The size of the fullest member's file, such as 1.2Gi. Absent while no member answers.
+                  type: string
+                quotaUsed:
+                  description: That file's share of its quota, such as 91%. Absent if the quota is not known.
+                  type: string
+                message:
+                  description: >-
+                    The most urgent problem that the conditions report, and the reasons of the others. Without a
+                    problem, it is the message of the condition Healthy.
                   type: string
                 clusterID:
                   description: The cluster ID, as 16 hexadecimal digits.

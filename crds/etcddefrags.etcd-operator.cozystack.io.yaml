@@ -45,6 +45,10 @@ spec:
           type: boolean
           description: Whether the run only reports what it would do.
           jsonPath: .status.dryRun
+        - name: Plan
+          type: string
+          description: What a dry run has found that the real run would do.
+          jsonPath: .status.plan
         - name: Reason
           type: string
           description: Why the run is in this phase, or what it waits for.
@@ -253,6 +257,11 @@ spec:
                   format: int64
                 reclaimed:
                   description: reclaimedBytes as a quantity, such as 1.2Gi.
+                  type: string
+                plan:
+                  description: >-
+                    For a complete dry run, how many members the real run would defragment, about how much it
+                    would reclaim, and what would stop it.
                   type: string
                 members:
                   description: What was done to each member and why.

@@ -1,4 +1,4 @@
-# Touches nothing. `kubectl get edf look -o yaml` then says of each member what would be done and why.
+# Touches nothing. `kubectl get edf look` then says what would be done, and `-o yaml` says why for each member.
 apiVersion: etcd-operator.cozystack.io/v1alpha2
 kind: EtcdDefrag
 metadata:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Sequence
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -240,9 +241,9 @@ def test_a_run_is_listed_as_promised(plane: ControlPlane, namespace: str) -> Non
     write_status(plane, DEFRAG, namespace, {**FULL.to_wire(), "conditions": [CONDITION]})
     plain = plane.kubectl("get", "edf", "--namespace", namespace).stdout
     assert plain.split()[:6] == ["NAME", "CLUSTER", "PHASE", "DEFRAGMENTED", "RECLAIMED", "AGE"]
-    assert plain.split()[6:12] == ["DRY-RUN", "case", "etcd", "Running", "2", "5Mi"]
+    assert plain.split()[6:13] == ["DRY-RUN", "PLAN", "case", "etcd", "Running", "2", "5Mi"]
     wide = plane.kubectl("get", "edf", "--namespace", namespace, "-o", "wide").stdout
-    assert wide.split()[7] == "REASON"
+    assert wide.split()[8] == "REASON"
     assert wide.split()[-1] == "Queued"
 
 
@@ -252,10 +253,19 @@ def test_a_connection_is_listed_with_its_state(plane: ControlPlane, namespace: s
         {**CONDITION, "type": "Reachable"},
         {**CONDITION, "type": "Healthy", "status": "False"},
     ]
-    write_status(plane, CONNECTION, namespace, {"conditions": conditions})
-    plain = plane.kubectl("get", "ec", "--namespace", namespace).stdout
-    assert plain.split()[:5] == ["NAME", "REACHABLE", "HEALTHY", "FORECAST", "AGE"]
-    assert plain.split()[5:9] == ["PROTECTED", "case", "True", "False"]
+    incidents = [
+        {"type": kind, "firstSeenAt": at, "lastSeenAt": at}
+        for kind, days in (("EarlyCompaction", 20), ("NoSpace", 10))
+        for at in [f"{datetime.now(UTC) - timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"]
+    ]
+    status = {"conditions": conditions, "size": "1Gi", "quotaUsed": "50%", "incidents": incidents}
+    write_status(plane, CONNECTION, namespace, status)
+    titles, row = plane.kubectl("get", "ec", "--namespace", namespace).stdout.splitlines()
+    assert titles.split() == [
+        *("NAME", "REACHABLE", "HEALTHY", "SIZE", "QUOTA-USED"),
+        *("LAST-INCIDENT", "INCIDENT-AGE", "AGE", "PROTECTED"),
+    ]
+    assert row.split()[:7] == ["case", "True", "False", "1Gi", "50%", "NoSpace", "10d"]
 
 
 @pytest.mark.parametrize(

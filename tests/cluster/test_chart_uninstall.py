@@ -128,6 +128,7 @@ def protected_connection(plane, namespace):
     said = {"status": "True", "reason": "Protected", "message": "", "lastTransitionTime": NOW}
     conditions = [{"type": "Protected", **said}]
     status = {"observedGeneration": 1, "protected": "True", "conditions": conditions}
+    status |= {"size": "1Gi", "quotaUsed": "50%", "message": "Member a leads."}
     path = path_of("etcdconnections", namespace, "etcd")
     return plane.api.request("PATCH", f"{path}/status", {"status": status})
 
@@ -155,6 +156,8 @@ def test_an_uninstall_leaves_no_finalizer_no_right_and_no_claim_to_protect(plane
     assert plane.kubectl("get", "ec", "--namespace=team-a").stdout.split()[-1] == "Unknown"
     own = release.get(path_of("etcdconnections", "team-a", "etcd"))
     assert condition(own, "Protected")["reason"] == "OperatorStopped"
+    assert own["status"]["message"] == condition(own, "Protected")["message"]
+    assert not own["status"].keys() & {"size", "quotaUsed"}
     assert release.get(path_of("etcdconnections", "team-b", "etcd")) == of_another_release
     assert not release.get(f"{LEASES}/x-etcdmaint")["spec"]["holderIdentity"]
     assert plane.kubectl("get", *OF_THE_RELEASE, "--output=name").stdout == ""

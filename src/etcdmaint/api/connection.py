@@ -161,6 +161,9 @@ class EtcdConnectionStatus(ResourceStatus):
     sizes: Annotated[tuple[SizeSample, ...], readable(SizeSample, "hour")] = ()
     incidents: Annotated[tuple[Incident, ...], readable(Incident, "type", "first_seen_at")] = ()
     brakes: Annotated[tuple[BrakeRecord, ...], readable(BrakeRecord, "scope")] = ()
+    size: str | None = None
+    quota_used: str | None = None
+    message: str | None = None
 
     def is_of(self, endpoints: Sequence[str], generation: int) -> bool:
         """Whether the members were found through these endpoints, which this generation of the spec has."""

@@ -148,6 +148,7 @@ class EtcdDefragStatus(ResourceStatus):
     reclaimed_bytes: Int64 | None = None
     reclaimed: str | None = None
     members: Annotated[tuple[StatusRow, ...], readable(StatusRow, "name")] = ()
+    plan: str | None = None
 
 
 class EtcdDefrag(CustomResource):

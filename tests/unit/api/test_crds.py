@@ -222,6 +222,7 @@ def test_the_columns_are_those_that_are_promised() -> None:
     assert columns == [
         *(("Cluster", 0), ("Phase", 0), ("Defragmented", 0), ("Reclaimed", 0), ("Age", 0)),
         ("Dry-Run", 0),
+        ("Plan", 0),
         ("Reason", 1),
     ]
 

@@ -26,6 +26,7 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.forecast import forecast_file, forecast_in_use, with_sample
 from etcdmaint.errors import EtcdError, InvalidInput
 from etcdmaint.etcd._certificates import certificate_expiry as certificate_expiry
+from etcdmaint.handlers.clusters._columns import NO_COLUMNS, columns
 from etcdmaint.handlers.clusters._compaction_interval import interval_of
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObjectController
 from etcdmaint.handlers.clusters.compaction import TOO_SHORT
@@ -178,8 +179,9 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
         incidents=old.incidents,
         brakes=old.brakes,
     )
-    if not (found.restored or _worth_writing(old, new, now)):
+    if not (found.restored or _worth_writing(old.model_copy(update=NO_COLUMNS), new, now)):
         return None
+    new = new.model_copy(update=columns(found.members, new.conditions))
     if found.cluster_id in (None, old.cluster_id) and not found.restored:
         sizes = EtcdConnectionStatus.of(obj).sizes
         # This also shows a restore that no running leader has seen.

@@ -1,0 +1,83 @@
+"""What `kubectl get` shows of an EtcdConnection, and that it costs no write."""
+
+from datetime import timedelta
+
+import pytest
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.errors import CredentialsUnavailable, MemberUnreachable
+from etcdmaint.handlers.clusters.connection import wanted_status
+from etcdmaint.health.measurement import unreachable
+from tests.unit.handlers.clusters.test_connection import MIB, NOW, look, obj, status
+
+FIELDS = ("size", "quotaUsed", "message")
+NO_TICKETS = Condition(False, "NoTickets", "The tickets are missing.")
+FULL = {"errors": ("memberID:2 alarm:NOSPACE ",)}
+
+
+@pytest.mark.parametrize(
+    ("found", "size", "share"),
+    [
+        (look({2: status(2, db_size=1024 * MIB)}), "1Gi", "50%"),
+        (look({2: status(2, db_size=91 * MIB, db_size_quota=100 * MIB)}), "91Mi", "91%"),
+        (look({2: MemberUnreachable("gone")}), "100Mi", "4%"),
+        (look({2: status(2, db_size=200 * MIB, db_size_quota=0)}, db_size_quota=0), "200Mi", None),
+        (look(db_size=MIB), "1Mi", "0%"),
+    ],
+)
+def test_the_size_is_that_of_the_member_that_is_nearest_to_its_quota(found, size, share):
+    written = obj(found)["status"]
+    assert (written["size"], written.get("quotaUsed")) == (size, share)
+
+
+def test_a_remembered_size_is_not_shown_as_the_present_one():
+    written = wanted_status(obj(look()), unreachable(CredentialsUnavailable("no Secret")), NOW)
+    assert written["members"]
+    assert not written.keys() & {"size", "quotaUsed"}
+    assert written["message"].startswith(
+        "Healthy=Unknown (NotMeasured): No member could be asked: no Secret."
+    )
+
+
+@pytest.mark.parametrize(
+    ("members", "changes", "message"),
+    [
+        ({}, {}, "Member m1 leads, and no alarm is armed."),
+        ({}, {"protected": NO_TICKETS}, "Protected=False (NoTickets): The tickets are missing."),
+        (
+            {},
+            {"compacting": Condition(None, "Starting", "Soon.")},
+            "Member m1 leads, and no alarm is armed.",
+        ),
+        (
+            {},
+            dict.fromkeys(("protected", "compacting"), Condition(False, "Paused", "It is paused.")),
+            "Protected=False (Paused): It is paused.",
+        ),
+        (
+            FULL,
+            {"protected": NO_TICKETS},
+            (
+                "Healthy=False (NoSpaceAlarm): The NOSPACE alarm is armed for m2. "
+                "Also Protected=False (NoTickets), ChecksPassed=False (AlarmsFailed)."
+            ),
+        ),
+    ],
+)
+def test_the_message_names_what_is_wrong(members, changes, message):
+    found = look(**members)
+    for name, condition in changes.items():
+        setattr(found, name, condition)
+    assert obj(found)["status"]["message"] == message
+
+
+@pytest.mark.parametrize("pruned", [(), FIELDS])
+def test_the_columns_cause_no_write_even_if_an_older_crd_prunes_them(pruned):
+    """The file grows by 1Mi every 30 s, which changes the column. Only 5 % are worth a write."""
+    stored, written = {"metadata": {"name": "etcd", "generation": 1}}, []
+    for step in range(12):
+        found = look(db_size=(100 + step) * MIB)
+        if new := wanted_status(stored, found, NOW + timedelta(seconds=30 * step)):
+            stored["status"] = {name: value for name, value in new.items() if name not in pruned}
+            written.append(new["size"])
+    assert written == ["100Mi", "105Mi", "111Mi"]
