@@ -16,6 +16,7 @@ from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus, StatusRow
 from etcdmaint.api.metadata import asks_for_dry_run, generation_of
 from etcdmaint.api.vocabulary import Phase
+from etcdmaint.defrag._dry_run_result import plan_of
 from etcdmaint.defrag.record import MemberRow, RunState
 from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_bytes
@@ -74,6 +75,7 @@ def write_state(obj: Mapping[str, Any], state: RunState, now: datetime) -> Json:
         defragmented=state.defragmented if state.rows else None,
         reclaimed_bytes=state.reclaimed_bytes if state.rows else None,
         reclaimed=format_bytes(state.reclaimed_bytes) if state.rows else None,
+        plan=plan_of(state) if state.dry_run else None,
         members=tuple(_write_row(row) for row in state.rows),
         conditions=tuple(
             set_conditions(before.conditions, _conditions(state), generation_of(obj), now)

@@ -154,3 +154,20 @@ def test_a_status_that_another_client_has_changed_is_read_without_an_error() -> 
 def test_what_is_no_more_is_taken_away_by_the_patch() -> None:
     assert merge_patch({"a": 1, "b": 2}, {"b": 3}) == {"a": None, "b": 3}
     assert merge_patch(None, {"b": 3}) == {"b": 3}
+
+
+def test_the_plan_of_a_dry_run_sums_the_due_members_and_names_an_obstacle() -> None:
+    sizes = {"db_size_before": 5 << 20, "db_size_in_use_before": 1 << 20}
+    rows = tuple(
+        MemberRow(name=f"m{n}", member_id=n, outcome=Outcome.SKIPPED, reason=reason, **sizes)
+        for n, reason in enumerate(("WouldDefragment", "WouldDefragment", "NoDiskSpace"), start=1)
+    )
+
+    def plan(**fields: Any) -> str | None:
+        return write_state(obj(), RunState(phase=Phase.COMPLETE, **fields), NOW).get("plan")
+
+    assert plan(rows=rows, dry_run=True, obstacles={"NoDiskSpace": "m3"}) == (
+        "would defragment 2 of 3 members, to reclaim about 8Mi; obstacle: NoDiskSpace"
+    )
+    assert plan(rows=rows[2:], dry_run=True) == "would defragment 0 of 1 member"
+    assert plan(rows=rows[2:]) is None

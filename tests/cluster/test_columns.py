@@ -1,0 +1,142 @@
+"""What `kubectl get` shows of a connection and of a dry run, from the operator on real servers."""
+
+import contextlib
+import re
+
+import pytest
+import yaml
+
+from etcdmaint.quantities import parse_bytes
+from tests.cluster.objects import CRDS, ask, condition, connect, path_of, phase_of, status_of
+from tests.cluster.operator_proxy import ApiProxy
+from tests.cluster.operators import ROOT, OperatorProcess, grant_everywhere, until
+from tests.controlplane.apiserver import ControlPlane
+from tests.controlplane.gateway import GatewayError
+
+pytestmark = pytest.mark.cluster
+
+MIB = 1 << 20
+QUICK = {"interval": 0.3, "retry": 0.3, "rpc_timeout": 5.0}
+
+
+def listed(plane, namespace, *words):
+    """The cells of the only row, by the titles above them."""
+    text = plane.kubectl("get", f"--namespace={namespace}", *words).stdout
+    titles, row = text.splitlines()
+    starts = [each.start() for each in re.finditer(r"\S+", titles)]
+    cells = (row[a:b].strip() for a, b in zip(starts, [*starts[1:], None], strict=True))
+    return dict(zip(titles.split(), cells, strict=True))
+
+
+def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
+    plane, namespace, start_operator, etcd_cluster_factory
+):
+    quota = 32 * MIB
+    etcd = etcd_cluster_factory(size=1, quota_backend_bytes=quota)
+    (member,) = etcd.members
+    connect(plane, namespace, etcd, quotaProtection={"rescue": True})
+
+    def shown(wanted, *flags):
+        def row():
+            found = listed(plane, namespace, "ec", *flags)
+            return wanted(found) and found
+
+        return until(row, "the table follows")
+
+    def write():
+        member.gateway.put(b"prices", bytes(100_000))
+
+    start_operator(connection_intervals=QUICK)
+    for percent in (26, 91):
+        while member.status().db_size < quota * percent / 100:
+            write()
+        # A size is written when it has moved by 5 %.
+        row = shown(lambda row, least=0.95 * percent - 1: int(row["QUOTA-USED"][:-1] or 0) >= least)
+        assert parse_bytes(row["SIZE"]) == pytest.approx(member.status().db_size, rel=0.06)
+        assert int(row["QUOTA-USED"][:-1]) == pytest.approx(
+            100 * parse_bytes(row["SIZE"]) / quota, abs=1.5
+        )
+        assert row["LAST-INCIDENT"] == row["INCIDENT-AGE"] == ""
+    shown(lambda row: row["PROTECTED"] == "True")
+    with contextlib.suppress(GatewayError):
+        while True:
+            write()
+    row = shown(lambda row: row["LAST-INCIDENT"] and int(row["QUOTA-USED"][:-1] or 100) < 10)
+    assert row["LAST-INCIDENT"] == "NoSpace"
+    assert re.fullmatch(r"(\d+m)?(\d+s)?", row["INCIDENT-AGE"])[0]
+
+    shown(lambda row: row["HEALTHY"] == "True")
+    plane.kubectl("annotate", "-n", namespace, "ec", "etcd", "etcdmaint.io/paused=true")
+    row = shown(lambda row: row["PROTECTED"] == "False", "--output=wide")
+    assert row["MESSAGE"].startswith("Protected=False (Paused): ")
+
+
+def test_a_dry_run_is_listed_with_what_the_real_run_then_reclaims(
+    plane, namespace, start_operator, etcd_cluster_factory
+):
+    etcd = etcd_cluster_factory(size=1)
+    etcd.fill(bytes_live=MIB, bytes_deleted=8 * MIB)
+    connect(plane, namespace, etcd)
+    start_operator()
+    for name in ("dry", "real"):
+        ask(plane, namespace, name=name, dryRun=name == "dry")
+        until(lambda name=name: phase_of(plane, namespace, name) == "Complete", "the run ends")
+    dry, real = (listed(plane, namespace, "edf", name) for name in ("dry", "real"))
+    plan, _, size = dry["PLAN"].rpartition(" ")
+    assert plan == "would defragment 1 of 1 member, to reclaim about"
+    assert parse_bytes(size) == pytest.approx(parse_bytes(real["RECLAIMED"]), rel=0.1)
+    assert real["PLAN"] == ""
+    stored = status_of(plane, namespace, "dry")
+    assert (stored["defragmented"], stored["reclaimedBytes"]) == (0, 0)
+    assert [row["outcome"] for row in stored["members"]] == ["Skipped"]
+
+
+def crds_without(*fields):
+    crds = [yaml.safe_load((ROOT / f"crds/{name}.yaml").read_bytes()) for name in CRDS]
+    for crd in crds:
+        if crd["spec"]["names"]["kind"] in ("EtcdConnection", "EtcdDefrag"):
+            schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+            for field in fields:
+                schema["properties"]["status"]["properties"].pop(field, None)
+    return yaml.safe_dump_all(crds)
+
+
+def test_an_older_crd_that_prunes_the_columns_gets_no_further_write(tmp_path, etcd_cluster_factory):
+    """Also a request that changes nothing counts, and also after a restart of the operator."""
+    etcd = etcd_cluster_factory(size=1)
+    (member,) = etcd.members
+    with ControlPlane(tmp_path / "plane") as plane, ApiProxy(plane, tmp_path) as proxy:
+        plane.apply(crds_without("size", "quotaUsed", "message", "plan"))
+        for crd in CRDS:
+            plane.wait_established(crd)
+        grant_everywhere(plane, "operator", "default")
+        connect(plane, "default", etcd)
+        ask(plane, "default", dryRun=True)
+
+        def status_calls():
+            series = 'grpc_server_started_total{grpc_method="Status"'
+            return sum(count for name, count in member.metrics().items() if name.startswith(series))
+
+        def measure():
+            """Wait for several measurements. Each asks the member for its status."""
+            wanted = status_calls() + 10
+            until(lambda: status_calls() >= wanted, "more measurements")
+
+        def stored():
+            return plane.api.request("GET", path_of("etcdconnections", "default", "etcd"))
+
+        options = {"kubeconfig": proxy.kubeconfig, "connection_intervals": QUICK, "pod": "a"}
+        with OperatorProcess(tmp_path, plane, **options):
+            until(lambda: phase_of(plane, "default") == "Complete", "the dry run ends")
+            until(lambda: condition(stored(), "Healthy"), "the first status")
+            measure()
+            before = len(proxy.status_writes("etcd"))
+            measure()
+        with OperatorProcess(tmp_path, plane, **options) as operator:
+            operator.wait_leading()
+            measure()
+        assert "size" in proxy.status_writes("etcd")[0].body["status"]
+        assert "size" not in stored()["status"]
+        assert len(proxy.status_writes("etcd")) == before
+        with_plan = [each for each in proxy.status_writes("now") if "plan" in each.body["status"]]
+        assert [each.phase for each in with_plan] == ["Complete"]
