@@ -12,8 +12,9 @@ from tests.controlplane import scale
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import patient
 from tests.etcd.compacting import KEY, compacted_to, compactions, read_key
+from tests.etcd.planting import client_of
 from tests.etcd.test_compaction_cli import command, run
-from tests.etcd.test_compaction_steps import QUOTA, fill
+from tests.etcd.test_compaction_steps import QUOTA, fill, settle
 from tests.etcd.test_room import committed_size
 
 pytestmark = pytest.mark.etcd
@@ -60,6 +61,26 @@ def test_steps_begin_after_the_interval_and_only_the_last_writes_the_key(start, 
     (_, first), *_, (last, _) = compactions(member)
     assert before + 3 <= first
     assert (last, read_key(member).version, read_key(member).head) == (goal, 1, goal + 3)
+    assert committed_size(member) < 0.95 * QUOTA
+
+
+async def test_large_values_that_are_spread_over_a_long_history_need_no_steps(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(
+        size=1, quota_backend_bytes=QUOTA, extra_arguments=scale.unscaled()
+    )
+    (member,) = cluster.members
+    async with client_of(cluster) as client:
+        for n in range(40):
+            await client.put(b"/registry/secrets/a/%d" % n, b"x" * 100_000)
+            for _ in range(10):
+                leases = (b"/registry/leases/a/%d" % k for k in range(50))
+                await asyncio.gather(*(client.put(key, b"y" * 300) for key in leases))
+    settle(cluster)
+    before = committed_size(member)
+    assert before + 40 * 100_000 > 0.95 * QUOTA, "a copy of all of them would fit"
+    done = run(cluster, "compact", "--interval", "10ms")
+    assert (done.returncode, "warning" in done.stderr) == (0, False), done.stderr
+    assert len(compactions(member)) == 1
     assert committed_size(member) < 0.95 * QUOTA
 
 

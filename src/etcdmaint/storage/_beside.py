@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import heapq
 from array import array
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 from operator import itemgetter
@@ -20,6 +20,8 @@ from etcdmaint.storage.usage import size_of
 
 # The bytes within which values are copied, on each side of a deleted one. None counts for more than a page.
 _REACH: Final = NEIGHBORS * PAGE
+# A copy can take the place of one that lies 3,000 entries before it. Twice that allows for a slow read.
+_STRETCH: Final = 6000
 
 
 class ValuesBeside:
@@ -48,6 +50,30 @@ class ValuesBeside:
 
     def sizes(self, deleted_keys: float) -> ValueSizes:
         """Return the values that may be near a deleted revision, once both readings are complete."""
+        is_near, elsewhere = self._locate(deleted_keys)
+        found = Counter(elsewhere)
+        for near, (_, _, staying) in zip(is_near, self._revisions(), strict=True):
+            found.update(staying if near else ())
+        return ValueSizes.of(found.items())
+
+    def densest(self, deleted_keys: float) -> int:
+        """Return the most bytes of those values that a compaction copies before it uses pages again.
+
+        etcd compacts in the order of the file, so values that lie far apart do not add up.
+        """
+        is_near, elsewhere = self._locate(deleted_keys)
+        stretch, entries, size, most = deque[tuple[int, int]](), 0, 0, 0
+        for near, (_, lost, staying) in zip(is_near, self._revisions(), strict=True):
+            while stretch and entries - stretch[0][0] >= _STRETCH:
+                passed = stretch.popleft()
+                entries, size = entries - passed[0], size - passed[1]
+            stretch.append((len(staying) + lost, sum(staying) if near else 0))
+            entries, size = entries + stretch[-1][0], size + stretch[-1][1]
+            most = max(most, size)
+        return most + sum(each * number for each, number in elsewhere.items())
+
+    def _locate(self, deleted_keys: float) -> tuple[bytearray, Counter[int]]:
+        """Return which revisions are near a deleted one, and the sizes of other values that may be."""
         deletes, widths, unplaced = bytearray(), array("H"), self._puts + 2 * deleted_keys
         for is_new, lost, staying in self._revisions():
             deletes.append(lost > 0)
@@ -61,8 +87,8 @@ class ValuesBeside:
                 distance = 0 if deletes[at] else distance + widths[at]
         found, others = Counter[int](), Counter[int]()
         for near, (is_new, _, staying) in zip(is_near, self._revisions(), strict=True):
-            if near or is_new:
-                (found if near else others).update(staying)
+            if is_new and not near:
+                others.update(staying)
         # A transaction can lose one key and keep another. Only the versions show that, and not where.
         reach = unplaced * _REACH
         for size in (each for each in sorted(others, reverse=True) for _ in range(others[each])):
@@ -70,7 +96,7 @@ class ValuesBeside:
                 break
             found[size] += 1
             reach -= min(size, PAGE)
-        return ValueSizes.of(found.items())
+        return is_near, found
 
     def _revisions(self) -> Iterator[tuple[bool, int, list[int]]]:
         """For each revision in the file, yield whether it is new, the keys that it loses, and what stays."""

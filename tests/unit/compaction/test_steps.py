@@ -67,6 +67,14 @@ def large(revision):
     return entry(b"k", bytes(100_000), revision=revision)._replace(create_revision=revision)
 
 
+@pytest.mark.parametrize(("apart", "at_once"), [(2, 20), (1100, 6), (7000, 1)])
+def test_values_that_lie_far_apart_are_not_copied_at_once(apart, at_once):
+    beside = ValuesBeside(compacted=1, revision=21 * apart)
+    beside.take(large(n * apart) for n in range(1, 21))
+    assert beside.sizes(0).count == 20
+    assert beside.densest(0) == at_once * size_of(large(2))
+
+
 def test_only_values_near_a_deleted_revision_count():
     beside = ValuesBeside(compacted=100, revision=200)
     beside.take_before(map(large, range(2, 101)))

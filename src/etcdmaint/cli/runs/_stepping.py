@@ -22,7 +22,7 @@ from etcdmaint.defrag._locking.lock import ClusterLockObserver
 from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health.consistency import MembersDiffer, require_same_data
-from etcdmaint.health.room import QuotaUsage, ValueSizes
+from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.quantities import format_count, format_duration
 from etcdmaint.storage._beside import ValuesBeside
 from etcdmaint.storage.quota_usage import quota_usage
@@ -202,7 +202,10 @@ class _Store:
                 watched(progress, "measuring what a compaction copies: "),
             ):
                 await etcd.scanner.feed(progress, take, exact=True)
-        return await asyncio.to_thread(found.sizes, deleted_keys)
+        return await asyncio.to_thread(self._copied, found, deleted_keys)
+
+    def _copied(self, found: ValuesBeside, deleted_keys: float) -> ValueSizes:
+        return found.sizes(deleted_keys)
 
 
 class _Outrun(Exception):
@@ -242,3 +245,9 @@ class _HurriedStore(_Store):
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)
         return await self._sampler.read(self._cluster, self._keyspace)
+
+    def _copied(self, found: ValuesBeside, deleted_keys: float) -> ValueSizes:
+        """Large values that are spread over a long history fit at once, and would take thousands of steps."""
+        values, densest = found.sizes(deleted_keys), found.densest(deleted_keys)
+        is_spread = 0 < densest < copied_by_compaction(values, math.inf)
+        return ValueSizes.of([(densest, 1)]) if is_spread else values
