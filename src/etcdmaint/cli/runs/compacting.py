@@ -74,6 +74,8 @@ def _after_steps(result: CompactResult, compacted: int) -> CompactResult:
     if compacted <= result.revision:
         return result
     message = result.message.replace("nothing was compacted", "nothing more was compacted")
+    if result.reason == "lost":
+        message += " The rest may not fit into that client's next compaction. Run this again."
     # A restored store does not have their compactions.
     revision = result.revision if result.reason == "restored" else compacted
     return replace(result, message=message, revision=revision)

@@ -60,6 +60,7 @@ def test_a_deleted_key_ends_the_steps_and_the_result_counts_them(stage):
     assert (result.exit_code, result.reason, len(stage.compactions)) == (0, "lost", 2)
     assert result.revision == stage.compacted
     assert "nothing more was compacted" in result.message
+    assert result.message.endswith("Run this again.")
 
 
 def test_a_restore_ends_the_steps(stage):
