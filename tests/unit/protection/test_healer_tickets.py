@@ -178,3 +178,16 @@ def test_tickets_that_another_rescue_is_using_up_are_no_refusal(prepared):
         assert (await healer.heal(client(process), FULL)).reason == "NoTickets"
 
     timeless(main())
+
+
+def test_its_own_ticket_for_a_member_in_flight_does_not_overtake_a_healer(prepared):
+    async def main():
+        world = await prepared()
+        for member in world.members.values():
+            member.takes = 100 * TAKEOVER
+        process, healer = healer_of(world)
+        refusal = await healer.heal(client(process), FULL)
+        assert (refusal.status, world.ticket_holder) == (False, process), refusal
+        assert (await healer.heal(client(process), FULL), healer.is_overtaken) == (None, False)
+
+    timeless(main())

@@ -123,6 +123,8 @@ class TicketLock:
         self.unattended = unattended or automatic
         self.taken = 0
         """How often this client has taken the lock."""
+        self.abandoned: int | None = None
+        """The ticket that this client has last left to run out."""
         self._clock = clock
         self._timeout = timing.rpc_timeout
         self._validity = timing.lock_margin / 2
@@ -237,6 +239,7 @@ class TicketLock:
 
     def abandon(self) -> None:
         """Leave the lock to run out, because a member may still be defragmenting."""
+        self.abandoned = self._number or self.abandoned
         self._held, self._number = False, None
 
     async def release(self, client: MemberClient) -> None:

@@ -208,7 +208,7 @@ class Healer:
         await self._tickets.release_once(member)
         tickets = await self._tickets.read(member)
         holder, taken = self._tickets.holder(tickets), self._tickets.taken
-        self.is_overtaken = bool(holder)
+        self.is_overtaken = bool(holder) and tickets.lowest != self._tickets.abandoned
         if not (holder or self._tickets.suffice(tickets)):
             return _NO_TICKETS
         lock = await read_lock(member, timeout=self._timeout)
