@@ -45,17 +45,8 @@ def needs_no_steps(usage: QuotaUsage) -> bool:
     return decide_room(Room(free=usage.spare - purge_reserve(usage), in_use=usage.in_use)).is_all
 
 
-def next_step(
-    usage: QuotaUsage, room: int, backlog: Backlog, beside: ValueSizes | None = None
-) -> int:
-    """Return how many revisions to compact now, if the file may grow by `room` bytes. It can be 0.
-
-    `beside` has the values that lie beside the old revisions, where that is known.
-    """
-    return decide_room(_room(usage, room, beside), backlog).revisions
-
-
 def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> Room:
+    """`beside` has the values that lie beside the old revisions, where that is known."""
     return Room(
         free=free, in_use=usage.in_use, values=usage.values, beside=beside, step_share=_STEP_SHARE
     )

@@ -9,7 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdmaint.compaction import _steps
-from etcdmaint.compaction._steps import Backlog, SteppedCompaction, next_step
+from etcdmaint.compaction._decision import decide_room
+from etcdmaint.compaction._steps import Backlog, SteppedCompaction
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.storage._beside import ValuesBeside
@@ -20,6 +21,10 @@ MIB, GIB = 1 << 20, 1 << 30
 SMALL = ValueSizes.of([(2048, 500_000)])
 MIXED = ValueSizes.of([*SMALL.classes, (500_000, 1000)])
 HISTORY = Backlog(30_000, 30_000)
+
+
+def next_step(usage, free, backlog, beside=None):
+    return decide_room(_steps._room(usage, free, beside), backlog).revisions
 
 
 def holding(values, old=0):
