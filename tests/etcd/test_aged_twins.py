@@ -8,6 +8,7 @@ import pytest
 from etcdmaint.health import room
 from tests.controlplane.bulk import BulkWriter
 from tests.etcd.aged_twins import HOT, AgedScene, is_alive, log_on_disk
+from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import connect
 from tests.etcd.protecting import is_full, protect, wait_said
 from tests.etcd.twins import MIB
@@ -39,6 +40,17 @@ async def test_a_burst_on_an_old_member_is_counted_as_it_lies_on_the_disk(versio
         status, metrics = await client.client(member.id).status(), await client.metrics(member.id)
     assert metrics.log.counted == pytest.approx(3600 * scene.size, rel=0.05)
     assert room.wal_size(status, metrics) == pytest.approx(log_on_disk(member), rel=0.02)
+
+
+def test_a_persons_rescue_warns_of_the_log_and_goes_on(tmp_path, stack, etcdmaint):
+    scene = AgedScene(count=3000, quota=320 * MIB, volume=1024 * MIB)
+    with protect(cluster := scene.start(tmp_path, stack)) as service:  # It only writes the tickets.
+        wait_said(service, "The rescue is on")
+    scene.run_away(cluster, lambda refused: refused)
+    said = etcdmaint("rescue", "--yes", f"--volume-size={scene.volume}", endpoints(cluster))
+    assert (said.code, is_full(cluster)) == (0, False)
+    assert "warning: stop the client that fills etcd first." in " ".join(said.err.split())
+    assert "a rescue does not shorten the raft log" in " ".join(said.err.split())
 
 
 @pytest.mark.soak

@@ -306,7 +306,7 @@ def _by_whom(history: History) -> str:
     if history.compacted_revision > history.key_revision:
         return (
             "History was compacted without the election: by etcdctl compact, etcd's auto-compaction, or "
-            f"etcdmaint while NOSPACE was armed. The key compact_rev_key says {history.key_revision}."
+            f"etcdmaint in steps or under NOSPACE. The key compact_rev_key says {history.key_revision}."
         )
     if history.compacted_revision < history.key_revision:
         return (

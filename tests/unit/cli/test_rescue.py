@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.cli.commands.rescue import _finish, refused, result_of, show_plan
+from etcdmaint.cli.commands.rescue import _finish, _not_armed, refused, result_of, show_plan
 from etcdmaint.cli.source import scanning, storage_prefix
 from etcdmaint.cli.source.scanning import ClusterReading
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Phase, RunOver, RunResult, RunState
@@ -181,3 +181,14 @@ def test_ctrl_c_while_etcd_is_counted_only_ends_the_counting(counted: Counted) -
     said = counted.run()
     assert (said.code, "This is how it ended." in said.out) == (0, True)
     assert "What fills" not in said.out
+
+
+@pytest.mark.parametrize(
+    ("file", "quota", "takes"), [(145, 128, False), (127, 128, True), (145, None, True)]
+)
+def test_a_file_above_its_quota_is_not_said_to_take_writes(file, quota, takes) -> None:
+    row = MemberRow(
+        name="etcd-0", member_id=1, db_size_before=file << 20, quota_bytes=quota and quota << 20
+    )
+    told = _not_armed(Findings(rows=(row,)))
+    assert ("takes writes" in told, "The next write arms it" in told) == (takes, not takes)

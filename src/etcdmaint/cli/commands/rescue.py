@@ -27,10 +27,9 @@ from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.errors import EtcdmaintError, InvalidInput
 from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.quantities import format_size
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from etcdmaint.cli.reports.scan_report import ScannedResource
     from etcdmaint.compression.resources import Keyspace
     from etcdmaint.protection._floods.late_brake import LateBrake
@@ -98,7 +97,7 @@ def rescue(
     changes anything. If it is interrupted, run it again.
     """
     from etcdmaint.cli.runs._disk_warning import disk_warning
-    from etcdmaint.cli.runs._log_warning import log_warning
+    from etcdmaint.cli.runs._log_warning import KEEP_IT_STOPPED, log_warning
     from etcdmaint.cli.runs.terminal import TerminalRun
     from etcdmaint.cli.source.storage_prefix import detected
     from etcdmaint.compaction.manual import ManualCompaction
@@ -146,7 +145,7 @@ def rescue(
         quietly = TerminalRun(connection, options.limits, quiet=True)
         return risk, await rescue_by(quietly, TerminalRun(connection, options.limits)).look()
 
-    async def warnings(findings: Findings) -> Sequence[str]:
+    async def warnings(findings: Findings) -> tuple[str, str]:
         target, timeout = (
             await TerminalRun(connection, options.limits).look(),
             connection.command_timeout,
@@ -157,7 +156,7 @@ def rescue(
                     disk_warning(cluster, target, timeout),
                     log_warning(cluster, target, is_protected=findings.lockable),
                 )
-        return ()
+        return "", ""
 
     async def heal() -> Rescued | None:
         terminal = TerminalRun(connection, options.limits)
@@ -169,10 +168,9 @@ def rescue(
         except RunOver as refusal:
             return _finish(refused(refusal), style)
         if not (findings.full or findings.untold):
-            healthy = "NOSPACE is not armed: this etcd takes writes, there is nothing to rescue"
             if brake:
                 print_note("no brake was set: `etcdmaint brake` does that while etcd takes writes")
-            return _finish(RescueResult(ExitCode.DONE, "Healthy", healthy), style)
+            return _finish(RescueResult(ExitCode.DONE, "Healthy", _not_armed(findings)), style)
         if brake and findings.full:
             from etcdmaint.cli.runs.braking import BrakeRequest, prepare_late_brake
 
@@ -186,9 +184,11 @@ def rescue(
                 if risk:
                     print_line()
                     print_line(risk)
+        of_disk = of_log = ""
         if findings.full:
-            for warning in filter(None, run(warnings(findings), runner, doing="checking the disk")):
-                print_note(f"warning: {warning}")
+            of_disk, of_log = run(warnings(findings), runner, doing="checking the disk")
+        for warning in filter(None, (of_disk, of_log)):
+            print_note(f"warning: {warning}")
         if not (options.yes or confirm("Go on?")):
             return ExitCode.FAILED
         rescued = runner.run(heal())
@@ -207,13 +207,25 @@ def rescue(
     code = _finish(result, style)
     if leases:
         print_note(leases)
+    if of_log and rescued.disarmed:
+        print_note(KEEP_IT_STOPPED)
     return code
+
+
+def _not_armed(findings: Findings) -> str:
+    """NOSPACE is armed only at a write, so a file can be above its quota without it."""
+    for row in findings.rows:
+        if (file := row.db_size_before or 0) >= (quota := row.quota_bytes or 0) > 0:
+            return (
+                f"NOSPACE is not armed yet, but member {row.name} has {format_size(file)} of its quota of "
+                f"{format_size(quota)}. The next write arms it. Run `etcdmaint diagnose`"
+            )
+    return "NOSPACE is not armed: this etcd takes writes, there is nothing to rescue"
 
 
 async def _many_leases(connection: ConnectionOptions) -> str:
     """Say that leases take much of the defragmented file, and what helps; "" if not, or if it is not known."""
     from etcdmaint.etcd.cluster import ask_any
-    from etcdmaint.quantities import format_size
     from etcdmaint.storage.account import PACKED_LEASE_BYTES, REVOKE_LEASES, count_leases
 
     timeout = connection.command_timeout

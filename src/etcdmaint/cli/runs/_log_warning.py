@@ -18,6 +18,10 @@ from etcdmaint.target import Target
 # A member that is down must not prolong the outage.
 _SECONDS = 1.0
 _FIRST = "stop the client that fills etcd first."
+KEEP_IT_STOPPED = (
+    "keep the client that filled etcd stopped: a rescue does not shorten the raft log. "
+    "See docs/runbooks/QuotaProtection.md"
+)
 
 
 async def log_warning(cluster: ClusterClient, target: Target, *, is_protected: bool) -> str:

@@ -47,7 +47,7 @@ class WithdrawnRefusal:
             same = (each.type, each.first_seen_at) == (refused.type, refused.first_seen_at)
             if same and not each.action:
                 why = (refused.action or "").removeprefix("Not rescued: ")
-                told = f"Another client ended the outage. The automatic rescue had failed: {why}"
+                told = f'Another client ended the outage. Before that, the automatic rescue had said: "{why}"'
                 return _with_action(incidents, each, told)
         return incidents
 
