@@ -21,7 +21,7 @@ from tests.node import machine
 from tests.unit.compression import objects
 
 PICTURE = Path(__file__).resolve().parents[2] / "docs" / "images" / "report.png"
-WIDTH, HEIGHT = 1000, 1204
+WIDTH, HEIGHT = 1000, 1436
 QUOTA = 64 << 20
 
 # The folder in etcd, the kind, the bytes of one object, and the number of objects in each namespace.

@@ -33,8 +33,8 @@ def test_an_unreadable_frame_is_reported_until_the_advice_is_followed(
 
         def step(text):
             said = it.etcdmaint("diagnose", "--command-timeout=30s", "-o", "json")
-            (command,) = re.findall(rf'{text}:",\s*"command": (".*?")', said)
-            return shlex.split(json.loads(command))[1:]
+            (command,) = (s["command"] for s in json.loads(said)["plan"] if f"{text}:" in s["text"])
+            return shlex.split(command)[1:]
 
         it.fill("widgets", range(2))
         door, key = etcd.leader().gateway, PREFIXES["widgets"] + b"o1"

@@ -66,9 +66,9 @@ def stopped(scene):
 @pytest.mark.parametrize("version", ["3.7", *soak("3.4", "3.5", "3.6")])
 def test_the_only_member_is_rescued_by_a_plain_etcd(start, version, tmp_path):
     scene = stopped(filled(start(quota=4, version=version)))
-    found = scene.step(r"`etcd (.*?)`.*Add (\S+) to the next")
+    found = scene.step(r"etcd (--data-dir.*)")[1], scene.step(r"Add (\S+) to the next")[1]
     with ExitStack() as stack:
-        ports, told = stack.enter_context(Ports()), " ".join(found.groups())
+        ports, told = stack.enter_context(Ports()), " ".join(found)
         own = {
             ":23790": f":{ports.take()}",
             ":23800": f":{ports.take()}",
@@ -88,8 +88,8 @@ def test_the_only_member_is_rescued_by_a_plain_etcd(start, version, tmp_path):
 
 def test_several_members_are_started_with_their_own_settings(start):
     scene = stopped(filled(start(quota=4, size=2)))
-    assert "127.0.0.1:23790`" not in scene.text
-    scene.step("On each member's host")
+    assert "--data-dir=DIR" not in scene.text
+    scene.step("on each member's host")
     for member in scene.cluster.members:
         member.server.start()
     scene.cluster.leader(60)

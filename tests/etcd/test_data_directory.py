@@ -133,6 +133,19 @@ def test_a_missing_log_is_no_all_clear(directory, diagnose):
     assert (diagnosis.state, "Unless --wal-dir" in diagnosis.text) == ("AT RISK", True)
 
 
+def test_a_member_whose_log_is_elsewhere_is_not_sent_to_a_restore(
+    etcd_cluster_factory, diagnose, tmp_path
+):
+    cluster = etcd_cluster_factory(size=1, extra_arguments=[f"--wal-dir={tmp_path / 'log'}"])
+    (member,) = cluster.members
+    member.gateway.put(b"/shop/first", b"kept")
+    member.stop()
+    plan = diagnose(member.data_dir).plan
+    assert plan[0]["text"].endswith("start the member as usual.")
+    member.start()
+    assert member.gateway.get_value(b"/shop/first") == b"kept"
+
+
 def test_a_removed_member_is_told_from_its_own_files(etcd_cluster_factory, diagnose):
     cluster = etcd_cluster_factory(size=2, extra_arguments=["--strict-reconfig-check=false"])
     gone = cluster.leader()

@@ -16,6 +16,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.commands import diagnose as command
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
+from etcdmaint.defrag._locking.tickets import TICKETS_KEY
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text
@@ -71,15 +72,15 @@ def test_full_of_the_history_of_one_object(
     fill(cluster, ((b"/registry/configmaps/default/acme-state", value) for _ in iter(int, 1)))
     screen, found = diagnose(etcdmaint, cluster)
     assert found["state"] == "READ-ONLY"
-    assert "Cause: old revisions (" in screen
-    assert "configmaps/default/acme-state: " in screen
+    cause = "Cause: old revisions of configmaps/default/acme-state, written by acme-sync."
+    assert cause in screen
     assert "Stop acme-sync" in screen
     assert f"etcdmaint rescue {endpoints(cluster)}" in screen
     snapshot = tmp_path / "snapshot.db"
     cluster.etcdctl("snapshot", "save", str(snapshot))
     screen = etcdmaint("diagnose", f"--file={snapshot}").out
     assert "READ-ONLY" in screen
-    assert re.search(r"configmaps/default/acme-state: .* 1 object, by acme-sync", screen), screen
+    assert cause in screen
 
 
 @pytest.mark.parametrize("prefix", ["/registry", "/tenant"])
@@ -163,7 +164,7 @@ def test_a_storm_of_events(
     writer = threading.Thread(target=storm)
     writer.start()
     try:
-        screen, found = diagnose(etcdmaint, cluster)
+        screen, found = diagnose(etcdmaint, cluster, "-owide")
     finally:
         ended.set()
         writer.join()
@@ -204,6 +205,31 @@ def test_many_reports_of_one_operator(
     assert (evidence["resource"], evidence["writer"]) == ("policyreports.wgpolicyk8s.io", "kyverno")
     assert evidence["objects"] == 10_500
     assert "etcdmaint storage purge policyreports.wgpolicyk8s.io --writer=kyverno" in screen
+
+
+@pytest.mark.parametrize("turn", [1, 60], ids=["each write", "one after the other"])
+def test_writers_that_take_turns_share_the_blame(etcd_cluster_factory, etcdmaint, turn):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=8 * MIB)
+    values = [objects.protobuf(size=62_000, more=objects.managed(each)) for each in ("red", "blue")]
+    key = b"/registry/configmaps/default/state"
+    fill(cluster, ((key, values[n // turn % 2]) for n in range(10**6)))
+    screen, found = diagnose(etcdmaint, cluster)
+    shares = {each["writer"]: each["percent"] for each in found["findings"][0]["evidence"]}
+    assert shares == pytest.approx({"red": 50, "blue": 50}, abs=20)
+    assert re.search("Stop (red, blue|blue, red), or", screen), screen
+
+
+def test_a_held_ticket_may_be_a_running_rescue(etcd_cluster_factory, etcdmaint):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=2 * MIB)
+    free, held = (b"%b%020d" % (TICKETS_KEY, number) for number in (2, 3))
+    plant(cluster, [(free, b""), (held, b"")])
+    fill(cluster, ((b"/mill/state", b"x" * 50_000) for _ in iter(int, 1)))
+    assert "1. Make etcd accept writes" in diagnose(etcdmaint, cluster)[0]
+    cluster.members[0].gateway.delete(free)
+    screen, found = diagnose(etcdmaint, cluster)
+    assert "1. Look again in a minute" in screen
+    assert "--break-lock" not in screen
+    assert found["plan"][1]["command"].startswith("etcdmaint rescue")
 
 
 def test_who_wrote_encrypted_values_is_told_with_their_keys(

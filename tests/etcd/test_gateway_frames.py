@@ -240,7 +240,7 @@ def test_diagnose_names_compressed_values_and_their_risk(etcd, door, etcdmaint, 
 def test_diagnose_counts_the_live_compressed_objects_of_a_snapshot(etcd, door, etcdmaint, tmp_path):
     def diagnosis():
         etcd.etcdctl("snapshot", "save", str(tmp_path / "db"))
-        said = etcdmaint("diagnose", f"--file={tmp_path / 'db'}")
+        said = etcdmaint("diagnose", "-owide", f"--file={tmp_path / 'db'}")
         assert said.code == 0, said.everything
         return " ".join(said.out.split())
 

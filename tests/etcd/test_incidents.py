@@ -195,11 +195,9 @@ def test_a_compaction_without_a_defragmentation_of_every_member(start):
     revision = scene.gateway.post("/v3/kv/range", {"key": "AA=="})["header"]["revision"]
     scene.cluster.etcdctl("compact", "--physical", revision)
     # Whether etcd reports the pages as free yet depends on when it commits.
-    assert re.match(
-        "(free|surplus) pages|not known .* may be free pages", scene.diagnose()["cause"]
-    )
+    assert re.match("(free|surplus) pages|not known.* may be free pages", scene.diagnose()["cause"])
     scene.gateway.post("/v3/maintenance/defragment", {})
-    assert re.match("free pages|surplus pages .* etcd-1 lacks a defrag", scene.diagnose()["cause"])
+    assert re.match("free pages|surplus pages.* etcd-1 lacks a defrag", scene.diagnose()["cause"])
     scene.follow("rescue")
     scene.assert_works()
 
@@ -256,7 +254,7 @@ def test_leases_are_no_old_revisions(start, tmp_path):
     leases = [each["ID"] for each in scene.gateway.post("/v3/lease/leases", {})["leases"]]
     scene.cluster.etcdctl("snapshot", "save", str(tmp_path / "db"))
     for at in (f"--file={tmp_path / 'db'}", None):
-        assert re.match(rf"leases .* holds {len(leases)} leases", scene.diagnose(at=at)["cause"])
+        assert re.match(rf"leases.* holds {len(leases)} leases", scene.diagnose(at=at)["cause"])
     assert "Revoke those without keys" in scene.advice
     for at in (f"--file={tmp_path / 'db'}", endpoints(scene.cluster)):
         scanned = scene.etcdmaint("storage", "scan", at).out

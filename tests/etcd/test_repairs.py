@@ -343,7 +343,7 @@ def test_what_is_in_progress_is_waited_for(start, tmp_path):
         scene.diagnose(*SOON)
         snapshot.close()
         assert run.ended()[0] == 0
-    scene.step("Wait for it, and do not restart it")
+    scene.step(r"Wait for etcd-\d, and do not restart it")
     scene.assert_works()
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from etcdmaint.api.protection import MIN_HISTORY, MIN_HISTORY_WHEN_CRITICAL
 from etcdmaint.diagnosis._pace import USUAL_INTERVAL
 from etcdmaint.diagnosis._volume import instead_of_quota
-from etcdmaint.diagnosis.findings import Facts, Step
+from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._filling import seconds_that_fit
 from etcdmaint.health.quota import NEARLY_FULL
@@ -21,11 +21,22 @@ CONFIG_FILE = (
     "With --config-file, etcd ignores flags: change that file instead. If an ETCD_ variable has the setting, "
     "change the variable: with both, etcd does not start."
 )
+_ETCD_ARG = "Give etcd's flags as etcd-arg in config.yaml, without their dashes."
+_WHERE_FLAGS_ARE = {"kubeadm": "", "k3s": _ETCD_ARG, "rke2": _ETCD_ARG}
 _RETENTIONS = (MIN_HISTORY_WHEN_CRITICAL, 15, 20, 30, 45, 60, 120, 180, USUAL_INTERVAL)
 # History peaks at two intervals. The third is for the compaction itself, and for a rate that varies.
 _INTERVALS = 3
 _LARGEST_QUOTA = 8 << 30
 _PATCH = '{"spec":{"quotaProtection":{"earlyCompaction":true,"rescue":true}}}'
+
+
+def where_flags_are(facts: Facts) -> str:
+    """Say what may keep a flag of etcd from taking effect; "" if nothing does."""
+    return _WHERE_FLAGS_ARE.get(facts.profile, CONFIG_FILE)
+
+
+def _prevention(text: str) -> Step:
+    return Step(text, role=Role.PREVENTION)
 
 
 def _rate(facts: Facts) -> float:
@@ -64,10 +75,12 @@ def compaction(facts: Facts) -> Step:
     guard = "have this or less already (0 means never),"
     lead = f"Keep history short. Unless they {guard}"
     if facts.kubernetes:
-        return Step(f"{lead} start the API servers with --etcd-compaction-interval={interval}.{at}")
+        return _prevention(
+            f"{lead} start the API servers with --etcd-compaction-interval={interval}.{at}"
+        )
     if facts.live is None:
         lead = f"Unless kube-apiserver compacts this etcd, or the members {guard}"
-    return Step(
+    return _prevention(
         f"{lead} restart the members one at a time with --auto-compaction-mode=periodic and "
         f"--auto-compaction-retention={interval}.{at}"
     )
@@ -82,51 +95,62 @@ def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
         yield compaction(facts)
     needed = _live(facts) + _INTERVALS * min(retention, present) * _rate(facts)
     # Quota protection acts near the quota, which a smaller volume never reaches.
-    if enlarge := instead_of_quota(facts, "If the writes must go on"):
+    if enlarge := instead_of_quota(facts, "If the writes must go on", Role.PREVENTION):
         yield enlarge
         return
     if pace and pace.history_rate and needed > NEARLY_FULL * _quota(facts):
-        yield quota(facts, "If the writes must go on", needed)
+        yield quota(facts, "If the writes must go on", Role.PREVENTION, needed)
     if pressing or burst:
         yield _protection(facts)
     if AlarmKind.NOSPACE in facts.alarms and not facts.file:
-        yield Step(
+        yield _prevention(
             "Run `diagnose` again after the rescue. It can then measure the writes, and says which retention "
             "or quota they need."
         )
 
 
-def quota(facts: Facts, condition: str, needed: float = 0.0) -> Step:
-    """Raise the quota to twice its size, or to more if the `needed` bytes would nearly fill that."""
-    if enlarge := instead_of_quota(facts, condition):
-        return enlarge
+def larger_quota(facts: Facts, needed: float = 0.0) -> int:
+    """Twice the quota, or more if the `needed` bytes would nearly fill that; 0 if no size can be advised."""
     present, quotas = _quota(facts), [each.quota or 0 for each in facts.measured]
-    if not all(quotas):
-        # The file may have shrunk, so any size could be below the real quota.
+    # Without the real quota, any size could be below it: the file may have shrunk.
+    if not all(quotas) or instead_of_quota(facts, "", Role.CURE):
+        return 0
+    least = max(max(needed, _live(facts)) / NEARLY_FULL, *quotas)
+    larger = min(2 * present, _LARGEST_QUOTA) if present < _LARGEST_QUOTA else 1.5 * present
+    return math.ceil(max(larger, least) / (1 << 20)) << 20
+
+
+def quota(facts: Facts, condition: str, role: Role, needed: float = 0.0) -> Step:
+    """Raise the quota to `larger_quota`."""
+    if enlarge := instead_of_quota(facts, condition, role):
+        return enlarge
+    if not (size := larger_quota(facts, needed)):
         return Step(
             f"{condition}, and {format_size(_live(facts))} is over 80% of the members' quota, double their "
             "--quota-backend-bytes (docs/how-to/raise-the-quota.md).",
             raises_quota=True,
+            role=role,
         )
-    least = max(max(needed, _live(facts)) / NEARLY_FULL, *quotas)
-    larger = min(2 * present, _LARGEST_QUOTA) if present < _LARGEST_QUOTA else 1.5 * present
-    size = math.ceil(max(larger, least) / (1 << 20)) << 20
+    how = "and restart the members one at a time. Each needs"
+    if facts.is_stopped:
+        how = "in the settings of each member, or of the application that embeds it. Each needs"
+    elif len(facts.members) == 1 and not facts.file:
+        how = "and restart etcd. It needs"
     text = (
-        f"{condition}, raise --quota-backend-bytes to {size} ({format_size(size)}) and restart the members one "
-        f"at a time. Each needs {format_size(2 * size)} on its disk, beside the write-ahead log "
-        "(docs/how-to/raise-the-quota.md)."
+        f"{condition}, raise --quota-backend-bytes to {size} ({format_size(size)}) {how} "
+        f"{format_size(2 * size)} on its disk, beside the write-ahead log (docs/how-to/raise-the-quota.md)."
     )
     if size > _LARGEST_QUOTA:
         text += " etcd warns of a quota above 8Gi."
     if facts.pace and facts.pace.live_rate:
-        gained = rough_duration(60 * math.ceil((size - present) / facts.pace.live_rate / 60))
+        gained = rough_duration(60 * math.ceil((size - _quota(facts)) / facts.pace.live_rate / 60))
         text += f" While live data grows as it does now, that gains at most {gained}."
-    return Step(text, raises_quota=True)
+    return Step(text, raises_quota=True, role=role)
 
 
 def _protection(facts: Facts) -> Step:
     if facts.protected:
-        return Step(
+        return _prevention(
             "Quota protection was set up for this etcd. Check that it runs: its log says what holds it back."
         )
     lead = "Turn on quota protection"
@@ -137,20 +161,20 @@ def _protection(facts: Facts) -> Step:
         namespace, _, name = facts.connection.partition("/")
         patch = f"kubectl patch --namespace {namespace} ec {name} --type merge --patch '{_PATCH}'"
         chart = "If the chart made this connection, set its value connect.mode=protect instead."
-        return Step(f"{lead} Run `{patch}`. {chart}")
+        return _prevention(f"{lead} Run `{patch}`. {chart}")
     keep = f"--keep={MIN_HISTORY:g}s", f"--keep-when-critical={MIN_HISTORY_WHEN_CRITICAL:g}s"
     operator = ", or set spec.quotaProtection of its EtcdConnection" if facts.kubernetes else ""
-    return Step(f"{lead} Run `{facts.command('protect', *keep)}` as a service{operator}.")
+    return _prevention(f"{lead} Run `{facts.command('protect', *keep)}` as a service{operator}.")
 
 
 def policy(facts: Facts) -> Step:
     """Have free pages given back regularly."""
     if facts.defrag_policy:
-        return Step(
+        return _prevention(
             f"The EtcdDefragPolicy {facts.defrag_policy} covers this etcd. Check its schedule and its rule, "
             "and that it is neither suspended nor set to dry runs."
         )
-    return Step(
+    return _prevention(
         "If free pages keep returning and nothing defragments regularly, run `defrag` from a timer, or give "
         "the operator an EtcdDefragPolicy (`etcdmaint connect --policy`). If the chart made the connection, "
         "set its value connect.mode=protect instead, which also turns on quota protection."

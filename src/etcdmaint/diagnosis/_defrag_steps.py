@@ -12,7 +12,7 @@ from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
 from etcdmaint.defrag._duration.turn_limit import predict
 from etcdmaint.defrag.rule import DEFAULT_FREE_SPACE_ABOVE, MemberSizes, Rule, effective_quota
 from etcdmaint.diagnosis._calls import SPARSE, Call, Verb
-from etcdmaint.diagnosis.findings import Facts, Step
+from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.versions import refused_releases
@@ -35,13 +35,16 @@ def learners_of(facts: Facts) -> list[MemberReport]:
     return [each for each in facts.measured if each.role == "learner"]
 
 
-def shrink_learners(facts: Facts, learners: list[MemberReport]) -> Iterator[Step]:
+def shrink_learners(
+    facts: Facts, learners: list[MemberReport], role: Role = Role.CURE
+) -> Iterator[Step]:
     """A learner refuses a defragmentation, but can be stopped at no cost to the majority."""
     for name in (each.name for each in learners):
         yield Step(
             f"{name} is a learner, which etcd does not defragment. Stop it, run "
             "`etcdutl defrag --data-dir DIR` on its host, and start it again. The majority does not "
-            "depend on it."
+            "depend on it.",
+            role=role,
         )
         if AlarmKind.NOSPACE not in facts.alarms:
             how = "is to vote, promote it"
@@ -52,6 +55,7 @@ def shrink_learners(facts: Facts, learners: list[MemberReport]) -> Iterator[Step
                 run_of(
                     facts, Verb.DEFRAG, Rule(all=True, members=frozenset([name])), accept_down=False
                 ),
+                Role.ALTERNATIVE,
             )
 
 
@@ -69,17 +73,23 @@ def sparing_leases(
     if not decision.reason:
         return [step]
     if decision.move_leader:
-        return [Step(f"The file of {leader.name} cannot wait, but {decision.message}."), step]
+        return [
+            Step(
+                f"The file of {leader.name} cannot wait, but {decision.message}.", role=Role.WARNING
+            ),
+            step,
+        ]
     if decision.verdict is Verdict.GO:
-        why = Step(f"With the next command, {decision.message}.")
-        return [why, facts.step(step.text, replace(step.call, leader_may_stay=True))]
+        why = Step(f"With the next command, {decision.message}.", role=Role.WARNING)
+        return [why, facts.step(step.text, replace(step.call, leader_may_stay=True), step.role)]
+    followers = frozenset(each.name for each in due if each.role == "follower")
     why = Step(
         f"Leave the leader {leader.name} as it is: {decision.message}. A leader that is defragmented in "
-        "place can lose the short leases that clients keep alive. Raise the quota to make room for a transfer."
+        "place can lose the short leases that clients keep alive. Raise the quota to make room for a transfer.",
+        role=Role.WARNING if followers else step.role,
     )
-    followers = frozenset(each.name for each in due if each.role == "follower")
     call = replace(step.call, rule=Rule(all=True, members=followers))
-    return [why, facts.step(step.text, call)] if followers else [why]
+    return [why, facts.step(step.text, call, step.role)] if followers else [why]
 
 
 def _decision(facts: Facts, leader: MemberReport, freed: int) -> Result:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.health.result import CheckName
 
 _OF_DISTANCE = (CheckName.READ_LATENCY, CheckName.SLOW_REQUESTS, CheckName.PEER_LATENCY)
@@ -65,7 +65,8 @@ def strays(facts: Facts) -> Iterator[Finding]:
         Step("If the address is wrong or out of date, leave it out."),
         Step(
             "A member that was removed exits at each start, and cannot rejoin with its old data. To bring it "
-            f"back, keep a copy of that data, add the member {_ADD}"
+            f"back, keep a copy of that data, add the member {_ADD}",
+            role=Role.ALTERNATIVE,
         ),
     )
     yield Finding(

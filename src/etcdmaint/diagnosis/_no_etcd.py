@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from etcdmaint.diagnosis.findings import Finding, State, Step
+from etcdmaint.diagnosis.findings import Finding, Role, State, Step
 
 
 def none_found(cause: str, kubernetes_flags: Sequence[str]) -> Finding:
@@ -18,15 +18,18 @@ def none_found(cause: str, kubernetes_flags: Sequence[str]) -> Finding:
         Step(
             "If you have only a kubeconfig, as on EKS, AKS or GKE, ask the API server what it stores:",
             scan,
+            role=Role.ALTERNATIVE,
         ),
         Step(
             "If that cluster's etcd is full, stop the client that creates the objects, and delete those that "
             "you do not need with `kubectl delete`. Only the provider can defragment etcd and disarm its "
-            "alarm. If writes or deletions still fail, ask the provider to do that."
+            "alarm. If writes or deletions still fail, ask the provider to do that.",
+            role=Role.SEQUEL,
         ),
         Step(
             "If a member should run on this host, start it. If it does not stay up, give its data directory "
-            "to `diagnose --file`."
+            "to `diagnose --file`.",
+            role=Role.ALTERNATIVE,
         ),
     )
     summary = "no etcd was named, and none was found on this host."

@@ -8,14 +8,18 @@ from dataclasses import replace
 from etcdmaint.diagnosis._calls import Verb
 from etcdmaint.diagnosis._defrag_steps import learners_of, run_of, shrink_learners
 from etcdmaint.diagnosis.brake import brake_in_rescue
-from etcdmaint.diagnosis.findings import Evidence, Facts, Step
+from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 from etcdmaint.diagnosis.fragmentation import unsafe_warning
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.health.quota import NEARLY_FULL, has_room
 
 _PROBE = Step(
     "If members restart by themselves, a liveness probe on /health may kill them: it fails under NOSPACE. "
-    "Change the probe to /health?exclude=NOSPACE&serializable=true."
+    "Change the probe to /health?exclude=NOSPACE&serializable=true.",
+    role=Role.NOTE,
+)
+_MAY_RUN = Step(
+    "Look again in a minute: a rescue may be running. Another client holds the lock that a rescue takes."
 )
 
 
@@ -23,62 +27,70 @@ def rescue_steps(facts: Facts, flood: Evidence | None) -> Iterator[Step]:
     """The command that disarms NOSPACE, and what its flags accept."""
     flags, learners = facts.accept_down, full_learners(facts)
     call = run_of(facts, Verb.RESCUE)
-    # A snapshot has a checksum, and comes from an etcd that runs.
-    stopped = facts.file is not None and not facts.file.has_checksum
-    if facts.silent or facts.restarted or stopped:
-        yield _PROBE
-    if stopped:
+    if facts.is_stopped:
         yield from _plain_etcd(facts)
+    notes = []
     if flags and facts.restarted:
         # A member that is named there, and comes back, would be left full.
-        yield Step(
+        notes.append(
             f"The rescue waits for members that restart. If one stays down, add {' '.join(flags)}."
         )
         call = replace(call, accept_down=())
     elif flags:
-        yield Step("Leave out --accept-down for each member that you can bring back first.")
-    elif facts.silent:
-        yield Step("Make every member reachable from here, as their own finding says.")
+        notes.append("Leave out --accept-down for each member that you can bring back first.")
+    if not (facts.file or all(each.quota for each in facts.measured)):
+        notes.append(
+            "The quota is not known. If NOSPACE stays armed for that reason, add --quota-backend-bytes with "
+            "the members' own value (2Gi if they set none)."
+        )
+    elif facts.raised_quota and not facts.is_stopped and "--quota" in " ".join(facts.run_flags):
+        notes.append("If you have not raised the quota, give the present one instead.")
     # A learner's file can shrink only once history is dropped.
     compacted = all(has_room(each.db_size_in_use, each.quota) for each in learners)
-    yield from shrink_learners(facts, learners if compacted else [])
+    yield from shrink_learners(facts, learners if compacted else [], Role.PREPARATION)
+    lead = "Make etcd accept writes again"
+    if facts.ticket_held:
+        yield _MAY_RUN
+        lead = "If etcd is still full then, make it accept writes again"
+    if facts.silent and not flags:
+        yield Step("Make every member reachable from here first.", role=Role.WARNING)
     yield from unsafe_warning(facts)
-    again = "Make etcd accept writes again. Only old revisions are lost:"
-    if not (facts.file or all(each.quota for each in facts.measured)):
-        again = (
-            f"{again[:-1]}. The quota is not known. If NOSPACE stays armed for that reason, add "
-            "--quota-backend-bytes with the members' own value (2Gi if they set none):"
-        )
-    yield facts.step(again, call)
+    yield facts.step(f"{lead}. Only old revisions are lost:", call)
+    yield from (Step(text, role=Role.NOTE) for text in notes)
+    if facts.silent or facts.restarted or facts.is_stopped:
+        yield replace(_PROBE, role=Role.DETAIL) if facts.is_stopped else _PROBE
     if not compacted:
         yield from shrink_learners(facts, learners)
         again = "NOSPACE stays armed until that is done. Then:"
         yield facts.step(again, call)
-    if stopped:
+    if facts.is_stopped:
         yield Step("If you have started a plain etcd, stop it. Then start the application.")
     yield from brake_in_rescue(facts, flood, rescue=call) if flood else ()
 
 
 def _plain_etcd(facts: Facts) -> Iterator[Step]:
     """The steps from a member's files to an etcd that can be rescued."""
-    yield Step(
-        "The rescue needs a running etcd. etcd starts while it is full, but an application that embeds it, "
-        "such as k3s or Milvus, may exit. If yours stays up, skip the next step."
-    )
+    lead = "etcd starts while it is full, but an application that embeds it, such as k3s or Milvus, may exit."
     if not facts.file or len(facts.file.members) != 1:
+        quota = "the new quota" if facts.raised_quota else "quota"
         yield Step(
-            "On each member's host, stop the application, and back up etcd's data directory. As the owner of "
-            "that directory, start a plain etcd of the same minor release with that member's --data-dir, "
-            "name, URLs, certificates and quota. The rescue needs a majority of them."
+            f"Start a majority of the members. {lead} If yours does, on each member's host, stop the "
+            "application, and back up etcd's data directory. As the owner of that directory, start a plain "
+            "etcd of the same minor release with that member's --data-dir, name, URLs, certificates and "
+            f"{quota}."
         )
         return
-    quota, url = facts.members[0].quota, "http://127.0.0.1:23790"
+    size, url = facts.raised_quota or facts.members[0].quota, "http://127.0.0.1:23790"
+    own = "" if size else ", with the application's quota"
     yield Step(
-        "Stop the application, and back up etcd's data directory DIR. As the owner of DIR, start a plain "
-        "etcd of the same minor release, with the application's quota: `etcd --data-dir=DIR "
-        f"--quota-backend-bytes={quota or 'BYTES'} --listen-peer-urls=http://127.0.0.1:23800 "
-        f"--listen-client-urls={url} --advertise-client-urls={url}`. It has no TLS, so other users of the "
-        f"host can reach it. Add --endpoints={url} to the next command."
+        f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory DIR. As the "
+        f"owner of DIR, start a plain etcd of the same minor release{own}:",
+        f"etcd --data-dir=DIR --quota-backend-bytes={size or 'BYTES'} "
+        f"--listen-peer-urls=http://127.0.0.1:23800 --listen-client-urls={url} --advertise-client-urls={url}",
+    )
+    yield Step(
+        f"It has no TLS, so other users of the host can reach it. Add --endpoints={url} to the next command.",
+        role=Role.NOTE,
     )
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from etcdmaint.diagnosis._growth import NOISE_BYTES
 from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR, rough_deadline
-from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.diagnosis.time_left import HISTORY_SECONDS
 from etcdmaint.etcd.types import AlarmKind
@@ -95,7 +95,11 @@ def ending(facts: Facts, member: MemberReport) -> tuple[Step, ...]:
     stop = Step(
         f"Unless it ends {when}, stop the backup that reads from {member.name}, "
         "and repeat it later to a local disk. On that host, `ss -tn` shows the connections. If another member "
-        "reads the snapshot to catch up, let it finish. Do not compact or defragment meanwhile."
+        "reads the snapshot to catch up, let it finish. Do not compact or defragment meanwhile.",
+        role=Role.PREPARATION,
     )
-    again = Step("Run `diagnose` again after the snapshot. It says whether the file should shrink.")
+    again = Step(
+        "Run `diagnose` again after the snapshot. It says whether the file should shrink.",
+        role=Role.FOLLOW_UP,
+    )
     return (stop,) if full else (stop, again)

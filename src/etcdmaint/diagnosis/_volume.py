@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from etcdmaint.diagnosis._calls import Verb
-from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd._local_disk import SEGMENT
 from etcdmaint.health._disk import OVERRUN, Disk, with_sizes
@@ -18,12 +18,14 @@ _Volumes = list[tuple[MemberReport, Disk]]
 _COPYING = (Verb.COMPACT, Verb.DEFRAG, Verb.RESCUE)
 _AGAIN = Step(
     "Run `diagnose` again after that. Until then, do not compact, defragment or rescue: each needs room on the "
-    "volume first."
+    "volume first.",
 )
 _CANNOT_GROW = Step(
     "If the volume cannot grow, stop the writer. Then follow the last section of docs/runbooks/VolumeFull.md "
-    "instead of the commands that wait for room."
+    "instead of the commands that wait for room.",
+    role=Role.ALTERNATIVE,
 )
+_WAIT_FOR_ROOM = Step("Wait until the volume has room.", role=Role.WARNING)
 
 
 def _known(facts: Facts) -> _Volumes:
@@ -53,17 +55,46 @@ def described(facts: Facts) -> str:
     return ""
 
 
-def instead_of_quota(facts: Facts, condition: str) -> Step | None:
+def instead_of_quota(facts: Facts, condition: str, role: Role) -> Step | None:
     """The step that takes the place of a larger quota, where that would gain nothing."""
     if not (volumes := nearly_full(facts) or _ending_first(facts)):
         return None
-    return replace(_enlarge(volumes, f"{condition}, enlarge"), raises_quota=True)
+    return replace(_enlarge(volumes, f"{condition}, enlarge"), raises_quota=True, role=role)
 
 
 def _enlarge(volumes: _Volumes, verb: str = "Enlarge") -> Step:
     names = ", ".join(sorted(member.name for member, _ in volumes))
     also = "or free space on it" if volumes[0][1].measured else "and correct spec.volumeSize"
-    return Step(f"{verb} the volume of {names}, {also} (docs/runbooks/VolumeFull.md).")
+    return Step(
+        f"{verb} the volume of {names}, {also} (docs/runbooks/VolumeFull.md).",
+        role=Role.PREPARATION,
+    )
+
+
+def of_other_files(facts: Facts, volumes: _Volumes | None = None) -> str:
+    """Say that other files take more of a nearly full volume than etcd's do; "" if they do not."""
+    for member, disk in nearly_full(facts) if volumes is None else volumes:
+        own = disk.size - disk.free
+        if (others := facts.other_files.get(member.name, 0)) > own:
+            theirs = f"{format_size(others)} of {member.name}'s volume"
+            return f"other files take {theirs}, and etcd's take {format_size(own)}."
+    return ""
+
+
+def taken_by_others(facts: Facts) -> Finding | None:
+    """The finding for a volume that is nearly full although etcd is neither large nor growing."""
+    volumes = nearly_full(facts)
+    if not volumes or not all(of_other_files(facts, [each]) for each in volumes):
+        return None
+    names = ", ".join(sorted(member.name for member, _ in volumes))
+    remove = Step(
+        f"Remove other programs' files from the volume of {names}, such as old backups, or enlarge it. "
+        "`du -x` finds them. Delete nothing in etcd's data directory (docs/runbooks/VolumeFull.md).",
+        role=Role.PREPARATION,
+    )
+    summary = f"a volume is nearly full.{described(facts)}"
+    steps = (*_delete_leftovers(volumes), remove, _AGAIN)
+    return Finding(State.AT_RISK, summary, of_other_files(facts), steps=steps)
 
 
 def with_room_first(facts: Facts, finding: Finding) -> Finding:
@@ -78,12 +109,14 @@ def with_room_first(facts: Facts, finding: Finding) -> Finding:
             finding = replace(finding, summary=f"{finding.summary} {told}")
     if not volumes:
         return finding
+    if others := of_other_files(facts, volumes):
+        finding = replace(finding, cause=f"{finding.cause} Besides, {others}")
     if any(disk.leftovers and _copy(facts, disk) > disk.free for _, disk in volumes):
         steps = [_AGAIN]
     elif any(map(_copies, steps)) and any(
         _most_copied(facts, disk) > disk.free for _, disk in _known(facts)
     ):
-        steps = [_CANNOT_GROW, *map(_once_there_is_room, steps)]
+        steps = [_CANNOT_GROW, *_once_there_is_room(steps)]
     return replace(finding, steps=(*_delete_leftovers(volumes), _enlarge(volumes), *steps))
 
 
@@ -95,9 +128,10 @@ def after_failed_copy(facts: Facts, finding: Finding) -> Finding:
         return finding
     first = Step(
         f"The last defragmentation of {names} has filled the volume. Unless that is mended, delete "
-        "member/snap/db.tmp.* in the data directory, and enlarge the volume (docs/runbooks/VolumeFull.md)."
+        "member/snap/db.tmp.* in the data directory, and enlarge the volume (docs/runbooks/VolumeFull.md).",
+        role=Role.PREPARATION,
     )
-    return replace(finding, steps=(first, *map(_once_there_is_room, finding.steps)))
+    return replace(finding, steps=(first, *_once_there_is_room(finding.steps)))
 
 
 def of_directory(facts: Facts) -> Iterator[Finding]:
@@ -114,7 +148,7 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
         )
         # A locked database is not read, but not every file system has locks.
         text = "Unless etcd or etcdutl is running on this directory, delete member/snap/db.tmp.* in it."
-        steps.append(Step(text))
+        steps.append(Step(text, role=Role.PREPARATION))
     if is_full or steps:
         text = "If the member's own volume is full, make room on it (docs/runbooks/VolumeFull.md)."
         yield Finding(State.AT_RISK if is_full else State.CHECKED, told, steps=(*steps, Step(text)))
@@ -125,7 +159,8 @@ def on_full_directory(facts: Facts, finding: Finding) -> Finding:
     if not (_directory_is_full(facts) and any(map(_copies, finding.steps))):
         return finding
     first = Step(
-        "If the member runs on this volume, make room on it first (docs/runbooks/VolumeFull.md)."
+        "If the member runs on this volume, make room on it first (docs/runbooks/VolumeFull.md).",
+        role=Role.PREPARATION,
     )
     return replace(finding, steps=(first, *finding.steps))
 
@@ -140,7 +175,8 @@ def _delete_leftovers(volumes: _Volumes) -> Iterator[Step]:
         if disk.leftovers:
             yield Step(
                 f"Delete {disk.leftover_names}, which a failed defragmentation of {member.name} has left. "
-                "etcd does not use it."
+                "etcd does not use it.",
+                role=Role.PREPARATION,
             )
 
 
@@ -165,6 +201,6 @@ def _copies(step: Step) -> bool:
     return step.call is not None and step.call.verb in _COPYING
 
 
-def _once_there_is_room(step: Step) -> Step:
-    lead = "Wait until the volume has room. "
-    return replace(step, text=lead + step.text.removeprefix(lead)) if _copies(step) else step
+def _once_there_is_room(steps: Iterable[Step]) -> Iterator[Step]:
+    for step in (each for each in steps if each != _WAIT_FOR_ROOM):
+        yield from (_WAIT_FOR_ROOM, step) if _copies(step) else (step,)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from etcdmaint.api.brake import BRAKE_POLICY, INSTALL_POLICY, BrakeScope
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis._calls import Call, Verb
-from etcdmaint.diagnosis.findings import Evidence, Facts, Step
+from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
@@ -33,18 +33,21 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
         return
     if facts.rewriting and any(each.resource == cause.resource for each in facts.growing[:1]):
         yield Step(
-            f"A brake does not help: {cause.resource} are updated or replaced, and it denies only new objects."
+            f"A brake does not help: {cause.resource} are updated or replaced, and it denies only new objects.",
+            role=Role.DETAIL,
         )
         return
     if not facts.brake_policy:
         yield Step(
             "If you cannot stop the writer, install the admission policy for brakes:",
             INSTALL_POLICY,
+            role=Role.ALTERNATIVE,
         )
     lead = "If you cannot stop the writer, deny" if facts.brake_policy else "Then deny"
     text = f"{lead} its new objects for an hour.{_USER * scope.lacks_user} Nothing is deleted:"
     # Its checks need the policy.
-    yield Step(text, scope.command, Call(Verb.BRAKE, brake=scope) if facts.brake_policy else None)
+    call = Call(Verb.BRAKE, brake=scope) if facts.brake_policy else None
+    yield Step(text, scope.command, call, role=Role.ALTERNATIVE if call else Role.SEQUEL)
 
 
 def brake_in_rescue(
@@ -55,7 +58,9 @@ def brake_in_rescue(
         text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
         call = replace(rescue or Call(Verb.RESCUE), brake=scope)
         command = facts.command(call.verb, *call.run_flags, *flags)
-        yield Step(f"{text}{_USER * scope.lacks_user}"[:-1] + ":", command, call)
+        yield Step(
+            f"{text}{_USER * scope.lacks_user}"[:-1] + ":", command, call, role=Role.FOLLOW_UP
+        )
 
 
 def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:

@@ -22,7 +22,8 @@ from etcdmaint.diagnosis import (
     values,
 )
 from etcdmaint.diagnosis._pace import HOUR
-from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis._plan import in_order
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.health.configuration import MANY_REVISIONS, judge_compaction
 from etcdmaint.health.result import OPTIONAL, Check, CheckName, CheckResult
 from etcdmaint.quantities import format_size
@@ -144,29 +145,23 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
     if facts.file:
         found = file_findings.with_checks(facts, facts.file, found)
     found = [*(found or [_healthy(facts)]), *gateways.in_use(facts), *gateways.in_file(facts)]
-    found = [_with_config_file(file_findings.never_working(facts, finding)) for finding in found]
-    found = [replace(each, steps=tuple(_with_obstacles(facts, each))) for each in found]
+    found = [file_findings.never_working(facts, finding) for finding in found]
+    found = [replace(each, steps=tuple(_with_caveats(facts, each))) for each in found]
     return tuple(sorted(found, key=lambda each: list(State).index(each.state)))
 
 
-def _with_obstacles(facts: Facts, finding: Finding) -> Iterator[Step]:
-    """Say before a command what its own checks have against it, once in a finding."""
-    told = {""}
-    for step in finding.steps:
+def _with_caveats(facts: Facts, finding: Finding) -> Iterator[Step]:
+    """Order the steps. Add once what a command's checks have against it, and where etcd's flags are set."""
+    told, where = {""}, _cures.where_flags_are(facts)
+    for step in in_order(finding.steps):
         if step.call and (obstacle := facts.obstacles.get(step.call, "")) not in told:
             told.add(obstacle)
-            yield Step(obstacle)
+            yield Step(obstacle, role=Role.WARNING)
         yield step
-
-
-def _with_config_file(finding: Finding) -> Finding:
-    """Say once, at the first step that sets a flag of etcd, where that has no effect."""
-    steps = list(finding.steps)
-    for at, step in enumerate(steps):
-        if _ETCD_FLAG.search(step.text) and not (step.command or "`etcd " in step.text):
-            steps[at] = replace(step, text=f"{step.text} {_cures.CONFIG_FILE}")
-            break
-    return replace(finding, steps=tuple(steps))
+        sets_flag = _ETCD_FLAG.search(step.text) and step.role not in (Role.NOTE, Role.WARNING)
+        if sets_flag and not step.command and where not in told:
+            told.add(where)
+            yield Step(where, role=Role.NOTE)
 
 
 def unknown_of(facts: Facts) -> Iterator[str]:
@@ -265,4 +260,4 @@ def _healthy(facts: Facts) -> Finding:
         text += facts.file_growth(HOUR)
     if facts.checks:
         text += _coverage(facts)
-    return Finding(State.WORKS, text, evidence=facts.largest)
+    return Finding(State.WORKS, text, evidence=facts.largest, of_space=True)

@@ -11,11 +11,12 @@ from dataclasses import dataclass, field, replace
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
-from etcdmaint.defrag._locking.tickets import TICKETS_KEY
+from etcdmaint.defrag._locking.tickets import TICKETS_KEY, read_tickets
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis._growth import NOISE_BYTES, growth_since
 from etcdmaint.diagnosis._pace import HOUR, Signs, Watch, pace_of
 from etcdmaint.diagnosis._snapshots import holders
+from etcdmaint.diagnosis._writers import next_fill
 from etcdmaint.diagnosis.brake import has_brake_policy
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.diagnosis.fragmentation import is_due
@@ -28,7 +29,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.ranges import RangeReader
-from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health._distance import distant_leader
 from etcdmaint.health._lease_sample import LeaseSampler
 from etcdmaint.health.checks import run_checks
@@ -107,6 +108,8 @@ class Examination:
             facts = replace(written, strays=strays)
             if facts.lease_sample:
                 facts = await self._with_leases(facts, sampler)
+            if AlarmKind.NOSPACE in facts.alarms:
+                facts = await self._before_rescue(facts, client)
         if compare_cache is not None and facts.kubernetes and facts.majority:
             self.survey = replace(self.survey, cache=await compare_cache())
         if compare_hashes is not None:
@@ -151,6 +154,15 @@ class Examination:
                     return replace(facts, lease_sample=await sampler.look_again(leader))
                 prefix = self.keyspace.root.decode("utf-8", "replace")
                 return replace(facts, lease_sample=await sampler.sample(leader, seen, prefix))
+        return facts
+
+    async def _before_rescue(self, facts: Facts, client: MemberClient) -> Facts:
+        """Add whether a rescue may be running, and whether the members bear what it lets in."""
+        why = next_fill(self.survey, may_be_protected=facts.protected is not False)
+        facts = replace(facts, next_fill=why)
+        with suppress(EtcdError):
+            if facts.majority and (await read_tickets(client, timeout=_METRICS_SECONDS)).held:
+                return replace(facts, ticket_held=True)
         return facts
 
     async def _is_protected(self, client: MemberClient) -> bool | None:
@@ -199,6 +211,13 @@ class Examination:
             async with self._trying("Whether a few values are large", self.counting_seconds / 2):
                 await found.recount_live()
                 facts = _with_inventory(facts, found)
+        if facts.largest and facts.fullest and facts.fullest.usage > NEARLY_FULL:
+            async with self._trying(
+                "Whether the largest objects can be deleted", self.counting_seconds / 2
+            ):
+                resource = facts.largest[0].resource
+                stuck = await found.picks.orphaned(client, resource) or found.picks.held(resource)
+                facts = replace(facts, undeletable=stuck)
         live = found.live_size.likely
         rest = max(in_use - live, 0)
         old = attributed = min(found.old_bytes, rest)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from etcdmaint.clock import SystemClock
@@ -15,6 +16,7 @@ from etcdmaint.etcd._local_disk import measure_directory
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles, read_member_files
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.quantities import format_count
+from etcdmaint.storage._undeletable import Picks
 from etcdmaint.storage.account import parts_of_buckets
 from etcdmaint.storage.activity import Activity
 from etcdmaint.storage.footprint import Footprint
@@ -39,7 +41,9 @@ def facts_of_file(
     live, footprint = Usage(keyspace, decrypt_for), Footprint()
     rewritten = Activity(SystemClock(), keyspace, decrypt_for)
     old_bytes, frames = 0, Counter[str]()
+    picks = Picks(file.size, keyspace, decrypt_for)
     for found in file.revisions():
+        picks.add(found.current)
         live.add_all(found.current)
         for entry in found.current:
             if entry[1][:4] == _FRAME and (resource := keyspace.resource(entry.key)):
@@ -85,7 +89,12 @@ def facts_of_file(
         if keyspace.root == Keyspace().root
         else keyspace.root.decode("utf-8", "surrogateescape"),
     )
-    return evidence.with_live(facts, live, (), live_size, by_namespace=by_namespace)
+    facts = evidence.with_live(facts, live, (), live_size, by_namespace=by_namespace)
+    return (
+        replace(facts, undeletable=picks.held(facts.largest[0].resource))
+        if facts.largest
+        else facts
+    )
 
 
 def _not_checked(file: DatabaseFile, files: MemberFiles, quota: int | None) -> Iterator[str]:

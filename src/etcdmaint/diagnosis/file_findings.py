@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.majority import WAYS_OUT
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.types import Member
@@ -15,12 +15,22 @@ _KEEP = Step("Keep a copy of this directory. Do not delete single files from it.
 _REJOIN = "start it with an empty data directory and --initial-cluster-state=existing."
 _COMPARE = Step(
     "If they have none, diagnose each member's directory, and compare their revisions with your backups. "
-    "Use only a member that is intact."
+    "Use only a member that is intact.",
+    role=Role.ALTERNATIVE,
 )
 _RESTORE = Step(
     "Restore the newest backup, or this database with `etcdutl snapshot restore --skip-hash-check`. "
     "Later writes are lost. For Kubernetes, add --bump-revision and --mark-compacted: "
     "https://etcd.io/docs/v3.6/op-guide/recovery/"
+)
+_FIND_LOG = Step(
+    "Look for --wal-dir, ETCD_WAL_DIR or wal-dir in the member's settings. If its log is there, this is no "
+    "fault: start the member as usual."
+)
+_LOG_IS_LOST = Step(
+    "Only if it has no log anywhere, it has lost its raft state. Do not start it on this directory then. "
+    "`diagnose -o wide` has the ways out.",
+    role=Role.ALTERNATIVE,
 )
 
 
@@ -59,11 +69,12 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
     if (files := facts.file) is None or not files.in_directory:
         return
     if files.wal is None:
+        keep = replace(_KEEP, role=Role.DETAIL)
+        ways = (replace(each, role=Role.SEQUEL) for each in _ways_out(files))
         yield Finding(
             State.AT_RISK,
-            "there is no write-ahead log in member/wal. Unless --wal-dir names another place, the member "
-            "has lost its raft state, and must not be started on this directory.",
-            steps=(_KEEP, *_ways_out(files)),
+            "there is no write-ahead log in member/wal. Unless --wal-dir names another place, it is lost.",
+            steps=(_FIND_LOG, _LOG_IS_LOST, keep, *ways),
         )
     elif files.wal.member_id in files.removed:
         yield Finding(
@@ -95,10 +106,10 @@ def with_checks(facts: Facts, files: MemberFiles, findings: Sequence[Finding]) -
     size = f" and has {facts.fullest.size_of_quota}" if facts.fullest else ""
     position = f"The database is at revision {files.revision}{size}."
     if findings:
-        checked = Finding(State.CHECKED, f"{listed}. {position}")
+        checked = Finding(State.CHECKED, f"the checks covered {listed}. {position}")
     else:
         summary = f"no fault was found in {listed}. {position}"
-        checked = Finding(State.CHECKED, summary, evidence=facts.largest)
+        checked = Finding(State.CHECKED, summary, evidence=facts.largest, of_space=True)
     return [*findings, checked, *_members(files)]
 
 

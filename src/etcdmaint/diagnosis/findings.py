@@ -23,8 +23,11 @@ from etcdmaint.health.consistency import Difference
 from etcdmaint.health.load import Load
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.quantities import format_size
+from etcdmaint.storage._undeletable import Undeletable
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.value_faults import FaultGroup, FaultyValues
+
+_QUOTA_FLAG = "--quota-backend-bytes="
 
 
 class State(StrEnum):
@@ -39,6 +42,27 @@ class State(StrEnum):
     WORKS = "WORKS"
     CHECKED = "CHECKED"
     """Of a file, which does not tell whether its etcd works: nothing urgent was found."""
+
+
+class Role(StrEnum):
+    """What a step is for. The first six are in the order of a plan, and the others belong to a neighbor."""
+
+    DO_NOT = "do not"
+    PREPARATION = "preparation"
+    """It makes a cure safe."""
+    CURE = "cure"
+    FOLLOW_UP = "follow-up"
+    PREVENTION = "prevention"
+    DETAIL = "detail"
+    """It may not apply, and is shown only on request."""
+    ALTERNATIVE = "alternative"
+    """It can take the place of the step before it."""
+    SEQUEL = "sequel"
+    """It continues the step before it."""
+    WARNING = "warning"
+    """It is about the next step."""
+    NOTE = "note"
+    """It is about the step before it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,6 +113,7 @@ class Step:
     call: Call | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
     """The command as fields, if it has checks."""
     raises_quota: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
+    role: Role = Role.CURE
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +125,8 @@ class Finding:
     cause: str = ""
     evidence: tuple[Evidence, ...] = ()
     steps: tuple[Step, ...] = ()
+    of_space: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
+    """Whether the parts of the fullest member's file explain it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -198,6 +225,25 @@ class Facts:
     """The members whose last defragmentation by the operator has filled their disk."""
     directory_disk: MeasuredDisk | None = None
     """The volume that holds the `file`, if that is in a data directory. It may be a copy, on any host."""
+    other_files: Mapping[str, int] = field(default_factory=dict)
+    """The bytes that files other than etcd's take of a member's volume, where that was measured."""
+    profile: str = ""
+    """The installer whose files lead to this etcd."""
+    ticket_held: bool = False
+    """Whether a client holds the lock that a rescue takes under NOSPACE."""
+    compacted_early_ago: float | None = None
+    """The seconds since the operator's quota protection last compacted early."""
+    undeletable: Undeletable | None = None
+    """What keeps the first of `largest` from being deleted."""
+    next_fill: str = ""
+    """Why a member may not bear another fill of its quota under NOSPACE, as the end of a sentence."""
+    raised_quota: int = 0
+    """The quota that an earlier step has set, for the steps after it."""
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether these are a member's own files. A snapshot has a checksum, and its etcd runs."""
+        return self.file is not None and not self.file.has_checksum
 
     @property
     def voters(self) -> list[MemberReport]:
@@ -253,9 +299,14 @@ class Facts:
     def command(self, *words: str) -> str:
         """A command for this etcd. What objects say of themselves does not become words of the shell."""
         if words[:1] in (("defrag",), ("rescue",), ("diagnose",)):
-            words += self.run_flags
+            words += tuple(
+                f"{_QUOTA_FLAG}{self.raised_quota}"
+                if self.raised_quota and flag.startswith(_QUOTA_FLAG)
+                else flag
+                for flag in self.run_flags
+            )
         return f"etcdmaint {shlex.join(words)} {self.flags}".rstrip()
 
-    def step(self, text: str, call: Call) -> Step:
+    def step(self, text: str, call: Call, role: Role = Role.CURE) -> Step:
         """A step that runs `defrag` or `rescue` on this etcd."""
-        return Step(text, self.command(call.verb, *call.run_flags), call)
+        return Step(text, self.command(call.verb, *call.run_flags), call, role=role)

@@ -21,7 +21,7 @@ from etcdmaint.diagnosis._defrag_steps import (
     shrink_learners,
     sparing_leases,
 )
-from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import NEARLY_FULL
@@ -31,7 +31,8 @@ from etcdmaint.quantities import format_size, rough_duration
 _FRAGMENTED, _FRAGMENTED_BYTES = Fraction(1, 2), 100 << 20
 _UNSAFE = Step(
     "This release can lose data if a member crashes while it is defragmented. Upgrade first, or save a "
-    "snapshot and accept that with --allow-unsafe-version."
+    "snapshot and accept that with --allow-unsafe-version.",
+    role=Role.WARNING,
 )
 
 
@@ -69,7 +70,10 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
         _cures.policy(facts),
     ]
     yield Finding(
-        State.WORKS, text, steps=(*(steps if voters else ()), *shrink_learners(facts, learners))
+        State.WORKS,
+        text,
+        steps=(*(steps if voters else ()), *shrink_learners(facts, learners)),
+        of_space=True,
     )
 
 

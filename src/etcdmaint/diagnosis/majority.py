@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdmaint.diagnosis.findings import Finding, State, Step
+from etcdmaint.diagnosis.findings import Finding, Role, State, Step
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.discovery import endpoint_faults
@@ -22,20 +22,24 @@ from etcdmaint.health.survey import METRICS_SECONDS
 WAYS_OUT = (
     Step(
         "No member can be removed without a majority. Only if the majority is lost for good, stop all "
-        "members and copy their data directories. Then take one of the next two steps."
+        "members and copy their data directories. Then take one of the next two steps.",
+        role=Role.ALTERNATIVE,
     ),
     Step(
         "Either start the member with the newest data once with --force-new-cluster (k3s and RKE2: "
         "--cluster-reset). The latest writes may be lost, also some that clients saw succeed. The others must "
-        "never start with their old data."
+        "never start with their old data.",
+        role=Role.SEQUEL,
     ),
     Step(
         "Or restore a snapshot with `etcdutl snapshot restore --bump-revision=1000000000 --mark-compacted`. "
-        "All writes since the snapshot are lost."
+        "All writes since the snapshot are lost.",
+        role=Role.SEQUEL,
     ),
     Step(
         "Then restart the API servers, and add the other members again empty. etcdmaint replaces no members: "
-        "use your installer, or `etcdctl member add`. See https://etcd.io/docs/v3.6/op-guide/recovery/"
+        "use your installer, or `etcdctl member add`. See https://etcd.io/docs/v3.6/op-guide/recovery/",
+        role=Role.SEQUEL,
     ),
 )
 _START = (
@@ -89,7 +93,8 @@ def serves_nothing(error: EtcdError, *, leaderless: bool = False) -> Finding | N
             else " The cause is not known. A member does that if it is at its limit of open files, hangs, is "
             "still starting, or has started without a majority."
         )
-    steps = (
+    start = Step(_START.format("each missing member"))
+    checks = (
         Step(
             "Give `diagnose` the endpoints of all other members, from their own hosts if need be. If most of "
             "them answer, they have a majority: repair only this member's link to them, and stop here."
@@ -98,9 +103,9 @@ def serves_nothing(error: EtcdError, *, leaderless: bool = False) -> Finding | N
             f"Read the log of {_addresses(hanging)} before you restart anything. Without a majority, it "
             "starts elections again and again, and names the peers that it cannot reach."
         ),
-        Step(_START.format("each missing member")),
-        *(WAYS_OUT if lost else ()),
     )
+    steps: tuple[Step, ...] = (start, *checks) if lost and missing else (*checks, start)
+    steps += WAYS_OUT if lost else ()
     return Finding(State.NO_MAJORITY if lost else State.UNKNOWN, summary, f"{error}.", steps=steps)
 
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdmaint.diagnosis._calls import Verb
 from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, sparing_leases
 from etcdmaint.diagnosis._snapshots import ending
-from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.fragmentation import (
     defrag_duration,
     is_due,
@@ -35,7 +35,8 @@ _REJOIN = Step(
 )
 _OWN_ADDRESS = Step(
     "Clients that take their addresses from the member list reach the wrong member too. If there are such "
-    "clients, give each member its own --advertise-client-urls, and restart them one at a time."
+    "clients, give each member its own --advertise-client-urls, and restart them one at a time.",
+    role=Role.FOLLOW_UP,
 )
 # 150 is etcd's reservedInternalFDNum.
 _OPEN_FILES = Step(
@@ -55,15 +56,20 @@ _SLOW_LOGIN = (
 )
 _RESTARTS = Step(
     "If it does not stay up, read its log, and check that its disk has free space and that no liveness probe "
-    "kills it. /health fails while an alarm is armed."
+    "kills it. /health fails while an alarm is armed.",
+    role=Role.NOTE,
 )
-_CHANGE_NOTHING = Step("Do not compact or defragment: that may destroy the only good copy.")
+_CHANGE_NOTHING = Step(
+    "Do not compact or defragment: that may destroy the only good copy.", role=Role.DO_NOT
+)
 
 
 def damaged(facts: Facts) -> Iterator[Finding]:
     """The members differ, or a file cannot be read whole."""
     for each in facts.differences:
-        again = Step("Compare the members again:", facts.command("diagnose", "--deep"))
+        again = Step(
+            "Compare the members again:", facts.command("diagnose", "--deep"), role=Role.FOLLOW_UP
+        )
         yield Finding(
             State.DAMAGED, f"{each.message}.", steps=(_CHANGE_NOTHING, Step(each.advice), again)
         )
@@ -123,11 +129,13 @@ def not_connected(
 
 def silent(facts: Facts) -> Iterator[Finding]:
     """Some members do not answer. The advice follows what each connection showed."""
-    again = Step("See whether every member answers:", facts.command("status"))
+    again = Step("See whether every member answers:", facts.command("status"), role=Role.FOLLOW_UP)
     blocked = sum(bool(member.defragmenting) for member in facts.voters)
     if missing := facts.silent:
         state, consequence = _majority(facts)
-        steps = _advice(missing, removable=state is State.AT_RISK and bool(facts.accept_down))
+        # A rescue goes on without members that are down, but not without others that it cannot reach.
+        role = Role.CURE if facts.accept_down else Role.PREPARATION
+        steps = _advice(missing, role, removable=state is State.AT_RISK and bool(facts.accept_down))
         if state is State.NO_MAJORITY:
             if 2 * len(missing) < len(facts.voters) or not all(
                 each.may_be_down for each in missing
@@ -142,7 +150,7 @@ def silent(facts: Facts) -> Iterator[Finding]:
             steps += unsafe_warning(facts)
             due = [each for each in facts.measured if is_due(each)]
             call = run_of(facts, Verb.DEFRAG, due_rule(due))
-            step = facts.step(text.format(defrag_duration(facts)), call)
+            step = facts.step(text.format(defrag_duration(facts)), call, Role.FOLLOW_UP)
             steps += sparing_leases(facts, step, due)
         names = ", ".join(member.name for member in missing)
         summary = f"{names} cannot be reached from here. {consequence}"
@@ -161,9 +169,8 @@ def silent(facts: Facts) -> Iterator[Finding]:
         yield Finding(State.NO_MAJORITY, summary, steps=(Step(CHECK_PEERS), again))
     for member in facts.members:
         if member.defragmenting:
-            wait = Step("Wait for it, and do not restart it:", facts.command("status"))
-            if member.sends_backup:
-                wait = replace(wait, text=f"Wait for {member.name}, and do not restart it:")
+            text = f"Wait for {member.name}, and do not restart it:"
+            wait = Step(text, facts.command("status"), role=Role.PREPARATION)
             yield Finding(
                 State.BUSY,
                 f"{member.name} is being defragmented, and does not answer until that has ended.",
@@ -177,7 +184,7 @@ def silent(facts: Facts) -> Iterator[Finding]:
                 f"learner {member.name} {fault}. It does not count for the majority, but by default "
                 "no other learner can join while it is listed."
             )
-            steps = _advice([member], removable=facts.majority is not False)
+            steps = _advice([member], Role.CURE, removable=facts.majority is not False)
             yield Finding(State.AT_RISK, summary, f"{member.error}.", steps=(*steps, again))
 
 
@@ -202,7 +209,7 @@ def _majority(facts: Facts) -> tuple[State, str]:
     return State.AT_RISK, f"{counted}: there is a majority, and if the rest is down, {more}."
 
 
-def _advice(members: list[MemberReport], *, removable: bool = True) -> list[Step]:
+def _advice(members: list[MemberReport], role: Role, *, removable: bool = True) -> list[Step]:
     names: dict[Unreachable, list[str]] = {}
     steps = []
     for member in members:
@@ -211,21 +218,25 @@ def _advice(members: list[MemberReport], *, removable: bool = True) -> list[Step
             steps.append(
                 Step(
                     f"{member.name}: Start it with --initial-cluster-state=existing, and check that the "
-                    f"others reach it at {', '.join(member.peer_urls) or 'its peer URL'}."
+                    f"others reach it at {', '.join(member.peer_urls) or 'its peer URL'}.",
+                    role=role,
                 )
             )
         else:
             names.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(member.name)
-    steps += [Step(f"{', '.join(them)}: {why.advice}") for why, them in names.items()]
+    for why, them in names.items():
+        steps.append(Step(f"{', '.join(them)}: {why.advice}", role=role))
+        steps += [_RESTARTS] if why is Unreachable.REFUSED else []
     if Unreachable.OTHER_CLUSTER in names:
         steps.append(_REJOIN)
     if Unreachable.OTHER_MEMBER in names:
         steps.append(_OWN_ADDRESS)
-    if Unreachable.REFUSED in names:
-        steps.append(_RESTARTS)
     if gone := [each for each in members if each.may_be_down and removable]:
         commands = ", ".join(f"`etcdctl member remove {each.member_id:x}`" for each in gone)
         steps.append(
-            Step(f"Only if it is gone for good, run {commands} before you add its replacement.")
+            Step(
+                f"Only if it is gone for good, run {commands} before you add its replacement.",
+                role=Role.ALTERNATIVE,
+            )
         )
     return steps

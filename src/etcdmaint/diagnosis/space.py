@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.diagnosis import _cures, _snapshots, _volume
+from etcdmaint.diagnosis import _cures, _snapshots, _volume, _writers
 from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, shrink_learners, sparing_leases
-from etcdmaint.diagnosis._deletion import deletion, is_refused
+from etcdmaint.diagnosis._deletion import room_for_live_data, why_undeletable
 from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR, rough_deadline
 from etcdmaint.diagnosis._rescue_steps import full_learners, rescue_steps
 from etcdmaint.diagnosis.brake import brake_now
-from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State, Step
+from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.fragmentation import (
     blocking,
     is_due,
@@ -30,16 +30,15 @@ from etcdmaint.storage.account import LEASES as LEASES
 from etcdmaint.storage.account import LIVE as LIVE
 from etcdmaint.storage.account import METADATA as METADATA
 from etcdmaint.storage.account import OLD as OLD
-from etcdmaint.storage.account import REVOKE_LEASES, describe, divide
+from etcdmaint.storage.account import REVOKE_LEASES, divide
 from etcdmaint.storage.account import UNEXPLAINED as UNEXPLAINED
 from etcdmaint.storage.account import USERS as USERS
 from etcdmaint.storage.footprint import ByteRange
 
 SLACK, SURPLUS = "unused space in pages", "surplus pages"
 
-# Kubernetes does not work without them.
-_NEEDED = ("kube", "etcd")
 _IS_IT_A_BURST = Step("This may be a short burst. Run `diagnose` again to see whether it lasts.")
+_RESCUE_AGAIN = Step("If NOSPACE is still armed then, run the rescue again.", role=Role.NOTE)
 _ADVICE = {
     LEASES: REVOKE_LEASES,
     USERS: "Find the client that creates users or roles (`etcdctl user list`, `etcdctl role list`).",
@@ -77,8 +76,20 @@ def full(facts: Facts) -> Iterator[Finding]:
         return
     held = _by_snapshot(facts, member)
     yield from _snapshots.held(facts, besides=member if held else None)
-    for finding in [held] if held else _by_contents(facts, member):
-        yield _volume.with_room_first(facts, finding)
+    at_rest = member.usage <= NEARLY_FULL and _earliest(facts) == math.inf and not facts.alarms
+    if at_rest and (crowded := _volume.taken_by_others(facts)):
+        yield crowded
+        return
+    known = held or _writers.absorbed(facts, member)
+    for finding in [known] if known else _by_contents(facts, member):
+        yield _volume.with_room_first(facts, replace(finding, of_space=True))
+
+
+def _refuses_writes(facts: Facts) -> str:
+    """An alarm can outlive its cause."""
+    has_shrunk = all(has_room(each.db_size, each.quota) for each in facts.measured)
+    is_full = not has_shrunk and all(each.quota for each in facts.measured)
+    return f"etcd {'is full, and ' * is_full}takes no writes: {facts.armed(AlarmKind.NOSPACE)}."
 
 
 def _by_snapshot(facts: Facts, member: MemberReport) -> Finding | None:
@@ -93,9 +104,10 @@ def _by_snapshot(facts: Facts, member: MemberReport) -> Finding | None:
         return None
     told, steps = f"{member.name} has {member.size_of_quota}.", _snapshots.ending(facts, member)
     told += _volume.described(facts)
-    cause = f"{'' if surplus else 'probably that '}{_snapshots.cause(facts, member)} ({describe(parts)})."
+    cause = f"{'' if surplus else 'probably that '}{_snapshots.cause(facts, member)}."
     if armed:
-        summary = f"{facts.armed(AlarmKind.NOSPACE)}: etcd takes no writes. {told}"
+        summary = f"{_refuses_writes(facts)} {told}"
+        steps += tuple(_writers.stop_before_rescue(facts, ()))
         return Finding(State.READ_ONLY, summary, cause, steps=(*steps, *rescue_steps(facts, None)))
     summary = f"etcd is nearly full. {told}{_snapshots.outlook(facts, member)}"
     return Finding(State.AT_RISK, summary, cause, steps=steps)
@@ -110,7 +122,7 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
     state, left = State.READ_ONLY if armed else State.AT_RISK, _earliest(facts)
     seen = f" {pace.seen}" if pace and pace.history_rate >= 1 and left < math.inf else ""
     if armed:
-        summary = f"{facts.armed(AlarmKind.NOSPACE)}: etcd takes no writes. {told}"
+        summary = f"{_refuses_writes(facts)} {told}"
     elif member.usage >= 1:
         summary = f"etcd has reached its quota. {told} The next write can arm NOSPACE."
     elif _volume.nearly_full(facts):
@@ -122,10 +134,12 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
             summary += facts.file_growth() or calm
     elif soon:
         summary = f"etcd is {soon}. {told}{seen}"
-        if left > FAR_SECONDS and facts.full_by != BY_OPERATOR and not _history_fills(facts):
-            state = State.BUSY
+        is_far = left > FAR_SECONDS and facts.full_by != BY_OPERATOR and not _history_fills(facts)
+        if is_far or _has_just_begun(facts, member):
+            state, summary = State.BUSY, f"etcd grows, and has room. It is {soon}. {told}{seen}"
     elif left < math.inf:
         summary = f"history may fill etcd. {told}{seen} A few seconds do not show how much is kept."
+        state = State.BUSY if _has_just_begun(facts, member) else state
     elif facts.never_compacted and 0 < (member.quota or 0) < 4 * parts[OLD]:
         summary = f"this etcd has never been compacted, and its history fills it. {told}"
     else:
@@ -142,14 +156,19 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
     at_quota = armed or member.usage >= 1
     if steady and much_history and not (at_quota or facts.file_growth(HISTORY_SECONDS)):
         # This history has levelled off at a retention that someone chose.
-        more = _cures.quota(facts, "If it stays this full, and its clients need this much history")
+        more = _cures.quota(
+            facts, "If it stays this full, and its clients need this much history", Role.CURE
+        )
         yield Finding(state, summary, cause, evidence, (more,))
         return
     too_large = _is_live_too_large(facts, member)
     if armed:
-        steps += rescue_steps(facts, facts.largest[0] if facts.largest and too_large else None)
-        if (excess := _to_delete(facts, member, parts)) and is_refused(facts, excess):
-            steps.append(deletion(facts, excess))
+        steps += _writers.stop_before_rescue(facts, evidence)
+        raises = any(each.raises_quota and each.role is Role.CURE for each in steps)
+        # A member with a smaller quota gets that of the others instead.
+        raises &= len({each.quota for each in facts.measured}) == 1
+        then = replace(facts, raised_quota=_cures.larger_quota(facts) if raises else 0)
+        steps += rescue_steps(then, facts.largest[0] if facts.largest and too_large else None)
     else:
         steps += _reclaim(facts, member, parts)
     # etcd compacts under NOSPACE too, and the history that has filled it is then free pages.
@@ -160,8 +179,18 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
         steps += _cures.of_history(facts, pressing=pressing)
     raised = any(each.raises_quota for each in steps)
     if not (armed or raised) and pace and pace.full_in(0) < FAR_SECONDS:
-        steps.append(_cures.quota(facts, "If the new keys are needed"))
+        role = Role.DETAIL if state is State.BUSY else Role.FOLLOW_UP
+        steps.append(_cures.quota(facts, "If the new keys are needed", role))
     yield Finding(state, summary, cause, evidence, tuple(steps))
+
+
+def _has_just_begun(facts: Facts, member: MemberReport) -> bool:
+    """Whether seconds of writes are all that speaks against an etcd with nine tenths of its room.
+
+    A first sync looks like that. A flood leaves less than an hour, or soon takes more than a tenth.
+    """
+    is_small = 10 * (member.db_size_in_use or 0) < (member.limit or 0)
+    return is_small and _earliest(facts) > HOUR and facts.full_by != BY_OPERATOR
 
 
 def _earliest(facts: Facts) -> float:
@@ -185,7 +214,7 @@ def _explain(
 ) -> tuple[str, tuple[Evidence, ...], list[Step]]:
     """Return the cause, whose it is, and the steps that remove it."""
     armed = AlarmKind.NOSPACE in facts.alarms
-    told, live = describe(parts), _live_range(facts, member)
+    live = _live_range(facts, member)
     quota = max(_quota(each) for each in facts.measured)
     if armed and all(has_room(each.db_size, each.quota) for each in facts.measured):
         if any(each.alarms for each in facts.members if each.error):
@@ -195,9 +224,7 @@ def _explain(
     if 0 < _quota(member) < quota and (member.db_size or 0) < NEARLY_FULL * quota:
         others = format_size(int(quota)) if quota < math.inf else "none"
         flag = f"--quota-backend-bytes={quota if quota < math.inf else -1}"
-        cause = (
-            f"{member.name} has a smaller quota than another member, which has {others} ({told})."
-        )
+        cause = f"{member.name} has a smaller quota than another member, which has {others}."
         return cause, (), [Step(f"Restart {member.name} with {flag}.", raises_quota=True)]
     most = max(parts, key=parts.__getitem__)
     left = _earliest(facts)
@@ -214,17 +241,30 @@ def _explain(
         leak = facts.pace.full_in(0) if facts.pace else math.inf  # No compaction helps against it.
         doubt = left >= HISTORY_SECONDS or (facts.pace and facts.pace.burst)
         steps = [_IS_IT_A_BURST] if doubt and leak >= HOUR else []
-        if leak < FAR_SECONDS or left < HISTORY_SECONDS:
-            steps += [_stop(facts.growing, armed=False), *brake_now(facts, facts.growing[0])]
-        return f"{rate} are written a second ({told}).", facts.growing, steps
+        if _has_just_begun(facts, member):
+            steps = [_IS_IT_A_BURST]
+            steps += [_writers.stop(facts.growing, Role.DETAIL)] if leak < FAR_SECONDS else []
+        elif leak < FAR_SECONDS or left < HISTORY_SECONDS:
+            role = Role.FOLLOW_UP if _history_fills(facts) else Role.CURE
+            steps += [
+                _writers.stop(facts.growing, role),
+                *brake_now(facts, facts.growing[0]),
+            ]
+        return (
+            f"{rate} are written a second{_writers.named(facts.growing, 'to', ' by')}.",
+            facts.growing,
+            steps,
+        )
     if armed and most == LIVE and not (quota or facts.file):
         cause = (
-            f"live data, or an alarm that has outlived its cause ({told}). Run `diagnose` with the members' "
-            "own --quota-backend-bytes to see which."
+            "live data, or an alarm that has outlived its cause. Run `diagnose` with the members' own "
+            "--quota-backend-bytes to see which."
         )
-        return cause, facts.largest, [_cures.quota(facts, "If all of it is needed")]
+        more = _cures.quota(facts, "If all of it is needed", Role.FOLLOW_UP)
+        return cause, facts.largest, [more, _RESCUE_AGAIN]
     evidence = {LIVE: facts.largest, OLD: facts.rewritten}.get(most, ())
-    cause = f"{'not known' if most == UNEXPLAINED else most} ({told})."
+    whose = _writers.named(evidence, "in" if most == LIVE else "of")
+    cause = f"{'not known' if most == UNEXPLAINED else most}{whose}."
     removing = most == UNEXPLAINED and _is_compacting(facts, member)
     if most == LEASES:
         cause += f" etcd holds {facts.leases} leases."
@@ -239,7 +279,7 @@ def _explain(
         cause += f" {leaner.name} needs only {size}: {why}."
     elif removing:
         cause = (
-            f"probably old revisions that are being removed ({told}). {member.name} has not finished a "
+            f"probably old revisions that are being removed. {member.name} has not finished a "
             "compaction, and what that has not reached yet cannot be counted. Run `diagnose` again after it."
         )
     elif most == UNEXPLAINED and facts.just_compacted:
@@ -247,16 +287,19 @@ def _explain(
             " These may be free pages that a defragmentation gives back: history is compacted, and etcd "
             "counts its pages as in use until it writes again."
         )
+    if member.role == "learner":
+        cause += f" {member.name} is a learner, whose file only etcdutl can shrink."
     # What is largest may have been written long ago, by a client that has stopped.
     is_flooded = most == LIVE and not (armed or facts.rewriting) and facts.full_in is not None
     writers = facts.growing if is_flooded and facts.growing else evidence
     if most == LIVE and not armed and facts.pace and left == math.inf:
         writers = ()  # Nothing grows, so nobody has to be stopped.
-    steps = [_stop(writers, armed=armed)] if writers else []
+    role = Role.CURE if most == LIVE and not armed else Role.FOLLOW_UP
+    steps = [_writers.stop(writers, role)] if writers and not facts.next_fill else []
     if most == LIVE and writers and not armed:
         steps += brake_now(facts, writers[0])
     if most in _ADVICE and not removing:
-        steps.append(Step(_ADVICE[most]))
+        steps.append(Step(_ADVICE[most], role=Role.FOLLOW_UP if most == UNEXPLAINED else Role.CURE))
     if facts.estimated and 10 * (live.most - live.least) > live.likely:
         cause += (
             f" By a sample, live data takes {format_size(live.least)} to {format_size(live.most)}."
@@ -267,14 +310,16 @@ def _explain(
     elif armed and 0 < HEADROOM_LIMIT * quota <= live.most + beside_keys:
         cause += " Dropping history may not suffice: the rescue shows it."
     if excess := _to_delete(facts, member, parts):
-        if is_refused(facts, excess):
-            why = f"The {excess.resource} cannot be deleted under NOSPACE: each is written again first."
-            enough = live.most + beside_keys < HEADROOM_LIMIT * quota
-            when = "If the rescue leaves NOSPACE armed" if enough else "To make room for that"
-            return cause, evidence, [*steps, _cures.quota(facts, f"{why} {when}")]
-        steps.append(deletion(facts, excess))
-    if most not in (OLD, FREE, SLACK, SURPLUS, UNEXPLAINED):
-        steps.append(_cures.quota(facts, "If all of it is needed"))
+        cause += f" {why_undeletable(facts.undeletable)}" if facts.undeletable else ""
+        role = Role.FOLLOW_UP if writers and not armed else Role.CURE
+        fits = live.most + beside_keys < HEADROOM_LIMIT * quota
+        steps += room_for_live_data(facts, excess, role, rescue_suffices=fits)
+    elif most not in (OLD, FREE, SLACK, SURPLUS, UNEXPLAINED):
+        may_not_fit = armed and live.most + beside_keys >= HEADROOM_LIMIT * room
+        # To rescue a stopped member takes long, so it is not tried first.
+        role = Role.CURE if may_not_fit and facts.is_stopped else Role.FOLLOW_UP
+        steps.append(_cures.quota(facts, "If all of it is needed", role))
+        steps += [_RESCUE_AGAIN] if may_not_fit and role is Role.FOLLOW_UP else []
     return cause, evidence, steps
 
 
@@ -307,9 +352,9 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     under_way = compacting and not pressing and 10 * parts[OLD] <= (member.db_size or 0)
     deleted = parts[LIVE] + sum(facts.other.values()) > NEARLY_FULL * _quota(member) > 0
     after = "Only after a deletion: " if deleted and not history else ""
+    role = Role.FOLLOW_UP if deleted else Role.CURE
     if (history and not under_way) or deleted:
-        step = compact_now(facts)
-        yield replace(step, text=after + step.text)
+        yield _compaction(facts, after, role)
     down = facts.accept_down if facts.silent else []
     if down or not facts.silent:
         give = "If the missing members cannot be brought back first, give" if down else "Give"
@@ -330,26 +375,33 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
         elif voters:
             yield from unsafe_warning(facts)
             step = facts.step(
-                text, run_of(facts, Verb.DEFRAG, Rule(all=True), accept_down=bool(down))
+                text, run_of(facts, Verb.DEFRAG, Rule(all=True), accept_down=bool(down)), role
             )
             freed = parts[OLD] + parts[UNEXPLAINED] if history else 0
             # What a deletion leaves is not known yet. The command warns by what it finds then.
             yield from [step] if deleted else sparing_leases(facts, step, facts.measured, freed)
     yield from shrink_learners(facts, full_learners(facts))
     if _earliest(facts) < math.inf:
-        yield Step("See who writes what, live:", facts.command("top"))
+        yield Step("See who writes what, live:", facts.command("top"), role=Role.DETAIL)
 
 
 def compact_now(facts: Facts) -> Step:
     """Compact once, unless that would take room and free none."""
+    return _compaction(facts, "", Role.CURE)
+
+
+def _compaction(facts: Facts, condition: str, role: Role) -> Step:
     if _snapshots.holders(facts):
         return Step(
-            "A compaction frees no page while a snapshot is read. Run `diagnose` again after that."
+            "A compaction frees no page while a snapshot is read. Run `diagnose` again after that.",
+            role=role,
         )
     text = (
         "Drop all history but the last 5 seconds. Watchers that are further behind must list again:"
     )
-    return Step(text, facts.command("compact", "--interval=5s"), Call(Verb.COMPACT))
+    return Step(
+        condition + text, facts.command("compact", "--interval=5s"), Call(Verb.COMPACT), role=role
+    )
 
 
 def lasting_compaction(facts: Facts) -> Step:
@@ -360,19 +412,3 @@ def lasting_compaction(facts: Facts) -> Step:
 def _quota(member: MemberReport) -> float:
     """Bytes; 0 where it is not known."""
     return math.inf if (member.quota or 0) < 0 else member.quota or 0
-
-
-def _stop(evidence: tuple[Evidence, ...], *, armed: bool) -> Step:
-    """Who has to be stopped. Under NOSPACE, etcd refuses every put, and accepts a plain deletion."""
-    most = evidence[0]
-    if most.percent < 30:
-        return Step("No single writer has most of it: `storage scan --history` lists them all.")
-    if not most.writer:
-        return Step(f"Find out who writes {most.place}, or etcd fills again.")
-    if most.writer.startswith(_NEEDED):
-        return Step(f"Find out why {most.writer} writes so much, or etcd fills again.")
-    how = (
-        " Deleting its RoleBinding or ClusterRoleBinding works now: save it first. Scaling it down or "
-        "deleting its Pod works only after the rescue."
-    )
-    return Step(f"Stop {most.writer}, or etcd fills again.{how if armed else ''}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from etcdmaint.compression.resources import shown
-from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.quantities import format_count, format_size
 from etcdmaint.storage.value_faults import REQUEST_LIMIT, Fault, FaultGroup, FaultyValues
 
@@ -13,11 +13,12 @@ _Groups = Mapping[FaultGroup, FaultyValues]
 
 _NAMED = 3
 _LISTS_FAIL = "An API server with this configuration fails every list that includes one of them."
-_KEEP = Step("Do not delete these objects while a copy of their key may exist.")
+_KEEP = Step("Do not delete these objects while a copy of their key may exist.", role=Role.DO_NOT)
 _SAME_FILE = Step("Check that --encryption-config is the file that the API servers use.")
 _REWRITE = Step(
     "Then write every object again (`kubectl get RESOURCE -A -o json | kubectl replace -f -`). "
-    "Remove a key or provider only when `storage scan` no longer lists it."
+    "Remove a key or provider only when `storage scan` no longer lists it.",
+    role=Role.FOLLOW_UP,
 )
 _SHRINK = Step(
     "Find what grows in it with `storage get KEY`: often a status, managedFields or an annotation. "
@@ -71,7 +72,7 @@ _FINDINGS: dict[Fault, tuple[State, str, str, str, tuple[Step, ...]]] = {
         "are damaged",
         "An API server fails every list that includes a damaged value.",
         (
-            Step("Save a snapshot before you change anything."),
+            Step("Save a snapshot before you change anything.", role=Role.PREPARATION),
             Step(
                 "Look for an intact revision with `storage get KEY --history`, also in a backup with --file. "
                 "A compaction drops earlier revisions."

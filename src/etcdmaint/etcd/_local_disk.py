@@ -37,6 +37,8 @@ class MeasuredDisk:
     free: int
     wal: int = 0
     leftovers: tuple[tuple[str, int], ...] = ()
+    other_files: int = field(default=0, compare=False)
+    """What is taken of a running member's volume outside its folders."""
 
 
 @dataclass(slots=True)
@@ -68,9 +70,12 @@ class _Directory:
         if copies:  # A running defragmentation gives its room back.
             free += sum(copies.pop(each, 0) for each in _open_files(self.process))
         shared = wal.stat().st_dev == snap.stat().st_dev
+        log, volume = sum(size for _, size in _sizes(wal, "*")) if shared else 0, os.statvfs(snap)
+        own = log + sum(size for _, size in _sizes(snap, "*"))
         return MeasuredDisk(
             free,
-            wal=sum(size for _, size in _sizes(wal, "*")) if shared else 0,
+            wal=log,
+            other_files=max(volume.f_frsize * (volume.f_blocks - volume.f_bfree) - own, 0),
             leftovers=tuple(sorted((str(path), size) for path, size in copies.items())),
         )
 

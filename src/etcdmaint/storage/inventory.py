@@ -20,6 +20,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage._parts import add_resource
+from etcdmaint.storage._undeletable import Picks
 from etcdmaint.storage.footprint import Footprint
 from etcdmaint.storage.sample import ResourceSample, sample
 from etcdmaint.storage.scan import EVERYTHING
@@ -31,6 +32,8 @@ _READ_SECONDS = 3.0
 # Of the latest history: etcd loads at once what a watch begins with.
 _MOST_REVISIONS, _MOST_BYTES = 1_000, 8 << 20
 _MOST_KEYS, _LOOKUPS, _LARGEST = 2_000, 60, 20
+# At so many times, the writers of a key with much history are looked up.
+_MOMENTS = 6
 
 Weighted = list[tuple[KeyValue, int]]
 """Revisions, each with the number of revisions that it stands for."""
@@ -54,6 +57,7 @@ class Inventory:
         self.live = Usage(keyspace, decrypt_for)
         self.live_size = Footprint().estimate()
         self.samples: list[ResourceSample] = []
+        self.picks = Picks(in_use, keyspace, decrypt_for)
         self.old: Weighted = []
         self.old_bytes = 0
         self.estimated = self.old_sampled = False
@@ -76,6 +80,7 @@ class Inventory:
                 self.live_size = footprint.estimate()
                 return
             self.live, self._rewritten, self._rewritten_bytes = Usage(*self._reading), [], 0
+            self.picks = Picks(self._in_use, *self._reading)
         self.samples = await sample(self._client, *self._reading)
         self.estimated, footprint = True, Footprint()
         for each in self.samples:
@@ -118,6 +123,7 @@ class Inventory:
     def _add(self, entries: Iterable[tuple[KeyValue, int]]) -> None:
         for entry, number in entries:
             self.live.add(entry, number)
+            self.picks.add((entry,), number)
             if entry.version > 1:
                 self._rewritten.append((entry, number))
                 self._rewritten_bytes += _earlier_bytes((entry, number))
@@ -147,13 +153,24 @@ class Inventory:
                 first = (await self._at(entry.key, compacted) or entry).version
             covered += _earlier_bytes((entry, number))
             if entry.version > first:
-                typical = None
-                if len(found) < _LARGEST:
-                    # The value may have grown or shrunk.
-                    middle = (max(entry.create_revision, compacted) + entry.mod_revision) // 2
-                    typical = await self._at(entry.key, middle)
-                found.append((typical or entry, number * (entry.version - first)))
+                typical = []
+                if len(found) < _LARGEST + 2 * _MOMENTS:
+                    is_heavy = 5 * _earlier_bytes((entry, number)) > self._rewritten_bytes
+                    typical = await self._earlier(entry, compacted, _MOMENTS if is_heavy else 1)
+                found += _weighted(typical or [entry], number * (entry.version - first))
         self._offer(found, self._rewritten_bytes / max(covered, 1), sampled=self.estimated)
+
+    async def _earlier(self, entry: KeyValue, compacted: int, moments: int) -> list[KeyValue]:
+        """Read earlier revisions of a key: its value may have grown, and its writers may have taken turns."""
+        start, found = max(entry.create_revision, compacted), []
+        for moment in range(moments):
+            revision = start + (entry.mod_revision - start) * (2 * moment + 1) // (2 * moments)
+            if then := await self._at(entry.key, revision):
+                found.append(then)
+                # A write that another follows at once is hardly ever met by chance.
+                if moments > 1 and then.mod_revision > start:
+                    found += filter(None, [await self._at(entry.key, then.mod_revision - 1)])
+        return found
 
     async def _from_latest(self, oldest: int, revision: int, rest: int) -> None:
         """Each update or deletion makes one revision old: read some of those."""

@@ -242,26 +242,17 @@ def test_a_file_does_not_tell_where_its_etcd_is() -> None:
     assert conclude(replace(full, flags=FLAGS), 1.0).unknown == ()
 
 
-def test_a_writer_can_lose_its_rights_while_etcd_takes_no_writes() -> None:
-    """`kubectl scale` and `kubectl delete pod` are puts; deleting a RoleBinding is none."""
-    full = member(size=64, in_use=64, quota=64)
-    armed = diagnosed(full, alarms=FULL, live=MIB, rewritten=(EVENTS,)).findings[0].steps[0]
-    assert armed.text.startswith("Stop acme-scaler, or etcd fills again. Deleting its RoleBinding")
-    soon = diagnosed(full, live=MIB, rewritten=(EVENTS,)).findings[0].steps[0]
-    assert soon.text == "Stop acme-scaler, or etcd fills again."
-
-
 def test_objects_that_do_not_tell_their_writer_have_one_all_the_same() -> None:
     full = member(size=64, in_use=64, quota=64)
     found = diagnosed(full, alarms=FULL, live=MIB, rewritten=(replace(EVENTS, writer=""),))
-    text = found.findings[0].steps[0].text
+    text = found.findings[0].steps[1].text
     assert text == "Find out who writes events/default/pod.*, or etcd fills again."
 
 
 def test_a_component_of_kubernetes_is_not_to_be_stopped() -> None:
     full = member(size=64, in_use=64, quota=64)
     found = diagnosed(full, alarms=FULL, live=MIB, rewritten=(replace(EVENTS, writer="kubelet"),))
-    assert found.findings[0].steps[0].text.startswith("Find out why kubelet writes so much")
+    assert found.findings[0].steps[1].text.startswith("Find out why kubelet writes so much")
 
 
 @pytest.mark.parametrize(("lag", "cause"), [(0, "surplus pages"), (5000, "not known")])
@@ -272,7 +263,7 @@ def test_only_a_member_that_has_caught_up_shows_what_the_data_needs(lag: int, ca
 
 
 def test_keys_that_were_not_counted_may_be_those_of_kubernetes() -> None:
-    step = diagnosed(never_compacted=250_000, live=None).findings[0].steps[-1]
+    step = diagnosed(never_compacted=250_000, live=None).plan.steps[-1]
     assert step.text.startswith("Unless kube-apiserver compacts")
 
 

@@ -68,7 +68,7 @@ def test_a_file_that_grows_is_never_said_not_to_fill():
 def test_an_obstacle_stands_before_its_command():
     found = diagnosed(member(size=900), obstacles={Call(Verb.DEFRAG): "It is held."})
     first, second, *_ = found.document()["findings"][0]["steps"]
-    assert first == {"text": "It is held.", "command": ""}
+    assert first == {"text": "It is held.", "command": "", "role": "warning"}
     assert second["command"] == "etcdmaint defrag --profile=kubeadm"
 
 

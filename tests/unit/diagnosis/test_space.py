@@ -16,11 +16,11 @@ FILLED = member(size=100, in_use=100, quota=100)
 @pytest.mark.parametrize(
     ("live", "old", "deleting", "words"),
     [
-        ((63, 64, 66), 36, False, "old revisions (64Mi live data, 36Mi old revisions)."),
-        ((84, 85, 87), 15, False, "live data (85Mi live data, 15Mi old revisions)."),
+        ((63, 64, 66), 36, False, "old revisions of events/default/pod.*, written by rewriter."),
+        ((84, 85, 87), 15, False, "live data in events/default/pod.*, written by acme-scaler."),
         ((70, 95, 120), 5, False, "70Mi to 100Mi. Dropping history may not suffice: the rescue shows it."),
         ((91, 93, 95), 7, True, "Dropping history will not suffice."),
-        ((84, 85, 87), 0, True, "(85Mi live data, 15Mi not explained)."),
+        ((84, 85, 87), 0, True, "live data in events/default/pod.*, written by acme-scaler."),
     ],
     ids=["history", "a rescue fits", "not sure", "too much", "no history to drop"],
 )  # fmt: skip
@@ -101,8 +101,8 @@ def test_an_unknown_quota_is_never_set_to_a_size(others):
     diagnosis = diagnosed(shrunk, *others, alarms=FULL, live=5 * MIB, largest=(REPORTS,))
     assert "double their --quota-backend-bytes" in texts(diagnosis)
     assert "--quota-backend-bytes to" not in texts(diagnosis)
-    (rescue,) = (step for step in diagnosis.findings[0].steps if "rescue" in step.command)
-    assert rescue.text.endswith("with the members' own value (2Gi if they set none):")
+    (rescue,) = (step for step in diagnosis.plan.steps if "rescue" in step.command)
+    assert rescue.notes[0].endswith("with the members' own value (2Gi if they set none).")
 
 
 def test_live_data_is_not_blamed_for_sure_without_a_quota():

@@ -86,7 +86,8 @@ def diagnose(
 
     Checks every member, measures what is stored, and watches for five seconds who writes. No data is changed.
     It also works while etcd is full or has no majority, and says what it could not find out. -o wide and
-    -o json list every check. With --kubeconfig or KUBECONFIG, it compares the API server's cache with etcd.
+    -o json list every finding, step and check. With --kubeconfig or KUBECONFIG, it compares the API server's
+    cache with etcd.
     """
     if deep and connection.file is not None:
         raise InvalidInput("--deep", "compares running members, and cannot be given with --file")
@@ -179,7 +180,7 @@ async def examine_cluster(
 
     target, timeout = connection.target, connection.command_timeout
     async with reading_cluster(connection, scope) as etcd:
-        (survey, report), forecast, (protected, policy), failed = await asyncio.gather(
+        (survey, report), forecast, (protected, policy), failed, early = await asyncio.gather(
             read_summary(
                 etcd.cluster,
                 timeout=timeout,
@@ -190,6 +191,7 @@ async def examine_cluster(
             read_forecast(connection),
             _read_cures(connection),
             read_failed_copies(connection),
+            _compacted_early_ago(connection),
         )
         facts = await Examination(
             etcd.cluster,
@@ -217,9 +219,39 @@ async def examine_cluster(
     if target.access.login and timeout > ConnectionOptions(target).command_timeout:
         flags.append(f"--command-timeout={timeout:g}s")  # The login may need it.
     name = f"{ref.namespace}/{ref.name}" if (ref := connection.object_name) else ""
-    return replace(
-        facts, flags=shlex.join(flags), connection=name, defrag_policy=policy, failed_copies=failed
+    disks = (
+        ((member, measure(status)) for _, member, status in survey.answers())
+        if (measure := target.measure_disk)
+        else ()
     )
+    return replace(
+        facts,
+        flags=shlex.join(flags),
+        connection=name,
+        defrag_policy=policy,
+        failed_copies=failed,
+        compacted_early_ago=early,
+        profile=connection.place.profile if connection.place else "",
+        other_files={member: disk.other_files for member, disk in disks if disk},
+    )
+
+
+async def _compacted_early_ago(connection: ConnectionOptions) -> float | None:
+    """The seconds since the EtcdConnection's last incident, if that was an early compaction."""
+    if (ref := connection.object_name) is None:
+        return None
+    from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
+    from etcdmaint.api.protection import IncidentType
+    from etcdmaint.kube.client import KubeError
+
+    with suppress(KubeError, TimeoutError):
+        async with asyncio.timeout(connection.command_timeout), connection.kubernetes.api() as api:
+            obj = await api.get(ETCD_CONNECTIONS, ref.namespace, ref.name)
+        incidents = EtcdConnectionStatus.of(obj).incidents
+        last = max(incidents, key=lambda each: each.last_seen_at, default=None)
+        if last and last.type == IncidentType.EARLY_COMPACTION:
+            return max((SystemClock().now() - last.last_seen_at).total_seconds(), 0.0)
+    return None
 
 
 async def _read_cures(connection: ConnectionOptions) -> tuple[bool | None, str]:

@@ -1,21 +1,27 @@
-"""Shows a diagnosis: findings with their steps, what is not known, and the checks."""
+"""Shows a diagnosis: the plan, what is not known, and the checks."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from itertools import accumulate
+from typing import Any
 
 from etcdmaint.cli import console
+from etcdmaint.diagnosis._plan import Part, Plan, plan_of
 from etcdmaint.diagnosis.conclusions import findings_of, unknown_of
 from etcdmaint.diagnosis.findings import Facts, Finding, State
 from etcdmaint.diagnosis.members import not_connected
-from etcdmaint.diagnosis.space import account
+from etcdmaint.diagnosis.space import FREE, LIVE, OLD, account
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.health.result import Check, CheckName, CheckResult
 from etcdmaint.moved import moved_names
 from etcdmaint.quantities import format_size
 
 __getattr__ = moved_names(__name__)
+
+_BAR_WIDTH = 50
+_SYMBOLS, _OTHER = {LIVE: "#", OLD: "=", FREE: "."}, "~"
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,21 +35,34 @@ class Diagnosis(console.CommandResult):
     checks: tuple[Check, ...] = ()
     space: Mapping[str, int] = field(default_factory=dict)
     """The bytes of the fullest member's file, by part."""
+    quota: int = field(default=0, metadata={"shown": False})
+    """That member's; 0 if it has none, or if that is not known."""
+
+    @property
+    def plan(self) -> Plan:
+        """What to do, in its order."""
+        return plan_of(self.findings)
+
+    def document(self) -> dict[str, Any]:
+        """The fields, and the steps of the plan."""
+        return console.CommandResult.document(self) | {"plan": console.document_of(self.plan.steps)}
 
     def tell(self, *, wide: bool) -> None:
-        """Each finding with its cause and steps; commands stand alone on their lines, to be copied."""
-        for number, finding in enumerate(self.findings):
-            if number:
+        """The plan; commands stand alone on their lines, to be copied."""
+        plan = self.plan
+        parts = (*plan.parts, *plan.details) if wide else plan.parts
+        with_bar = next((each for each in parts if each.finding and each.finding.of_space), None)
+        for part in parts:
+            if part.finding and part is not parts[0]:
                 console.print_line()
-            console.print_line(f"{finding.state}: {finding.summary}")
-            if finding.cause:
-                console.print_line(f"Cause: {finding.cause}")
-            for each in finding.evidence:
-                console.print_detail(str(each))
-            for position, step in enumerate(finding.steps, start=1):
-                console.print_line(f"{position}. {step.text}")
-                if step.command:
-                    console.print_indented(step.command)
+            _tell_finding(part, wide=wide)
+            if part is with_bar and self.space:
+                self._tell_bar()
+            _tell_steps(part)
+        if plan.also and not wide:
+            console.print_line()
+            for text in plan.also:
+                console.print_line(text)
         if self.unknown:
             console.print_line()
             console.print_line("Not known:")
@@ -60,7 +79,51 @@ class Diagnosis(console.CommandResult):
             else:
                 results = [check.result for check in self.checks]
                 counts = ", ".join(f"{results.count(each)} {each}" for each in CheckResult)
-                console.print_line(f"Checks: {counts}. -o wide lists them.")
+                console.print_line(f"Checks: {counts}. -o wide has the details.")
+        elif plan.details and not wide:
+            console.print_line()
+            console.print_line("-o wide has the details.")
+
+    def _tell_bar(self) -> None:
+        """The file within its quota, and below it what each symbol stands for."""
+        size = sum(self.space.values())
+        parts = sorted(self.space.items(), key=lambda each: each[0] == FREE)
+        symbols = [_SYMBOLS.get(name, _OTHER) for name, _ in parts]
+        bar = ""
+        for symbol, end in zip(symbols, accumulate(size for _, size in parts), strict=True):
+            bar = bar.ljust(round(_BAR_WIDTH * end / max(size, self.quota)), symbol)
+        share = f"{size / self.quota:.0%} of the quota" if self.quota else format_size(size)
+        console.print_indented(f"[{bar:{_BAR_WIDTH}}] {share}")
+        legend = (f"{format_size(n)} {name} ({_SYMBOLS.get(name, _OTHER)})" for name, n in parts)
+        console.print_detail(", ".join(legend))
+
+
+def _tell_finding(part: Part, *, wide: bool) -> None:
+    if (finding := part.finding) is None:
+        return
+    console.print_line(f"{part.label}: {finding.summary}")
+    if finding.cause:
+        console.print_line(f"Cause: {finding.cause}")
+    if wide or not (finding.evidence and f" {finding.evidence[0].place}" in finding.cause):
+        for each in finding.evidence:
+            console.print_detail(str(each))
+
+
+def _tell_steps(part: Part) -> None:
+    for text in part.do_not:
+        console.print_line(text)
+    for section in part.sections:
+        if section is part.sections[0]:
+            console.print_line()
+        console.print_line(section.heading)
+        for step in section.steps:
+            console.print_line(f"{step.number}. {step.text}")
+            for text in step.warnings:
+                console.print_detail(f"Warning: {text}")
+            if step.command:
+                console.print_indented(step.command)
+            for text in step.notes:
+                console.print_detail(f"Note: {text}")
 
 
 def conclude(facts: Facts, seconds: float) -> Diagnosis:
@@ -77,6 +140,7 @@ def conclude(facts: Facts, seconds: float) -> Diagnosis:
         seconds,
         facts.checks,
         {part: size for part, size in space.items() if size},
+        max(facts.fullest.quota or 0, 0) if facts.fullest else 0,
     )
 
 

@@ -62,6 +62,7 @@ def render(diagnosis: Diagnosis, facts: Facts, now: datetime, *, of_file: bool) 
     sizes = (max(each.db_size or 0, each.quota or 0) for each in facts.members)
     return environment.get_template("html_report.html").render(
         diagnosis=diagnosis,
+        plan=diagnosis.plan,
         facts=facts,
         members=[(each, _parts(facts, each)) for each in facts.members],
         scale=max(sizes, default=0) or 1,

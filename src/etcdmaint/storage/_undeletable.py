@@ -1,0 +1,102 @@
+"""Finds out whether deleting the objects of a resource through the API server would remove them.
+
+It would not if they are deleted already and wait for a finalizer, or if their definition is gone. Only the
+names of finalizers are kept of an object.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from etcdmaint.compression.resources import BUILT_IN, Keyspace, Location, named, shown
+from etcdmaint.compression.stored_value import Decrypt, examine
+from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.storage.attribution import escaped
+from etcdmaint.storage.groups import By, Grouper, metadata_of
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.client import MemberClient
+
+_PICKS, _NAMED = 100, 3
+_DEFINITIONS = ("apiextensions.k8s.io", "customresourcedefinitions")
+_SERVICES = ("apiregistration.k8s.io", "apiservices")
+# The label of the APIServices that kube-apiserver keeps for what it serves itself.
+_SERVED_LOCALLY = b"kube-aggregator.kubernetes.io/automanaged"
+
+
+@dataclass(frozen=True, slots=True)
+class Undeletable:
+    """So many `percent` of their bytes wait for `finalizers`, or the keys below `prefix` are `orphaned`."""
+
+    percent: int = 0
+    finalizers: tuple[str, ...] = ()
+    orphaned: bool = False
+    prefix: str = ""
+
+
+class Picks:
+    """Keeps about a hundred values of so many bytes `in_use`, each with the share that it stands for."""
+
+    def __init__(
+        self, in_use: int, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
+    ) -> None:
+        self._stride = max(in_use // _PICKS, 1)
+        self._passed = 0
+        self._picked: list[tuple[KeyValue, int]] = []
+        self._keyspace, self._decrypt_for = keyspace, decrypt_for
+
+    def add(self, entries: Iterable[KeyValue], values: int = 1) -> None:
+        """Offer so many values like each of these."""
+        passed, stride = self._passed, self._stride
+        for entry in entries:
+            if (passed := passed + values * len(entry[1])) >= stride:
+                self._picked.append((entry, passed // stride))
+                passed %= stride
+        self._passed = passed
+
+    def held(self, resource: str) -> Undeletable | None:
+        """Return the finalizers that most bytes of a resource wait for. Raises KmsUnavailable."""
+        finalizers, waiting, total = Counter[str](), 0, 0
+        for entry, weight, at in self._of(resource):
+            is_ours = self._keyspace.owner(entry.key) is self._keyspace
+            decrypt = self._decrypt_for(at.group, at.resource) if is_ours else None
+            metadata = metadata_of(examine(entry.value, entry.key, decrypt)[1]) or {}
+            total, names = total + weight, metadata.get("finalizers")
+            if metadata.get("deletionTimestamp") and isinstance(names, list) and names:
+                waiting += weight
+                finalizers.update({escaped(str(name)): weight for name in names})
+        if 2 * waiting <= total:
+            return None
+        most = tuple(name for name, _ in finalizers.most_common(_NAMED))
+        return Undeletable(100 * waiting // total, most)
+
+    async def orphaned(self, member: MemberClient, resource: str) -> Undeletable | None:
+        """Return the keys of a custom resource that no API server serves. Raises EtcdError."""
+        if not (found := self._of(resource)):
+            return None
+        entry, _, at = found[0]
+        if "." not in at.group or (at.group, at.resource) in BUILT_IN.values():
+            return None
+        keyspace = self._keyspace.owner(entry.key)
+        definition = keyspace.key(Location(*_DEFINITIONS, "", named(at.group, at.resource)))
+        if (await member.range(definition, count_only=True, serializable=True)).count:
+            return None
+        prefix = keyspace.prefix(*_SERVICES)
+        services = (await member.range(prefix, prefix_end(prefix), serializable=True)).kvs
+        own = (each for each in services if each.key.endswith(f".{at.group}".encode()))
+        # Without any APIService, the definitions are in another etcd. An aggregated server needs none.
+        if not services or any(_SERVED_LOCALLY not in each.value for each in own):
+            return None
+        return Undeletable(orphaned=True, prefix=shown(keyspace.prefix(at.group, at.resource)))
+
+    def _of(self, resource: str) -> list[tuple[KeyValue, int, Location]]:
+        grouper = Grouper(self._keyspace, By.RESOURCE, self._decrypt_for)
+        return [
+            (entry, weight, at)
+            for entry, weight in self._picked
+            if (at := self._keyspace.owner(entry.key).locate(entry.key))
+            and grouper.group(entry).resource == resource
+        ]
