@@ -17,7 +17,7 @@ from etcdmaint.health._filling import seconds_that_fit
 from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.quantities import format_duration, format_size, rough_duration
 
-CONFIG_FILE = (
+_CONFIG_FILE = (
     "With --config-file, etcd ignores flags: change that file instead. If an ETCD_ variable has the setting, "
     "change the variable: with both, etcd does not start."
 )
@@ -30,9 +30,9 @@ _LARGEST_QUOTA = 8 << 30
 _PATCH = '{"spec":{"quotaProtection":{"earlyCompaction":true,"rescue":true}}}'
 
 
-def where_flags_are(facts: Facts) -> str:
+def where_flags_are(profile: str) -> str:
     """Say what may keep a flag of etcd from taking effect; "" if nothing does."""
-    return _WHERE_FLAGS_ARE.get(facts.profile, CONFIG_FILE)
+    return _WHERE_FLAGS_ARE.get(profile, _CONFIG_FILE)
 
 
 def _prevention(text: str) -> Step:

@@ -77,7 +77,8 @@ def room_for_live_data(
         return [_cures.quota(facts, when, role), *later]
     if stuck and not armed:
         more = _cures.quota(facts, "To gain time", Role.ALTERNATIVE)
-        return [*_release(facts, excess, stuck, role), more]
+        harmless, *lossy = _release(facts, excess, stuck, role)
+        return [harmless, more, *lossy]
     less = _release(facts, excess, stuck, second) if stuck else [deletion(facts, excess, second)]
     return [_cures.quota(facts, "To keep all data", role), *less]
 

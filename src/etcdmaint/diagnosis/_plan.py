@@ -102,9 +102,10 @@ def _also(finding: Finding) -> str:
 
 
 def _shown(findings: Sequence[Finding]) -> list[Finding]:
-    """The urgent findings. Without any, the first, and the one for which most can be done."""
+    """The urgent findings, and what to wait for. Else the first, and the one for which most can be done."""
     if urgent := [each for each in findings if each.state not in _CALM]:
-        return urgent
+        busy = (each for each in findings if each.state is State.BUSY)
+        return urgent + [each for each in busy if _having([each], Role.PREPARATION)]
     cured = [each for each in findings if _having([each], Role.PREPARATION, Role.CURE)]
     best = [each for each in cured if any(step.call for step in each.steps)] or cured
     return [each for each in findings if each is findings[0] or each in best[:1]]

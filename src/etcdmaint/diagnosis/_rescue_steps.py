@@ -19,7 +19,8 @@ _PROBE = Step(
     role=Role.NOTE,
 )
 _MAY_RUN = Step(
-    "Look again in a minute: a rescue may be running. Another client holds the lock that a rescue takes."
+    "Look again in a minute: a rescue may be running. Another client holds the lock that a rescue takes.",
+    role=Role.PREPARATION,
 )
 
 
@@ -81,11 +82,12 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
         )
         return
     size, url = facts.raised_quota or facts.members[0].quota, "http://127.0.0.1:23790"
+    log = " --wal-dir=WAL_DIR" if facts.file.in_directory and facts.file.wal is None else ""
     own = "" if size else ", with the application's quota"
     yield Step(
         f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory DIR. As the "
         f"owner of DIR, start a plain etcd of the same minor release{own}:",
-        f"etcd --data-dir=DIR --quota-backend-bytes={size or 'BYTES'} "
+        f"etcd --data-dir=DIR{log} --quota-backend-bytes={size or 'BYTES'} "
         f"--listen-peer-urls=http://127.0.0.1:23800 --listen-client-urls={url} --advertise-client-urls={url}",
     )
     yield Step(

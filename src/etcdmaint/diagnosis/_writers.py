@@ -11,8 +11,7 @@ from etcdmaint.diagnosis._pace import HOUR
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.diagnosis.time_left import HISTORY_SECONDS
-from etcdmaint.etcd._raft_log import RaftLog
-from etcdmaint.health._next_fill import overload_at_first_sight
+from etcdmaint.health._next_fill import overload_at_first_sight, with_whole_log
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_list, format_size, rough_duration
 from etcdmaint.storage.activity import DELETED
@@ -39,7 +38,7 @@ def stop(
         return Step(text, role=Role.FOLLOW_UP)
     if not most.writer:
         return Step(f"Find out who writes {most.place}, {otherwise}", role=role)
-    if most.writer.startswith(_NEEDED):
+    if _may_be_needed(most.writer):
         return Step(f"Find out why {most.writer} writes so much, {otherwise}", role=role)
     return Step(f"Stop {_stoppable(evidence) or most.writer}, {otherwise}", role=role)
 
@@ -71,8 +70,8 @@ def next_fill(survey: Survey, *, may_be_protected: bool) -> str:
         for member_id, name, status in survey.answers():
             metrics, quota = survey.latest.members.get(member_id), survey.quota(member_id) or 0
             disk = survey.disks.get(member_id)
-            if is_whole and metrics and (log := metrics.log):
-                metrics = replace(metrics, log=RaftLog(log.logged, counted=log.logged))
+            if is_whole and metrics:
+                metrics = with_whole_log(metrics)
                 disk = disk and replace(disk, metrics=metrics)
             if quota > 0 and (found := overload_at_first_sight(status, disk, metrics, quota)):
                 doubt = "and no part of the log was dropped, " * is_whole
@@ -84,8 +83,17 @@ def _stoppable(evidence: tuple[Evidence, ...]) -> str:
     """The writers of a large share, but for those of Kubernetes itself."""
     large = (each.writer for each in evidence if each.percent >= _LEAST_PERCENT)
     return format_list(
-        {each: None for each in large if each and not each.startswith((*_NEEDED, DELETED))}
+        {
+            each: None
+            for each in large
+            if each and not (_may_be_needed(each) or each.startswith(DELETED))
+        }
     )
+
+
+def _may_be_needed(writer: str) -> bool:
+    """Writers of the same second are joined by "or"."""
+    return any(each.startswith(_NEEDED) for each in writer.split(" or "))
 
 
 def absorbed(facts: Facts, member: MemberReport) -> Finding | None:

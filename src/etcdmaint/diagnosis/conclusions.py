@@ -152,16 +152,27 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
 
 def _with_caveats(facts: Facts, finding: Finding) -> Iterator[Step]:
     """Order the steps. Add once what a command's checks have against it, and where etcd's flags are set."""
-    told, where = {""}, _cures.where_flags_are(facts)
+    told, where = {""}, _cures.where_flags_are(facts.profile)
     for step in in_order(finding.steps):
         if step.call and (obstacle := facts.obstacles.get(step.call, "")) not in told:
             told.add(obstacle)
             yield Step(obstacle, role=Role.WARNING)
+        if step.raises_quota and "restart" in step.text.lower():
+            yield from _before_restart(facts)
         yield step
         sets_flag = _ETCD_FLAG.search(step.text) and step.role not in (Role.NOTE, Role.WARNING)
         if sets_flag and not step.command and where not in told:
             told.add(where)
             yield Step(where, role=Role.NOTE)
+
+
+def _before_restart(facts: Facts) -> Iterator[Step]:
+    """Warn if the members that answer are only just a majority."""
+    answering = len(facts.voters) - len(facts.silent)
+    if facts.silent and 2 * (answering - 1) <= len(facts.voters) < 2 * answering:
+        names = ", ".join(each.name for each in facts.silent)
+        text = f"If you can, bring {names} back first. Otherwise etcd may have no majority during each restart."
+        yield Step(text, role=Role.WARNING)
 
 
 def unknown_of(facts: Facts) -> Iterator[str]:

@@ -25,7 +25,8 @@ _RESTORE = Step(
 )
 _FIND_LOG = Step(
     "Look for --wal-dir, ETCD_WAL_DIR or wal-dir in the member's settings. If its log is there, this is no "
-    "fault: start the member as usual."
+    "fault: start the member as usual.",
+    role=Role.PREPARATION,
 )
 _LOG_IS_LOST = Step(
     "Only if it has no log anywhere, it has lost its raft state. Do not start it on this directory then. "

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from etcdmaint.diagnosis._membership import distant_leader
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.health import symptoms
+from etcdmaint.health._next_fill import keeps_log_in_memory
 from etcdmaint.health.load import Load, LoadKind, loads_of, overview
 from etcdmaint.health.readings import readings
 from etcdmaint.health.result import Check, CheckName
@@ -37,6 +38,7 @@ _ADVICE = {
     LoadKind.RAFT_LOG: "Write smaller values, or lower --snapshot-count. etcd keeps that many writes in "
     "memory, and 5000 more.",
 }
+_SHORT_LOG = "Write smaller values. From 3.6 on, etcd keeps the last 5000 writes in memory."
 
 
 def loads_behind(survey: Survey) -> tuple[tuple[CheckName, str, Load], ...]:
@@ -71,15 +73,15 @@ def overloaded(facts: Facts) -> Iterator[Finding]:
             yield distant
     if slow and large and set(busy) & set(holding):
         loads = list(dict.fromkeys(busy + holding))
-        yield _explained("etcd is slow, and large in memory.", slow + large, loads)
+        yield _explained("etcd is slow, and large in memory.", slow + large, facts, loads)
         return
     if slow and busy:
-        yield _explained("etcd is slow.", slow, busy)
+        yield _explained("etcd is slow.", slow, facts, busy)
     elif slow:
         advice = f"Check whether the member lacks CPU: its limit, its neighbours, and swap. {_LOG}"
         yield _unexplained("etcd is slow.", slow, facts, CheckName.READ_LATENCY, advice)
     if large and holding:
-        yield _explained("etcd is large in memory.", large, holding)
+        yield _explained("etcd is large in memory.", large, facts, holding)
     elif large:
         advice = (
             "Compare it with the member's memory limit. Memory stays high for minutes after large reads. "
@@ -99,9 +101,15 @@ def _finding(lead: str, checks: list[Check], cause: str, advice: list[str]) -> F
     return Finding(state, summary, cause, steps=tuple(map(Step, dict.fromkeys(advice))))
 
 
-def _explained(lead: str, checks: list[Check], loads: list[tuple[str, Load]]) -> Finding:
+def _explained(
+    lead: str, checks: list[Check], facts: Facts, loads: list[tuple[str, Load]]
+) -> Finding:
     cause = " ".join(f"{name}: {load.text}." for name, load in loads)
-    advice = [_ADVICE[load.kind] for _, load in loads]
+    newer = {m.name for m in facts.members if m.version and not keeps_log_in_memory(m.version)}
+    advice = [
+        _SHORT_LOG if load.kind is LoadKind.RAFT_LOG and name in newer else _ADVICE[load.kind]
+        for name, load in loads
+    ]
     return _finding(lead, checks, f"probably the load. {cause}", advice)
 
 

@@ -6,8 +6,9 @@ So whatever lets the writer go on asks here first. All sizes are in bytes.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health._disk import Disk
@@ -27,9 +28,16 @@ class Overload:
     piles_up: bool = False
 
 
-def keeps_log_in_memory(status: MemberStatus) -> bool:
+def keeps_log_in_memory(version: str) -> bool:
     """Whether all entries since the last raft snapshot are in memory. From 3.6 on, only 5,000 are."""
-    return (parse_version(status.version) or (3, 6)) < (3, 6)
+    return (parse_version(version) or (3, 6)) < (3, 6)
+
+
+def with_whole_log(metrics: MemberMetrics | None) -> MemberMetrics | None:
+    """Return the reading as if the member still held all that it has logged."""
+    if metrics is None or metrics.log is None:
+        return metrics
+    return replace(metrics, log=RaftLog(metrics.log.logged, counted=metrics.log.logged))
 
 
 def overload_of(
@@ -56,7 +64,7 @@ def overload_of(
             why = f"could fill its volume of {format_size(disk.size)} with its write-ahead log"
             return Overload(why, piles_up=piles_up)
     limit = max(_QUOTAS_IN_MEMORY * quota, _LEAST_IN_MEMORY)
-    if keeps_log_in_memory(status) and let_in + writes > limit:
+    if keeps_log_in_memory(status.version) and let_in + writes > limit:
         why = (
             f"could keep over {format_size(limit)} more of its log in memory. "
             "Before 3.6, etcd frees that only after --snapshot-count requests"

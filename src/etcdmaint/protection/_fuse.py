@@ -151,7 +151,7 @@ class Fuse:
             for member_id in self._sampler.sizes
             if now >= self._due.get(member_id, now)
             and (status := seen.status(member_id))
-            and (keeps_log_in_memory(status) or disk_of(target, status))
+            and (keeps_log_in_memory(status.version) or disk_of(target, status))
         ]
         pages = await asyncio.gather(
             *(cluster.metrics(each, timeout=METRICS_SECONDS) for each in wanted)

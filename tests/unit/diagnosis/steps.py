@@ -157,6 +157,7 @@ STEPS = {
     "space._reclaim": [learner("etcdmaint defrag"), HISTORY, leak("etcdmaint top")],
     "space._compaction": [AGAIN, HISTORY],
     "_snapshots.ending": [backup("stop the backup"), AGAIN],
+    "conclusions._before_restart": ["It only changes the order of two steps."],
     "conclusions._with_caveats": [backup("cannot begin now"), "It says where a flag is set."],
     "findings.Facts": ["Its callers are listed."],
     "_writers.stop_before_rescue": ["It is the next step, before the rescue."],

@@ -24,6 +24,7 @@ from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.types import AlarmKind, KeyValue, Member
+from etcdmaint.health.load import Load, LoadKind
 from etcdmaint.health.result import CheckName
 from etcdmaint.storage._undeletable import Undeletable
 from tests.unit.health.test_checks import survey
@@ -261,3 +262,57 @@ def test_a_writer_is_stopped_before_the_rescue_only_if_its_log_may_not_fit(
     facts = replace(HISTORY, next_fill=next_fill(surveyed, may_be_protected=protected))
     step = conclude(facts, 1.0).plan.steps[0]
     assert ("Stop price-syncer first" in step.text, "rescue" in step.command) == (first, not first)
+
+
+def test_nobody_restarts_a_member_while_a_rescue_may_be_running():
+    steps = conclude(replace(LIVE, ticket_held=True), 1.0).plan.steps
+    assert ("Look again" in steps[0].text, "restart the members" in steps[1].text) == (True, True)
+
+
+@pytest.mark.parametrize(("others", "warned"), [(2, True), (4, False)])
+def test_a_restart_that_would_end_the_majority_has_a_warning(others, warned):
+    members = [replace(LIVE.members[0], name=f"m{n}", member_id=10 + n) for n in range(others)]
+    step = conclude(replace(LIVE, members=(*members, stopped("etcd-2"))), 1.0).plan.steps[0]
+    assert "restart the members" in step.text
+    assert any("etcd-2" in each for each in step.warnings) is warned
+
+
+def test_a_full_member_is_not_started_without_its_log():
+    facts = replace(SCENES["full-and-stopped"], file=files(in_directory=True))
+    steps = conclude(facts, 1.0).plan.steps
+    assert ("Look for --wal-dir" in steps[0].text, "Do not start" in steps[1].text) == (True, True)
+    assert ["--wal-dir=" in each.command for each in steps if "--data-dir" in each.command] == [
+        True
+    ]
+
+
+def test_a_member_that_is_being_defragmented_keeps_its_do_not_beside_an_urgent_finding(screen):
+    blocked = replace(down("etcd-2"), defragmenting="it is being defragmented")
+    checks = (CheckName.SAME_QUOTA.failed("the quotas differ"),)
+    facts = kubeadm((*three(300, 260)[:2], blocked), 200, 60, checks=checks)
+    assert "Wait for etcd-2, and do not restart it" in screen(facts)
+
+
+@pytest.mark.parametrize("name", ["held-by-a-finalizer", "definition-is-gone"])
+def test_the_alternative_that_loses_nothing_comes_first(name):
+    steps = conclude(SCENES[name], 1.0).plan.steps
+    assert "raise --quota-backend-bytes" in steps[1].text
+    assert re.search("kubectl patch|etcdctl del", steps[2].text)
+
+
+@pytest.mark.parametrize("why", ["", "member etcd-0 could fill its volume"])
+def test_nobody_is_told_to_stop_kubernetes_because_it_wrote_in_the_same_second(screen, why):
+    tied = replace(PRICES, writer="argo or kube-controller-manager")
+    assert "Stop argo or" not in screen(replace(HISTORY, rewritten=(tied,), next_fill=why))
+
+
+@pytest.mark.parametrize(("version", "helps"), [("3.5.21", True), ("3.6.4", False)])
+def test_a_lower_snapshot_count_is_advised_only_where_it_frees_memory(screen, version, helps):
+    facts = kubeadm(
+        tuple(replace(each, version=version) for each in three(300, 260)),
+        200,
+        checks=(CheckName.MEMORY.failed("etcd-0 uses 9Gi of memory"),),
+        loads=((CheckName.MEMORY, "etcd-0", Load(LoadKind.RAFT_LOG, "writes of 1Mi")),),
+    )
+    text = screen(facts)
+    assert ("Write smaller values" in text, "--snapshot-count" in text) == (True, helps)

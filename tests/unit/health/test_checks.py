@@ -208,7 +208,7 @@ BIG_WRITES = {"puts": 5000, "put_bytes": 500 * MIB}
         (loaded(**LEAK), "40000 watchers on 4000 watch streams", "does not close them"),
         (loaded(**LISTS), "sent 116Mi for 15 range requests in the last 5s", "in pages"),
         (loaded(resident_bytes=500 * MIB, open_files=9000), "9000 open connections", "ss -tn"),
-        (loaded(of_member=BIG_WRITES, resident_bytes=900 * MIB), "raft log", "--snapshot-count"),
+        (loaded(of_member=BIG_WRITES, resident_bytes=900 * MIB), "raft log", "the last 5000"),
         (loaded(**SLOWED, requests={"Authenticate": 90}), "90 logins", "keep their token"),
         (loaded(**SLOWED, requests={"Txn": 6000}), "6000 requests (6000 Txn)", "limit its rate"),
         (loaded(**SLOWED, events=900_000), "900000 events", "grpc-proxy"),

@@ -234,6 +234,15 @@ def test_a_member_whose_copy_never_fits_is_named_and_the_others_are_done():
     assert ("m2" in done.message, "enlarge" in done.advice) == (True, True)
 
 
+def test_the_advice_on_live_data_says_where_flags_are_only_where_that_applies():
+    world = full(live=True)
+    done = replace(timeless(heal(world, FakeHistory(world))), ending=Ending.ALARM_LEFT, sweeps=())
+    for profile, caveat in (("", ["--config-file"]), ("kubeadm", []), ("k3s", ["etcd-arg"])):
+        advice = result_of(done, profile=profile).advice
+        assert advice.startswith("live data fills")
+        assert [each for each in ("--config-file", "etcd-arg") if each in advice] == caveat
+
+
 def test_an_alarm_that_is_left_over_is_only_disarmed_on_any_release():
     world = full()
     world.members[1].version = "3.5.5"

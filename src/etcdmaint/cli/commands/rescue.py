@@ -201,7 +201,9 @@ def rescue(
             with contextlib.suppress(KeyboardInterrupt):
                 largest = run(largest_resources(connection, keyspace()), runner)
                 leases = run(_many_leases(connection), runner)
-    result = replace(result_of(rescued, largest, with_brake=bool(brake)), known=findings.warnings)
+    profile = connection.place.profile if connection.place else ""
+    result = result_of(rescued, largest, with_brake=bool(brake), profile=profile)
+    result = replace(result, known=findings.warnings)
     if leases and result.blames_live_data:
         return _finish(replace(result, advice=f"{leases} Then run this again"), style)
     code = _finish(result, style)

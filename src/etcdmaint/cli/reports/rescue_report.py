@@ -18,7 +18,7 @@ from etcdmaint.cli.console import (
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.reports._certificates import for_wrong_name
 from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
-from etcdmaint.diagnosis._cures import CONFIG_FILE
+from etcdmaint.diagnosis._cures import where_flags_are
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_count, format_duration, format_size
 
@@ -118,7 +118,11 @@ def refused(refusal: RunOver) -> RescueResult:
 
 
 def result_of(
-    rescued: Rescued, largest: tuple[ScannedResource, ...] = (), *, with_brake: bool = False
+    rescued: Rescued,
+    largest: tuple[ScannedResource, ...] = (),
+    *,
+    with_brake: bool = False,
+    profile: str = "",
 ) -> RescueResult:
     """Say how the rescue ended, and what to do next."""
     from etcdmaint.cli.reports.outcome import CODES, REASONS, DefragResult
@@ -131,7 +135,7 @@ def result_of(
         advice = ""
     elif rescued.ending is Ending.ALARM_LEFT:
         other = _other_cause_advice(rescued)
-        advice = other or _live_data_advice(rescued, with_brake=with_brake)
+        advice = other or _live_data_advice(rescued, profile, with_brake=with_brake)
         blames_live_data = not other
     elif rescued.ending is Ending.UNSAFE:
         advice = _unsafe_advice(rescued.unsafe_versions)
@@ -197,7 +201,7 @@ def _other_cause_advice(rescued: Rescued) -> str:
     return ""
 
 
-def _live_data_advice(rescued: Rescued, *, with_brake: bool) -> str:
+def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool) -> str:
     full = _sizes(rescued, HEADROOM_LIMIT)
     larger = f" to {2 * max(quota for _, quota in full)}" if full else ""
     advice = (
@@ -205,7 +209,8 @@ def _live_data_advice(rescued: Rescued, *, with_brake: bool) -> str:
         "(Events and plain ConfigMaps can be deleted now; Pods, Namespaces and objects with a "
         "finalizer cannot), then run this again"
     )
-    advice += f". {CONFIG_FILE[:-1]}"
+    if where := where_flags_are(profile):
+        advice += f". {where[:-1]}"
     if (left := min((quota - size for size, quota in full), default=0)) > 0:
         advice += f". `etcdctl alarm disarm` lets etcd use the last {format_size(left)} meanwhile"
         if not with_brake:

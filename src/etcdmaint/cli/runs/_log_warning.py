@@ -6,12 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdmaint.defrag.members import member_sizes
-from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._disk import disk_of
 from etcdmaint.health._member_room import read_members
-from etcdmaint.health._next_fill import overload_at_first_sight
+from etcdmaint.health._next_fill import overload_at_first_sight, with_whole_log
 from etcdmaint.health.observation import Observation
 from etcdmaint.target import Target
 
@@ -33,7 +31,7 @@ async def log_warning(cluster: ClusterClient, target: Target, *, is_protected: b
     seen = await read_members(cluster, _SECONDS)
     if why := next(_overloads(target, seen), ""):
         return f"{_FIRST} If it fills etcd once more, {why}"
-    longest = {member_id: _longest(metrics) for member_id, metrics in seen.metrics.items()}
+    longest = {member_id: with_whole_log(metrics) for member_id, metrics in seen.metrics.items()}
     if is_protected and any(_overloads(target, replace(seen, metrics=longest))):
         return (
             f"{_FIRST} Quota protection may have left etcd full, because the log of further writes "
@@ -49,10 +47,3 @@ def _overloads(target: Target, seen: Observation) -> Iterator[str]:
             disk = disk_of(target, status, metrics)
             if found := overload_at_first_sight(status, disk, metrics, quota):
                 yield f"member {member} {found.why}"
-
-
-def _longest(metrics: MemberMetrics | None) -> MemberMetrics | None:
-    """Return the reading as if the member still held all that it has logged."""
-    if metrics is None or metrics.log is None:
-        return metrics
-    return replace(metrics, log=RaftLog(metrics.log.logged, counted=metrics.log.logged))
