@@ -334,8 +334,15 @@ def _to_delete(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Evi
     # A rescue that finds no history to drop leaves etcd as full as it is.
     helps = AlarmKind.NOSPACE in facts.alarms and 20 * parts[OLD] > quota
     limit = (HEADROOM_LIMIT if helps else NEARLY_FULL) * quota
-    too_much = 0 < limit < _live_range(facts, member).least
+    too_much = 0 < limit < _live_range(facts, member).least or _is_packed(facts, member)
     return facts.largest[0] if too_much and facts.largest else None
+
+
+def _is_packed(facts: Facts, member: MemberReport) -> bool:
+    """Whether a nearly full file is live data to within a twentieth, so that no command gives back enough."""
+    file, live = member.db_size or 0, _live_range(facts, member).least
+    quota = max(_quota(each) for each in facts.measured)
+    return 0 < NEARLY_FULL * quota < file and 20 * (file - live) < file
 
 
 def _is_live_too_large(facts: Facts, member: MemberReport) -> bool:
@@ -351,6 +358,7 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     compacting = _is_compacting(facts, member)
     under_way = compacting and not pressing and 10 * parts[OLD] <= (member.db_size or 0)
     deleted = parts[LIVE] + sum(facts.other.values()) > NEARLY_FULL * _quota(member) > 0
+    deleted |= _is_packed(facts, member)
     after = "Only after a deletion: " if deleted and not history else ""
     role = Role.FOLLOW_UP if deleted else Role.CURE
     if (history and not under_way) or deleted:

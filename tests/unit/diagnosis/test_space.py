@@ -176,3 +176,16 @@ def test_a_running_compaction_is_named_and_not_advised_again(running, old, advis
     assert ("has not finished a compaction" in finding.cause) is running
     assert any("snapshot" in step.text for step in finding.steps) is not running
     assert [command.split()[1] for command in commands(diagnosis)] == advised
+
+
+@pytest.mark.parametrize(("live", "first"), [(79, "raise --quota"), (70, "defrag")])
+def test_a_file_that_is_nearly_all_live_is_not_defragmented_first(live, first):
+    filled = member(size=81, in_use=live + 1, quota=100)
+    diagnosis = diagnosed(filled, live=live * MIB, old=0, largest=(EVENTS,))
+    step = next(
+        each
+        for each in diagnosis.findings[0].steps
+        if "Stop" not in each.text and "brake" not in each.command
+    )
+    assert first in f"{step.text} {step.command}"
+    assert any("purge" in command for command in commands(diagnosis)) is (live == 79)
