@@ -61,16 +61,17 @@ def strays(facts: Facts) -> Iterator[Finding]:
     """An endpoint that was given belongs to no member. Beside a silent member, it may be a tunnel to that."""
     if not facts.strays or any(member.error for member in facts.members):
         return
-    steps = (
-        Step("If the address is wrong or out of date, leave it out."),
-        Step(
-            "A member that was removed exits at each start, and cannot rejoin with its old data. To bring it "
-            f"back, keep a copy of that data, add the member {_ADD}",
-            role=Role.ALTERNATIVE,
-        ),
+    is_even = len(facts.voters) % 2 == 0
+    wrong = "If the address is wrong or out of date, leave it out."
+    removed = (
+        "A member that was removed exits at each start, and cannot rejoin with its old data. To bring it "
+        f"back, keep a copy of that data, add the member {_ADD}"
     )
+    # An even number of voters suggests that one is missing.
+    first, second = (removed, wrong) if is_even else (wrong, removed)
+    steps = Step(first), Step(second, role=Role.ALTERNATIVE)
     yield Finding(
-        State.WORKS if len(facts.voters) % 2 else State.AT_RISK,
+        State.AT_RISK if is_even else State.WORKS,
         f"no member of this cluster answers at {', '.join(facts.strays)}, and the member list does not "
         "name that address.",
         steps=steps,

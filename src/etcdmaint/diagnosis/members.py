@@ -235,7 +235,8 @@ def _advice(members: list[MemberReport], role: Role, *, removable: bool = True) 
         commands = ", ".join(f"`etcdctl member remove {each.member_id:x}`" for each in gone)
         steps.append(
             Step(
-                f"Only if it is gone for good, run {commands} before you add its replacement.",
+                f"Only if it or its data is gone for good, run {commands} against a member that answers. "
+                "Then add its replacement.",
                 role=Role.ALTERNATIVE,
             )
         )

@@ -385,3 +385,12 @@ def test_the_state_and_the_next_step_come_before_the_table(second, headline, cap
     report({1: said(1), 2: second}).tell(wide=False)
     first = capsys.readouterr().out.partition("\n\n")[0]
     assert first == f"{headline}\n{NEXT}" if headline else "MEMBER" in first
+
+
+def test_a_lost_leader_comes_before_the_silent_member(capsys, monkeypatch):
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    found = report({1: said(1, leader=0), 2: HANGING})
+    replace(found, read_error="no leader").tell(wide=False)
+    assert capsys.readouterr().out.startswith(
+        "No member that answers is the leader, and reads fail."
+    )

@@ -94,7 +94,9 @@ class ClusterReport(ClusterSummary, CommandResult):
             return STILL_ARMED if roomy else FULL
         if silent := [each.name for each in self.members if each.error and not each.defragmenting]:
             part = format_part(len(silent), len(self.members), "member", "gives", "give")
-            return f"{part} no status: {', '.join(silent)}.\n{_DIAGNOSE}"
+            leaderless = self.read_error and all(each.role != "leader" for each in self.members)
+            state = "No member that answers is the leader, and reads fail. " if leaderless else ""
+            return f"{state}{part} no status: {', '.join(silent)}.\n{_DIAGNOSE}"
         fullest = max(self.members, key=lambda each: each.usage, default=None)
         if fullest and fullest.usage > NEARLY_FULL:
             is_free = (fullest.reclaimable or 0) > (fullest.db_size_in_use or 0)
