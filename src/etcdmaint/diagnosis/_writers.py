@@ -17,7 +17,7 @@ from etcdmaint.quantities import format_list, format_size, rough_duration
 from etcdmaint.storage.activity import DELETED
 
 # Kubernetes does not work without them.
-_NEEDED = ("kube", "etcd")
+_NEEDED = ("kube", "etcd", "apiserver-")
 _LEAST_PERCENT, _NEARLY_ALL = 30, 80
 
 

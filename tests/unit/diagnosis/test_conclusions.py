@@ -249,10 +249,11 @@ def test_objects_that_do_not_tell_their_writer_have_one_all_the_same() -> None:
     assert text == "Find out who writes events/default/pod.*, or etcd fills again."
 
 
-def test_a_component_of_kubernetes_is_not_to_be_stopped() -> None:
+@pytest.mark.parametrize("writer", ["kubelet", "apiserver-wlv32tlttr4jl3gtroqexyxapa"])
+def test_a_component_of_kubernetes_is_not_to_be_stopped(writer) -> None:
     full = member(size=64, in_use=64, quota=64)
-    found = diagnosed(full, alarms=FULL, live=MIB, rewritten=(replace(EVENTS, writer="kubelet"),))
-    assert found.findings[0].steps[1].text.startswith("Find out why kubelet writes so much")
+    found = diagnosed(full, alarms=FULL, live=MIB, rewritten=(replace(EVENTS, writer=writer),))
+    assert found.findings[0].steps[1].text.startswith(f"Find out why {writer} writes so much")
 
 
 @pytest.mark.parametrize(("lag", "cause"), [(0, "surplus pages"), (5000, "not known")])
