@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Sequence
+from collections import deque
+from collections.abc import Iterable, Sequence
 from typing import Self
 
 import grpc
@@ -20,6 +21,7 @@ FILLING_RATE = 10_000_000
 etcd compares the file with the quota as it was at the last commit, up to 0.1 s ago. So at this rate the file
 passes the quota by about a megabyte.
 """
+_IN_FLIGHT = 64
 _OPTIONS = (("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1))
 
 
@@ -47,14 +49,28 @@ class BulkWriter:
             answer = self._gateway.post("/v3/kv/txn", {"success": puts}, timeout)
             revision = int(answer["header"]["revision"])
         else:
-            # TxnRequest.success, RequestOp.request_put, and PutRequest's key and value.
-            ops = (_field(2, _field(2, _field(1, key) + _field(2, value))) for key in keys)
+            ops = (_put(key, value) for key in keys)
             try:
                 revision = _revision(self._txn(b"".join(ops), timeout=timeout))
             except grpc.RpcError as error:
                 raise GatewayError(error.code().value[0], error.details()) from None
         time.sleep(max(0.0, due - time.monotonic()))
         return revision
+
+    def put_each(self, keys: Iterable[bytes], value: bytes) -> list[str]:
+        """Send a request for each key, many at a time and without TLS. Return the errors."""
+        sent, errors = deque(), []
+        for key in keys:
+            sent.append(self._txn.future(_put(key, value), timeout=60))
+            if len(sent) > _IN_FLIGHT:
+                errors.append(sent.popleft().exception())
+        errors += (each.exception() for each in sent)
+        return [each.details() for each in errors if each]
+
+
+def _put(key: bytes, value: bytes) -> bytes:
+    """TxnRequest.success, RequestOp.request_put, and PutRequest's key and value."""
+    return _field(2, _field(2, _field(1, key) + _field(2, value)))
 
 
 def _field(number: int, content: bytes) -> bytes:

@@ -3,7 +3,6 @@
 import random
 import re
 import urllib.request
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from tests.controlplane.bulk import BulkWriter
@@ -14,7 +13,6 @@ from tests.etcd.twins import MIB, on_volume
 HOT = b"/registry/configmaps/shop/prices"
 KUBEADM = 10_000
 """Its --snapshot-count."""
-_WRITERS = 16
 
 
 @dataclass(frozen=True)
@@ -82,16 +80,9 @@ class AgedScene:
 
 def renew(cluster, requests):
     """Send so many small writes. Each is an entry of the raft log, also if etcd is full."""
-
-    def send(number):
-        try:
-            writer.put([b"/registry/leases/kube-node-lease/%d" % (number % 100)], b"x" * 300)
-        except GatewayError as error:
-            if "space" not in error.message:
-                raise
-
-    with BulkWriter(cluster.leader().gateway) as writer, ThreadPoolExecutor(_WRITERS) as pool:
-        list(pool.map(send, range(requests)))
+    keys = (b"/registry/leases/kube-node-lease/%d" % (number % 100) for number in range(requests))
+    with BulkWriter(cluster.leader().gateway) as writer:
+        assert all("space exceeded" in each for each in writer.put_each(keys, b"x" * 300))
 
 
 def is_alive(cluster):

@@ -54,6 +54,7 @@ def test_a_persons_rescue_warns_of_the_log_and_goes_on(tmp_path, stack, etcdmain
 
 
 @pytest.mark.soak
+@pytest.mark.timeout(900)
 @pytest.mark.parametrize("seed", range(8))
 def test_protection_kills_no_old_member_whose_twin_lives(seed, tmp_path, stack):
     print(scene := AgedScene.draw(seed))
