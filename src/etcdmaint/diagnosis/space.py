@@ -342,7 +342,8 @@ def _is_packed(facts: Facts, member: MemberReport) -> bool:
     """Whether a nearly full file is live data to within a twentieth, so that no command gives back enough."""
     file, live = member.db_size or 0, _live_range(facts, member).least
     quota = max(_quota(each) for each in facts.measured)
-    return 0 < NEARLY_FULL * quota < file and 20 * (file - live) < file
+    stays = (member.db_size_in_use or 0) - (facts.old or 0)
+    return 0 < NEARLY_FULL * quota <= stays and 20 * (file - live) < file
 
 
 def _is_live_too_large(facts: Facts, member: MemberReport) -> bool:
@@ -354,7 +355,8 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     """The commands that make room while etcd still takes writes."""
     history = 10 * (parts[OLD] + parts[UNEXPLAINED]) > (member.db_size or 0)
     pressing = facts.rewriting and _earliest(facts) < HISTORY_SECONDS
-    history |= pressing
+    in_use = member.db_size_in_use or 0
+    history |= pressing or in_use - parts[OLD] < NEARLY_FULL * _quota(member) < in_use
     compacting = _is_compacting(facts, member)
     under_way = compacting and not pressing and 10 * parts[OLD] <= (member.db_size or 0)
     deleted = parts[LIVE] + sum(facts.other.values()) > NEARLY_FULL * _quota(member) > 0

@@ -189,3 +189,12 @@ def test_a_file_that_is_nearly_all_live_is_not_defragmented_first(live, first):
     )
     assert first in f"{step.text} {step.command}"
     assert any("purge" in command for command in commands(diagnosis)) is (live == 79)
+
+
+@pytest.mark.parametrize(("in_use", "old"), [(78, 0), (81, 3)], ids=["free pages", "history"])
+def test_nothing_is_deleted_if_a_few_percent_end_the_risk(in_use, old):
+    filled = member(size=81, in_use=in_use, quota=100)
+    diagnosis = diagnosed(filled, live=78 * MIB, old=old * MIB, largest=(EVENTS,))
+    assert not any("purge" in command for command in commands(diagnosis))
+    assert any("defrag" in command for command in commands(diagnosis))
+    assert any("compact" in command for command in commands(diagnosis)) is bool(old)
