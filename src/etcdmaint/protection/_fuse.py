@@ -62,7 +62,7 @@ class Fuse:
         if self._hold is None:
             return None
         member, overload = self._hold
-        then = ". Then run `etcdmaint compact`, or `etcdmaint rescue` if etcd is full"
+        then = ". Then run `etcdmaint compact --interval=5s`, or `etcdmaint rescue` if etcd is full"
         if self._sampler.alarms:
             then = ", and run `etcdmaint rescue`"
         why = (

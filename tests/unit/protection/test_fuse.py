@@ -105,7 +105,8 @@ def test_a_hold_names_the_writer_and_ends_when_etcd_has_released_its_log(scene):
     async def main():
         await scene.grow(BOTH)
         assert scene.protector.condition.message.endswith(
-            "Stop price-syncer. Then run `etcdmaint compact`, or `etcdmaint rescue` if etcd is full."
+            "Stop price-syncer. Then run `etcdmaint compact --interval=5s`, "
+            "or `etcdmaint rescue` if etcd is full."
         )
         for _ in range(50):
             assert await fill(scene, BOTH) == "NoDiskSpace"
