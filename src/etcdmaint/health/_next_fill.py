@@ -74,12 +74,8 @@ def overload_of(
 
 
 def overload_at_first_sight(
-    status: MemberStatus,
-    disk: Disk | None,
-    metrics: MemberMetrics | None,
-    quota: int,
-    live: int = 0,
+    status: MemberStatus, disk: Disk | None, metrics: MemberMetrics | None, quota: int
 ) -> Overload | None:
     """As `overload_of`, for a command that has not watched the member. NOSPACE alone lets in one quota."""
     held = metrics.log.counted if metrics and metrics.log else 0
-    return overload_of(status, disk, quota, quota - live, let_in=max(0, held - quota))
+    return overload_of(status, disk, quota, quota, let_in=max(0, held - quota))
