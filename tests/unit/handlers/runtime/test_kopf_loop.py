@@ -76,7 +76,7 @@ class Api:
 
 async def until(condition):
     async with asyncio.timeout(60):
-        while not condition():  # noqa: ASYNC110
+        while not condition():  # noqa: ASYNC110  # kopf sets no event for these
             await asyncio.sleep(0.02)
 
 
