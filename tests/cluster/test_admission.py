@@ -6,8 +6,6 @@ The table is the one that the models are held against, so admission and parsing 
 from __future__ import annotations
 
 import json
-import time
-from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -18,6 +16,14 @@ from etcdmaint.api import names
 from etcdmaint.api.connection import EtcdConnection
 from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import is_paused
+from tests.cluster.admitting import (
+    CONDITION,
+    check,
+    path,
+    refusal,
+    send,
+    write_status,
+)
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.processes import wait_until
@@ -26,12 +32,11 @@ from tests.unit.api.cases import (
     DEFRAG_CASES,
     REF,
     TLS,
-    Case,
     connection,
     manifest,
 )
+from tests.unit.api.documents import FULL, FULL_CONNECTION
 from tests.unit.api.policy_cases import POLICY_CASES
-from tests.unit.api.test_status import FULL, FULL_CONNECTION
 
 pytestmark = [pytest.mark.cluster, pytest.mark.core]
 
@@ -47,67 +52,6 @@ CONNECTION = (
     "EtcdConnection",
     "etcdconnections",
 )
-Kind = tuple[str, str, str]
-
-
-def path(kind: Kind, namespace: str, name: str = "") -> str:
-    api_version, _, plural = kind
-    return f"/apis/{api_version}/namespaces/{namespace}/{plural}" + (f"/{name}" if name else "")
-
-
-def send(
-    plane: ControlPlane, kind: Kind, namespace: str, spec: Any, query: str = ""
-) -> dict[str, Any]:
-    """Create an object as a strict client does."""
-    api_version, name, _ = kind
-    return plane.api.request(
-        "POST",
-        f"{path(kind, namespace)}?fieldValidation=Strict{query}",
-        manifest(api_version, name, namespace, spec),
-    )
-
-
-def refusal(error: ApiError) -> tuple[list[str], str]:
-    """The fields that a refusal names, and its text."""
-    answer = json.loads(str(error).partition(": ")[2])
-    causes = answer.get("details", {}).get("causes", [])
-    return [cause.get("field", "") for cause in causes], answer["message"]
-
-
-def wrong(plane: ControlPlane, kind: Kind, namespace: str, case: Case) -> str | None:
-    """What is wrong with the API server's verdict, None where it is that of the table.
-
-    What takes long to judge does so each time; what a busy machine makes long does not.
-    """
-    for _ in range(3):
-        began = time.monotonic()
-        fault = misjudged(plane, kind, namespace, case)
-        if time.monotonic() - began < 5:
-            return fault
-    return "takes too long"
-
-
-def misjudged(plane: ControlPlane, kind: Kind, namespace: str, case: Case) -> str | None:
-    try:
-        send(plane, kind, namespace, case.spec, "&dryRun=All")
-    except ApiError as error:
-        fields, text = refusal(error)
-        if case.field is None:
-            return f"refused: {text}"
-        if error.status not in (400, 422) or case.says not in text:
-            return f"refused in other words: {text}"
-        # A field that is not in the schema is named in the text alone.
-        if case.field not in fields and f'"{case.field}' not in text:
-            return f"names {fields}, not {case.field}: {text}"
-    else:
-        if case.field is not None:
-            return "accepted"
-    return None
-
-
-def check(plane: ControlPlane, kind: Kind, namespace: str, cases: Sequence[Case]) -> None:
-    verdicts = {case.name: wrong(plane, kind, namespace, case) for case in cases}
-    assert {name: verdict for name, verdict in verdicts.items() if verdict} == {}
 
 
 def test_every_etcddefrag_of_the_table_is_judged_as_it_says(
@@ -173,26 +117,6 @@ def test_an_etcdconnection_can_be_changed(plane: ControlPlane, namespace: str) -
         {"spec": {"endpoints": ["https://etcd"], "tls": TLS, "metricsPort": 2381}},
     )
     assert EtcdConnection.parse(patched).spec.metrics_port == 2381
-
-
-def write_status(
-    plane: ControlPlane, kind: Kind, namespace: str, status: dict[str, Any]
-) -> dict[str, Any]:
-    return plane.api.request(
-        "PATCH",
-        f"{path(kind, namespace, 'case')}/status?fieldValidation=Strict",
-        {"status": status},
-    )
-
-
-CONDITION = {
-    "type": "Progressing",
-    "status": "True",
-    "reason": "Queued",
-    "message": "",
-    "observedGeneration": 1,
-    "lastTransitionTime": "2026-11-29T12:00:00Z",
-}
 
 
 def test_every_field_that_a_run_records_is_kept(plane: ControlPlane, namespace: str) -> None:

@@ -18,7 +18,7 @@ from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.processes import wait_until
 from tests.unit.api.cases import ABSENT, DEFRAG_CASES, REF, Case, manifest, rule
-from tests.unit.api.test_status import FULL
+from tests.unit.api.documents import FULL
 
 pytestmark = pytest.mark.cluster
 

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from tests.cluster.chart import CHART, ROOT, helm, named, of_kind, rendered, template
-from tests.cluster.test_chart_rendering import rights
+from tests.cluster.chart_rights import rights
 
 pytestmark = pytest.mark.cluster
 

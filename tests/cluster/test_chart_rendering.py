@@ -27,6 +27,7 @@ from tests.cluster.chart import (
     rendered,
     template,
 )
+from tests.cluster.chart_rights import rights
 
 pytestmark = [pytest.mark.cluster, pytest.mark.core]
 
@@ -78,18 +79,6 @@ HOOK_OWN = {
     ("coordination.k8s.io", "leases[x-etcdmaint]"): {"get", "patch"},
     ("", "pods"): {"get"},
 }
-
-
-def rights(role: Manifest) -> dict[tuple[str, str], set[str]]:
-    """The verbs by API group and resource, with the names in brackets where a rule is for those."""
-    found: dict[tuple[str, str], set[str]] = {}
-    for rule in role["rules"]:
-        for group in rule.get("apiGroups", [""]):
-            for resource in rule.get("resources") or rule["nonResourceURLs"]:
-                for name in rule.get("resourceNames", [""]):
-                    key = (group, f"{resource}[{name}]" if name else resource)
-                    found.setdefault(key, set()).update(rule["verbs"])
-    return found
 
 
 def pods(manifests: list[Manifest]) -> Iterable[Manifest]:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from tests.cluster.conftest import OperatorFactory
+from tests.cluster.cozystack import Cozystack
 from tests.cluster.objects import (
     DEFRAG_API,
     condition,
@@ -19,9 +20,8 @@ from tests.cluster.objects import (
     runs,
 )
 from tests.cluster.operators import OperatorProcess, until
+from tests.cluster.policies import ask as ask_policy
 from tests.cluster.replicas import Replica, sample
-from tests.cluster.test_operator_cozystack import Cozystack
-from tests.cluster.test_policy import ask as ask_policy
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.bulk import FILLING_RATE, BulkWriter
 from tests.controlplane.etcd import EtcdCluster

@@ -26,7 +26,7 @@ from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.commandline import PatientCommandLine
 from tests.unit.cli.commandline import Said
-from tests.unit.kube.targets.test_probes import pod
+from tests.unit.kube.targets.objects import pod
 
 pytestmark = pytest.mark.cluster
 

@@ -21,7 +21,7 @@ from tests.cluster.team import (
 )
 from tests.controlplane.etcd import EtcdCluster
 from tests.etcd.commandline import PatientCommandLine
-from tests.unit.kube.targets.test_probes import pod
+from tests.unit.kube.targets.objects import pod
 
 pytestmark = [pytest.mark.cluster, pytest.mark.etcd]
 

@@ -18,8 +18,8 @@ import yaml
 from tests.cluster.chart import CHART, ROOT, helm
 from tests.cluster.objects import CRDS, ask, condition, connect, events_of, path_of, status_of
 from tests.cluster.operators import until
+from tests.cluster.policies import ask_overdue, policy
 from tests.cluster.replicas import Replica, replica_of, sample
-from tests.cluster.test_policy import ask_overdue, policy
 from tests.controlplane import build, conda
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory

@@ -37,7 +37,7 @@ from tests.cluster.peers import (
     silence,
     web_server,
 )
-from tests.cluster.test_connections_status import put_secret
+from tests.cluster.secrets import put_secret
 from tests.cluster.turns import STALLABLE, filled, first_turn_stalled
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.certificates import CertificateAuthority

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import itertools
-import os
-import signal
-
 import pytest
 
 from tests.cluster.conftest import OperatorFactory
+from tests.cluster.killing import Killer
 from tests.cluster.objects import ask, connect, defragmentations, phase_of, status_of, waits_for
 from tests.cluster.operator_proxy import ApiProxy, Write
-from tests.cluster.operators import OperatorProcess, grant_in, until
+from tests.cluster.operators import grant_in, until
 from tests.cluster.turns import STALLABLE, filled, first_turn_stalled, in_flight
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -26,32 +23,6 @@ STATUS_WRITES = 2 + 2 * 3 + 1
 SOME_DEATHS = [(4, False)]
 OTHER_DEATHS = [(2, False), (8, False), (9, False), (1, True), (2, True), (3, True), (4, True)]
 POD = "etcdmaint-0"
-
-
-class Killer:
-    """Ends an operator with SIGKILL at its nth status write, before or after it is carried out."""
-
-    def __init__(self, proxy: ApiProxy, name: str, nth: int, *, carried_out: bool) -> None:
-        self.victim: OperatorProcess | None = None
-        self.done = False
-        self._numbers = itertools.count(1)
-        self._name = name
-        self._nth = nth
-        if carried_out:
-            proxy.after = self._strike
-        else:
-            proxy.before = self._strike
-
-    def _strike(self, write: Write) -> None:
-        if self.done or not write.is_status or write.name != self._name:
-            return
-        if next(self._numbers) == self._nth:
-            # One that has work from its first moment on may be as quick as its start.
-            victim = until(lambda: self.victim, "the operator has started").server
-            os.kill(victim.pid, signal.SIGKILL)
-            # Else its socket might still be open when it is asked whether anybody waits.
-            until(lambda: not victim.running, "the operator is dead")
-            self.done = True
 
 
 @pytest.mark.timeout(900)

@@ -10,6 +10,8 @@ from typing import Any
 import pytest
 
 from etcdmaint.handlers.runtime.authority import missing_additions
+from tests.cluster.cozystack import Cozystack
+from tests.cluster.killing import Killer
 from tests.cluster.objects import (
     DEFRAG_API,
     FOREIGN,
@@ -24,9 +26,7 @@ from tests.cluster.objects import (
 )
 from tests.cluster.operator_proxy import ApiProxy
 from tests.cluster.operators import OperatorProcess, grant_in, until
-from tests.cluster.test_operator_cozystack import Cozystack
-from tests.cluster.test_operator_killed import Killer
-from tests.cluster.test_policy import ask_overdue, policy
+from tests.cluster.policies import ask_overdue, policy
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.kubeapi import ApiError

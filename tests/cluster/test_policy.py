@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -11,11 +10,11 @@ import pytest
 import yaml
 
 from tests.cluster.conftest import OperatorFactory
+from tests.cluster.killing import Killer
 from tests.cluster.objects import (
     ROOT,
     condition,
     connect,
-    create,
     defragmentations,
     events_of,
     path_of,
@@ -23,7 +22,7 @@ from tests.cluster.objects import (
 )
 from tests.cluster.operator_proxy import ApiProxy
 from tests.cluster.operators import OperatorProcess, grant_in, until
-from tests.cluster.test_operator_killed import Killer
+from tests.cluster.policies import ask, ask_overdue, policy
 from tests.cluster.turns import filled
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -36,29 +35,6 @@ OLDER = ROOT / "tests/crds/etcddefragpolicies-older.yaml"
 OURS = ROOT / "crds/etcddefragpolicies.etcd-operator.cozystack.io.yaml"
 EACH_MINUTE = {"cron": "* * * * *"}
 ALL = {"all": True}
-
-
-def ask(plane: ControlPlane, namespace: str, name: str = "often", **spec: Any) -> dict[str, Any]:
-    """Create a policy for the EtcdConnection `etcd`."""
-    reference = {"name": "etcd", "kind": "EtcdConnection"}
-    return create(plane, namespace, "EtcdDefragPolicy", name, {"clusterRef": reference, **spec})
-
-
-def ask_overdue(plane: ControlPlane, namespace: str, name: str, **spec: Any) -> str:
-    """Create a yearly policy whose tick passed half a year ago, with no operator there. Return that tick."""
-    now = datetime.now(UTC)
-    tick, last = now - timedelta(days=180), now - timedelta(days=365)
-    ask(plane, namespace, name, schedule={"cron": f"0 0 1 {tick.month} *"}, **spec)
-    plane.api.request(
-        "PATCH",
-        path_of("etcddefragpolicies", namespace, name) + "/status",
-        {"status": {"lastScheduleTime": f"{last:%Y-%m-%dT%H:%M:%SZ}"}},
-    )
-    return f"{tick:%Y-%m}-01T00:00:00Z"
-
-
-def policy(plane: ControlPlane, namespace: str, name: str = "often") -> dict[str, Any]:
-    return plane.api.request("GET", path_of("etcddefragpolicies", namespace, name))
 
 
 def complete(plane: ControlPlane, namespace: str) -> list[dict[str, Any]]:

@@ -10,7 +10,7 @@ import pytest
 from tests.cluster.conftest import OperatorFactory
 from tests.cluster.objects import connect, path_of, runs
 from tests.cluster.operators import CROWD, OperatorProcess, until
-from tests.cluster.test_policy import ask_overdue
+from tests.cluster.policies import ask_overdue
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.fixtures import EtcdClusterFactory
 

@@ -8,21 +8,13 @@ import pytest
 
 from etcdmaint.api import names
 from etcdmaint.api.compression import StorageCompressionConfiguration
+from tests.cluster.admitting import CONDITION, Kind, check, path, refusal, send, write_status
 from tests.cluster.operators import until
-from tests.cluster.test_admission import (
-    CONDITION,
-    Kind,
-    check,
-    path,
-    refusal,
-    send,
-    write_status,
-)
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.kubeapi import ApiError
 from tests.unit.api.cases import manifest
 from tests.unit.api.compression_cases import COMPRESSION_CASES, KEP_SAMPLE
-from tests.unit.api.test_compression import FULL_COMPRESSION
+from tests.unit.api.compression_status import FULL_COMPRESSION
 
 pytestmark = pytest.mark.cluster
 

@@ -10,12 +10,11 @@ import yaml
 
 from etcdmaint.compression.policy import convert
 from etcdmaint.objects.yaml_form import to_yaml
+from tests.cluster.draft_policy import DRAFT
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.processes import wait_until
 from tests.unit.cli.commandline import CommandLine
-from tests.unit.cli.test_storage_decode import CONFIG
-
-from .test_storage_released import DRAFT
+from tests.unit.cli.decoding import CONFIG
 
 pytestmark = pytest.mark.cluster
 

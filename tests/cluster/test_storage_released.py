@@ -15,22 +15,15 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import FRAMED, examine
 from etcdmaint.etcd.types import prefix_end
 from tests.bench.bench_compression_objects import Objects
+from tests.cluster.draft_policy import DRAFT
+from tests.cluster.encrypted import RESOURCES, Encrypted, configuration
 from tests.cluster.storing import WIDGETS
-from tests.cluster.test_encryption import RESOURCES, Encrypted, configuration
 from tests.controlplane import build
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.gateway import text
 from tests.kms_plugin import KmsPlugin
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
-
-DRAFT = """\
-apiVersion: apiserver.config.k8s.io/v1alpha1
-kind: StorageCompressionConfiguration
-resources:
-  - {resources: [events.events.k8s.io, serviceipallocations], algorithm: None}
-  - {resources: ["*.*", secrets], algorithm: Deflate}
-"""
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ from tests.cluster.objects import install_crds
 from tests.compat import kubernetes_outputs, outputs, surface
 from tests.compat.outputs import VALUE
 from tests.kms_plugin import KmsPlugin
+from tests.unit.compression.encryption.chains import v1_value
 from tests.unit.compression.encryption.files import document, entry, kms
-from tests.unit.compression.encryption.test_kms_calls import v1_value
 
 pytestmark = pytest.mark.etcd
 

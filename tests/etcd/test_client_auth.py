@@ -16,6 +16,7 @@ from etcdmaint.etcd.types import AlarmKind
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.tls import ClusterTls
+from tests.etcd.authenticating import guarded
 from tests.etcd.dialling import Calls, client_of, logged_in, seeds, tls_of
 from tests.sampling import soak
 
@@ -25,15 +26,6 @@ pytestmark = pytest.mark.etcd
 @pytest.fixture
 def tls(tmp_path: Path) -> ClusterTls:
     return ClusterTls(tmp_path / "tls", client_certificates=False)
-
-
-def guarded(
-    factory: EtcdClusterFactory, tls: ClusterTls, version: str, *arguments: str
-) -> EtcdCluster:
-    """One member with auth on, a user root and a user who may only read and write keys."""
-    cluster = factory(size=1, version=version, tls=tls, extra_arguments=arguments)
-    cluster.enable_auth(users={"jane": ("jane's", ["reader"])})
-    return cluster
 
 
 @pytest.mark.parametrize("version", ["3.7", "3.5", *soak("3.6")])

@@ -11,11 +11,10 @@ import pytest
 from tests.controlplane import scale
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import patient
+from tests.etcd.compact_command import command, run
 from tests.etcd.compacting import KEY, compacted_to, compactions, read_key
+from tests.etcd.histories import QUOTA, committed_size, fill, settle
 from tests.etcd.planting import client_of
-from tests.etcd.test_compaction_cli import command, run
-from tests.etcd.test_compaction_steps import QUOTA, fill, settle
-from tests.etcd.test_room import committed_size
 
 pytestmark = pytest.mark.etcd
 

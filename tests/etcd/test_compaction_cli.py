@@ -16,27 +16,10 @@ from tests.controlplane import scale
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.processes import wait_until
-from tests.etcd.commandline import patient
+from tests.etcd.compact_command import PROGRAM, command, run
 from tests.etcd.compacting import KEY, compacted_to, read_key
 
 pytestmark = [pytest.mark.etcd, pytest.mark.core]
-
-PROGRAM = Path(sys.executable).with_name("etcdmaint")
-
-
-def command(cluster: EtcdCluster, *arguments: str) -> list[str]:
-    return [str(PROGRAM), "--endpoints", cluster.client_urls[0], *arguments]
-
-
-def run(cluster: EtcdCluster, *arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        command(cluster, *arguments),
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=False,
-        env=patient(),
-    )
 
 
 def status(cluster: EtcdCluster) -> dict[str, Any]:

@@ -15,34 +15,20 @@ from etcdmaint.etcd.types import PutOp
 from etcdmaint.health.room import QuotaUsage
 from etcdmaint.target import Target
 from tests.controlplane import scale
-from tests.controlplane.gateway import text
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import compactions, connect, rpcs
 from tests.etcd.dialling import seeds
+from tests.etcd.histories import (
+    QUOTA,
+    SMALL,
+    committed_size,
+    expire_events_between_secrets,
+    fill,
+    settle,
+)
 from tests.etcd.planting import client_of, plant
-from tests.etcd.test_room import SMALL, committed_size
 
 pytestmark = pytest.mark.etcd
-
-QUOTA = 16 << 20
-
-
-async def fill(cluster, share, *, between=True):
-    """Secrets of 100 KB, with the old revisions of a small value between them or after them."""
-    number = int(share * QUOTA / 104_000)
-    secrets = [(b"/registry/secrets/a/%d" % n, b"x" * 100_000) for n in range(number)]
-    pulses = [(b"/registry/leases/a/pulse", b"")] * number
-    mixed = [each for pair in zip(secrets, pulses, strict=True) for each in pair]
-    async with client_of(cluster) as client:
-        for key, value in mixed if between else secrets + pulses:
-            await client.put(key, value)
-    settle(cluster)
-
-
-def settle(cluster):
-    """A burst leaves up to a sixth of the quota in free pages, by chance."""
-    cluster.etcdctl("defrag", "--command-timeout=60s")
-    committed_size(cluster.members[0])
 
 
 async def compact(cluster):
@@ -81,22 +67,6 @@ async def test_old_revisions_are_found_inside_transactions(cluster):
     settle(cluster)
     assert (await compact(cluster)).kept == 1
     assert committed_size(cluster.members[0]) < 0.95 * QUOTA
-
-
-def expire_events_between_secrets(cluster, share, leases):
-    """Each Secret was followed by an Event. The end of a lease deletes its Events in one revision."""
-    door, number = cluster.members[0].gateway, int(share * QUOTA / 104_000)
-    ids = [door.post("/v3/lease/grant", {"TTL": 3600})["ID"] for _ in range(leases)]
-    for n in range(number):
-        door.put(b"/registry/secrets/a/%d" % n, b"x" * 100_000)
-        event = {"key": text(b"/registry/events/a/%d" % n), "lease": ids[n * leases // number]}
-        door.post("/v3/kv/put", event)
-        if n % 15 == 14:
-            door.post("/v3/maintenance/defragment", {}, 60)  # or the burst itself can fill etcd
-    settle(cluster)
-    door.compact(door.status().revision)
-    for each in ids:
-        door.post("/v3/lease/revoke", {"ID": each})
 
 
 async def test_the_ends_of_leases_are_compacted_one_by_one(cluster):

@@ -9,13 +9,14 @@ from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from tests.controlplane.etcd import EtcdCluster
-from tests.unit.cli import test_storage_decode
+from tests.unit.cli.decoding import CONFIG
+from tests.unit.cli.decoding import config as config
+from tests.unit.cli.decoding import storage as storage
 from tests.unit.compression import objects
 from tests.unit.compression.objects import field
-from tests.unit.objects.test_decoding import stored
+from tests.unit.objects.envelopes import stored
 
 pytestmark = pytest.mark.etcd
-storage, config = test_storage_decode.storage, test_storage_decode.config
 
 FOLDER = "/registry/configmaps/shop/"
 # Every escape of Go's %q, text that looks like a second key, and a newline as the last byte.
@@ -29,9 +30,7 @@ FORMS = [*WITH_KEY, "--print-value-only", "--print-value-only --hex"]
 
 @pytest.fixture(scope="module")
 def etcdctl(tmp_path_factory):
-    with EncryptionChain(
-        EncryptionConfiguration.load(test_storage_decode.CONFIG.encode())
-    ) as chain:
+    with EncryptionChain(EncryptionConfiguration.load(CONFIG.encode())) as chain:
         encrypt = chain.for_resource("", "configmaps").to_storage
         values = {
             "plain": PLAIN,

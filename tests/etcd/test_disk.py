@@ -14,7 +14,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
 from tests.etcd.advised import MIB
 from tests.etcd.advised import start as start
-from tests.etcd.test_rescue import fill, history
+from tests.etcd.full_members import fill, history
 
 pytestmark = pytest.mark.etcd
 

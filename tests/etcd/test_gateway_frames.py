@@ -28,7 +28,7 @@ from tests.controlplane.etcd import EtcdCluster
 from tests.etcd.commandline import endpoints
 from tests.etcd.gateways import policy, publish
 from tests.unit.clock import FakeClock
-from tests.unit.handlers.compression.test_controller import V1_38, Api
+from tests.unit.handlers.compression.world import V1_38, Api
 from tests.unit.kube.fakes import FakeLeadership
 
 pytestmark = pytest.mark.etcd

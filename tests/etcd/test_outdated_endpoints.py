@@ -16,10 +16,10 @@ from etcdmaint.target import Target
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import Server
 from tests.controlplane.tls import ClusterTls
+from tests.etcd.authenticating import guarded
 from tests.etcd.dialling import logged_in, seeds
 from tests.etcd.pretending import listening, silence
-from tests.etcd.test_client_auth import guarded
-from tests.etcd.test_cluster_client import Relay
+from tests.etcd.relay import Relay
 
 pytestmark = pytest.mark.etcd
 

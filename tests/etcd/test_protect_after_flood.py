@@ -22,8 +22,8 @@ from tests.cluster.operators import until
 from tests.controlplane import scale
 from tests.controlplane.bulk import BulkWriter
 from tests.etcd.compacting import compacted_to, compactions, connect, started_rpcs
+from tests.etcd.histories import expire_events_between_secrets
 from tests.etcd.protecting import QUOTA
-from tests.etcd.test_compaction_steps import expire_events_between_secrets
 
 pytestmark = pytest.mark.etcd
 

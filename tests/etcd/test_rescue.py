@@ -11,7 +11,6 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -27,9 +26,9 @@ from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.processes import wait_until
-from tests.etcd import protecting
 from tests.etcd.commandline import patient
 from tests.etcd.compacting import all_rpcs, compacted_to, connect, read_key
+from tests.etcd.full_members import fill, history
 from tests.etcd.live_data import fill_with_live_data
 from tests.unit.cli.commandline import Said
 
@@ -60,15 +59,6 @@ def rescue(etcdmaint, monkeypatch):
         return etcdmaint(*command(cluster, *arguments)[1:])
 
     return run
-
-
-def fill(cluster: EtcdCluster, key: Callable[[int], bytes]) -> None:
-    """With small values, so that the files of all members are about equally full."""
-    protecting.fill(cluster, key, 20_000)
-
-
-def history(number: int) -> bytes:
-    return b"/registry/events/default/k%d" % (number % 3)
 
 
 def live(number: int) -> bytes:

@@ -5,7 +5,6 @@ import contextlib
 import pytest
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression import frame
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.health import room
 from etcdmaint.storage.value_sizes import ValueSizeSampler
@@ -13,11 +12,10 @@ from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import connect
+from tests.etcd.histories import SMALL, committed_size
 from tests.etcd.planting import plant
 
 pytestmark = pytest.mark.etcd
-
-SMALL = frame.encode(b'{"kind":"ConfigMap","apiVersion":"v1","data":{"a":"' + b"x" * 3000 + b'"}}')
 
 
 def plant_between(cluster, number, size):
@@ -26,13 +24,6 @@ def plant_between(cluster, number, size):
     secrets = [(b"/registry/secrets/shop/s%d" % n, b"x" * size) for n in range(number)]
     plant(cluster, [p for key, s in zip(keys, secrets, strict=True) for p in (s, (key, SMALL))])
     return keys
-
-
-def committed_size(member):
-    for _ in range(3):
-        member.gateway.put(b"commit", b"")
-        member.gateway.delete(b"commit")
-    return member.status().db_size
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from tests.controlplane.etcd import EtcdCluster
 from tests.unit.cli.commandline import one_sentence
 from tests.unit.compression import objects
 from tests.unit.compression.objects import field
-from tests.unit.objects.test_decoding import stored
+from tests.unit.objects.envelopes import stored
 
 from .commandline import endpoints
 

@@ -13,7 +13,7 @@ from etcdmaint.compression.encryption.configuration import EncryptionConfigurati
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.objects import decoding, json_form
 from tests.controlplane.gomodules import module_folder
-from tests.unit.cli.test_storage_decode import CONFIG
+from tests.unit.cli.decoding import CONFIG
 
 KEY = b"/registry/configmaps/a/b"
 OBJECTS = {"kube-apiserver-1.38": 172, "kube-apiserver-1.37": 171, "kube-apiserver-1.34": 160}

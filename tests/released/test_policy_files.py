@@ -11,7 +11,7 @@ from etcdmaint.compression.policy import Stage, convert, judge
 from etcdmaint.compression.policy_file import API_VERSION, KIND
 from etcdmaint.errors import InvalidInput
 from etcdmaint.rollout.policy import read_policy
-from tests.unit.api.test_specs import stored
+from tests.unit.api.documents import stored
 from tests.unit.compression.vectors import CHECKOUT
 
 from . import make_vectors

@@ -4,7 +4,7 @@ import pytest
 
 from etcdmaint.compression.policy import Policy, Stage, convert
 from etcdmaint.errors import InvalidInput
-from tests.cluster.test_storage_released import DRAFT
+from tests.cluster.draft_policy import DRAFT
 
 from .library import Refused
 

@@ -18,7 +18,8 @@ from etcdmaint.api.policy import DEFRAG_POLICIES, EtcdDefragPolicySpec, EtcdDefr
 from etcdmaint.api.schema import wire_name
 from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer, Outcome, Phase, Role
 from etcdmaint.defrag.rule import Rule
-from tests.unit.api.test_specs import REF, spec_of
+from tests.unit.api.cases import REF
+from tests.unit.api.documents import spec_of
 
 ROOT = Path(__file__).parents[3]
 DEFRAG = "etcddefrags.etcd-operator.cozystack.io"

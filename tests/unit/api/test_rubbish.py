@@ -14,34 +14,9 @@ from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus
 from etcdmaint.api.metadata import is_dry_run, is_paused
 from etcdmaint.errors import InvalidInput
 from tests.unit.api.cases import CONNECTION_CASES, DEFRAG_CASES
-from tests.unit.api.test_specs import METADATA
+from tests.unit.api.documents import METADATA
+from tests.unit.api.rubbish import ANYTHING, WORDS
 
-SCALARS = (
-    st.none()
-    | st.booleans()
-    | st.integers()
-    | st.floats()
-    | st.text()
-    | st.sampled_from(["200Mi", "80%", "5m", "etcd", "Running", "0", "\ud800", 10**400, -(2**63)])
-)
-WORDS = st.sampled_from(
-    sorted(
-        {
-            *("metadata", "spec", "status", "name", "namespace", "uid", "creationTimestamp"),
-            *("clusterRef", "kind", "rule", "all", "freeSpaceAbove", "quotaUsageAbove"),
-            *("minReclaim", "ttlSecondsAfterFinished", "leaderTransfer", "dryRun", "endpoints"),
-            *("tls", "caSecretRef", "key", "auth", "compaction", "interval", "volumeSize"),
-            *("phase", "members", "memberID", "outcome", "conditions", "annotations", "startedAt"),
-        }
-    )
-)
-ANYTHING = st.recursive(
-    SCALARS,
-    lambda inner: (
-        st.lists(inner, max_size=4) | st.dictionaries(WORDS | st.text(), inner, max_size=6)
-    ),
-    max_leaves=20,
-)
 # Making such values takes longer than refusing them, and the whole unit suite takes seconds.
 FEW = settings(max_examples=40)
 

@@ -9,13 +9,12 @@ from typing import Any
 import pytest
 
 from etcdmaint.api.connection import EtcdConnection
-from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragSpec
+from etcdmaint.api.defrag import EtcdDefrag
 from etcdmaint.api.policy import EtcdDefragPolicy
 from etcdmaint.api.vocabulary import ClusterKind, LeaderTransfer
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.endpoint import Endpoint
 from tests.unit.api.cases import (
-    ABSENT,
     CONNECTION_CASES,
     DEFRAG_CASES,
     REF,
@@ -25,21 +24,8 @@ from tests.unit.api.cases import (
     connection,
     rule,
 )
+from tests.unit.api.documents import spec_of, stored
 from tests.unit.api.policy_cases import POLICY_CASES
-
-METADATA = {
-    "name": "etcd-now",
-    "namespace": "team-a",
-    "uid": "4b1f2a3c",
-    "generation": 1,
-    "creationTimestamp": "2026-11-29T10:00:00Z",
-}
-
-
-def stored(spec: Any, status: Any = None, **metadata: Any) -> dict[str, Any]:
-    """An object as the API server hands it out."""
-    body: dict[str, Any] = {"metadata": {**METADATA, **metadata}, "status": status}
-    return body if spec is ABSENT else {**body, "spec": spec}
 
 
 def refusal(parse: Any, spec: Any) -> InvalidInput | None:
@@ -93,10 +79,6 @@ def test_the_names_of_the_cases_are_unique() -> None:
     for cases in (DEFRAG_CASES, CONNECTION_CASES, POLICY_CASES):
         names = [case.name for case in cases]
         assert len(names) == len(set(names))
-
-
-def spec_of(spec: Any) -> EtcdDefragSpec:
-    return EtcdDefrag.parse(stored(spec)).spec
 
 
 def test_no_rule_is_an_empty_rule_is_two_hundred_mebibytes() -> None:

@@ -5,60 +5,14 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.api.connection import CompactionStatus, ConnectionMember, EtcdConnectionStatus
+from etcdmaint.api.connection import EtcdConnectionStatus
 from etcdmaint.api.defrag import EtcdDefrag, EtcdDefragStatus, StatusRow
 from etcdmaint.api.fields import format_time, parse_time
 from etcdmaint.api.metadata import is_dry_run, is_paused
-from etcdmaint.api.vocabulary import Outcome, Phase, Role
+from etcdmaint.api.vocabulary import Outcome, Phase
 from etcdmaint.errors import InvalidInput
 from tests.unit.api.cases import REF
-from tests.unit.api.test_specs import stored
-
-NOON = datetime(2026, 11, 29, 12, 0, 0, tzinfo=UTC)
-
-ROW = StatusRow(
-    name="etcd-0",
-    member_id=0x8E9E05C52164694D,
-    role=Role.LEARNER,
-    outcome=Outcome.PENDING,
-    reason="InFlight",
-    message="120Mi reclaimable",
-    db_size_before=2,
-    db_size_in_use_before=1,
-    quota_bytes=2**31,
-    db_size_after=3,
-    reclaimed_bytes=-1,
-    started_at=NOON,
-    finished_at=NOON,
-)
-FULL = EtcdDefragStatus(
-    phase=Phase.RUNNING,
-    started_at=NOON,
-    completed_at=NOON,
-    defragmented=2,
-    reclaimed_bytes=5 << 20,
-    reclaimed="5Mi",
-    members=(ROW,),
-    conditions=({"type": "Progressing", "status": "True"},),
-)
-FULL_CONNECTION = EtcdConnectionStatus(
-    cluster_id=0xCDF818194E3A8C32,
-    measured_at=NOON,
-    members=(
-        ConnectionMember(
-            member_id=1,
-            name="etcd-0",
-            endpoint="https://10.0.0.11:2379",
-            role=Role.LEADER,
-            version="3.7.3",
-            db_size=2,
-            db_size_in_use=1,
-            quota=2**31,
-        ),
-    ),
-    compaction=CompactionStatus(revision=7, clock=3, last_won_at=NOON, last_seen_at=NOON),
-    conditions=({"type": "Reachable", "status": "True"},),
-)
+from tests.unit.api.documents import FULL, FULL_CONNECTION, NOON, ROW, stored
 
 
 def test_a_row_is_written_in_the_words_of_the_api() -> None:

@@ -6,8 +6,8 @@ from etcdmaint._chart.fields import owners
 from etcdmaint._chart.model import CHART_MANAGER, RECORD
 from etcdmaint._chart.writes import KINDS
 from etcdmaint.kube.resources import FIELD_MANAGER
+from tests.unit.chart.fake_cluster import CONNECTION, Cluster
 from tests.unit.chart.history import HOST, ON, Connection, Policy, connect, job, patch
-from tests.unit.chart.test_job import CONNECTION, Cluster
 
 VOLUME, PORT = {"volumeSize": "10Gi"}, {"metricsPort": 2381}
 SERVER_NAME = {"tls.serverName": "host"}

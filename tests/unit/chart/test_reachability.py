@@ -12,7 +12,7 @@ from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import unreachable
 from etcdmaint.kube.resources import CONFIG_MAPS, DEPLOYMENTS, LEASES
 from tests.unit.clock import FakeClock
-from tests.unit.handlers.clusters.test_connection import look
+from tests.unit.handlers.clusters.looks import look
 from tests.unit.kube.fakes import FakeApi
 
 CLOSED = MemberUnreachable("port 2379 is closed")

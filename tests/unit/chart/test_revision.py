@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.kube.client import Forbidden, NotFound
 from etcdmaint.kube.resources import CONFIG_MAPS
-from tests.unit.chart.test_job import REVISION, Cluster
+from tests.unit.chart.fake_cluster import REVISION, Cluster
 
 
 def review(account):

@@ -11,7 +11,7 @@ from etcdmaint.cli.options import Kubernetes
 from etcdmaint.compression.frame import decode, encode
 from etcdmaint.rollout import fleet
 from tests.unit.cli.fake_plane import SERVED, FakePlane
-from tests.unit.handlers.compression.test_controller import V1_38, Api
+from tests.unit.handlers.compression.world import V1_38, Api
 from tests.unit.kube.fakes import merged
 
 CLUSTER = {"kind": "EtcdConnection", "name": "kube-etcd"}

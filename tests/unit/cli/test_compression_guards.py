@@ -6,10 +6,10 @@ import pytest
 
 from etcdmaint.cli.compression import downgrade
 from etcdmaint.rollout.fleet import Fleet
+from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
 from tests.unit.cli.fake_operator import CLUSTER, COMPLETE, FakeOperator, deflate, servers
 from tests.unit.cli.fake_plane import ENCRYPTED
-from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, POD
-from tests.unit.rollout.test_policy import V1_37
+from tests.unit.rollout.policies import V1_37
 
 ENABLE, DISABLE = ("compression", "enable", "pods"), ("compression", "disable", "configmaps")
 MIGRATE = "compression", "migrate"

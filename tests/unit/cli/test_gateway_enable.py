@@ -5,8 +5,8 @@ from unittest.mock import Mock
 import pytest
 
 from etcdmaint.cli import console
+from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD, compress
 from tests.unit.cli.fake_operator import FakeOperator, deflate
-from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, POD, compress
 
 ENABLE = "gateway", "enable", "configmaps"
 

@@ -7,9 +7,9 @@ import pytest
 from etcdmaint.cli.compression import migration
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.storage.scan import Scanner
+from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, OTHER, POD, REWRITTEN
 from tests.unit.cli.fake_operator import COMPLETE, FakeOperator, deflate
 from tests.unit.cli.fake_plane import ENCRYPTED, key_of
-from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, OTHER, POD, REWRITTEN
 
 WAITING, MIGRATING = {"phase": "Waiting"}, {"phase": "Migrating"}
 BLOCKED = {"phase": "Blocked", "revision": 10, "pending": ["configmaps"]}

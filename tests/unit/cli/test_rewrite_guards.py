@@ -9,21 +9,26 @@ from etcdmaint.cli.compression import rewriting
 from etcdmaint.cli.compression.gateway_object import GatewayObject
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import encode
-from etcdmaint.compression.gateway_policy import GatewayPolicy, markers_prefix, policy_key
+from etcdmaint.compression.gateway_policy import GatewayPolicy
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.kube import _known_servers
 from etcdmaint.rollout import fleet
-from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane, key_of
+from tests.unit.cli.compressed_pods import (
+    BARE,
+    FRAME,
+    KEY,
+    MARKER,
+    OTHER,
+    POD,
+    POLICY,
+    REWRITTEN,
+    compress,
+)
+from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane
 from tests.unit.compression.encryption import files
 from tests.unit.compression.objects import DAMAGED_CHECKSUM, protobuf
-from tests.unit.compression.policies import gateway_policy
 from tests.unit.storage.fake_etcd import QUOTA
 
-KEY, OTHER, POD = map(key_of, ("configmaps/shop/a", "configmaps/shop/b", "pods/shop/a"))
-POLICY, MARKER = policy_key("/registry"), markers_prefix("/registry") + b"configmaps"
-REWRITTEN = b"/etcdmaint.io/gateway/registry/rewritten"
-BARE = protobuf(size=QUOTA // 100)
-FRAME = encode(BARE)
 TO_BARE, TO_FRAMED = (("storage", "rewrite", f"--to={form}") for form in ("bare", "framed"))
 DISABLE = "gateway", "disable", "configmaps"
 MAY_REMOVE = "remove the gateways"
@@ -44,10 +49,6 @@ def etcd(plane):
     plane.etcd.write(MARKER, b"")
     plane.etcd.write(KEY, FRAME, lease=7)
     return plane.etcd
-
-
-def compress(etcd, *resources):
-    etcd.write(POLICY, gateway_policy(*resources).render())
 
 
 @pytest.mark.parametrize("command", [TO_BARE, DISABLE])

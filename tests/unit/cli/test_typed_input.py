@@ -20,8 +20,7 @@ from etcdmaint.cli.source.scanning import read_policy
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.errors import InvalidInput
 from etcdmaint.observability.logging import _TextLine
-
-from .test_storage_decode import CONFIG
+from tests.unit.cli.decoding import CONFIG
 
 EXAMPLE = Path(__file__).parents[3] / "examples/storagecompressionconfiguration.yaml"
 STEERING = "a\x1b]0;title\x07\x9b2J\u202e[bold]b"

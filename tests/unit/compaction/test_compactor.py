@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
-from etcdmaint.compaction.election import Result, State
+from etcdmaint.compaction.compactor import Compactor, Participant
+from etcdmaint.compaction.election import State
 from etcdmaint.compaction.progress import longest_gap
 from etcdmaint.errors import (
     EtcdError,
@@ -21,46 +21,10 @@ from etcdmaint.errors import (
     RevisionCompacted,
     RPCTimeout,
 )
-from tests.unit.clock import FakeClock, settle
+from tests.unit.clock import settle
+from tests.unit.compaction.compactors import INTERVAL, World, running
 
 from .stepped import FakeCluster, WatchedStore
-
-INTERVAL = 300.0
-
-
-class World:
-    """The compactors of one process, and the rounds that they have counted."""
-
-    def __init__(self) -> None:
-        self.clock = FakeClock(stepped=True)
-        self.rounds: list[str] = []
-        self.compactors = Compactors(self.clock, self._count)
-
-    def _count(self, cluster: str, result: Result, by: int, *_: str) -> None:
-        self.rounds += [result.value] * by
-
-    def join(
-        self, *stores: WatchedStore, interval: float = INTERVAL, **changes: Any
-    ) -> Participant:
-        participant = Participant(FakeCluster(stores, **changes), interval)
-        self.compactors.join(participant)
-        return participant
-
-    def of(self, participant: Participant) -> Compactor:
-        (found,) = [each for each in self.compactors if participant in each.participants]
-        return found
-
-
-@asynccontextmanager
-async def running() -> AsyncIterator[World]:
-    world = World()
-    async with asyncio.TaskGroup() as group:
-        task = group.create_task(world.compactors.run())
-        await settle()
-        try:
-            yield world
-        finally:
-            task.cancel()
 
 
 @asynccontextmanager

@@ -8,9 +8,9 @@ import pytest
 from etcdmaint.compaction.election import KEY
 from etcdmaint.etcd.types import MemberList, RangeResult
 from tests.unit.clock import settle
+from tests.unit.compaction.compactors import INTERVAL, running
 
 from .stepped import WatchedStore
-from .test_compactor import INTERVAL, running
 
 
 class Replica:

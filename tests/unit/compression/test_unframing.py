@@ -6,12 +6,11 @@ from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.unframing import unframe, unframe_encrypted
 from etcdmaint.errors import EncryptionUnsupported, MalformedFrame
+from tests.unit.compression.encryption.chains import open_chain
+from tests.unit.compression.encryption.chains import plugins as plugins
 
 from .encryption import files
-from .encryption.test_vectors import open_chain, plugins
 from .vectors import octets, parameters
-
-__all__ = ["plugins"]
 
 PODS = [
     case

@@ -11,18 +11,10 @@ from etcdmaint.defrag.turns import Turns
 from etcdmaint.defrag.record import MemberRow, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.errors import ClusterNotHealthy
+from tests.unit.defrag.steps import member, target
 
 from .interference import SLOW, Scene
 from .pretended import MIB, Fault, World, timeless
-
-
-def target(**changes):
-    return lambda scene: setattr(scene, "target", replace(scene.target, **changes))
-
-
-def member(**changes):
-    return lambda scene: vars(scene.world.members[2]).update(changes)
-
 
 OBSTACLES = {
     "Paused": target(paused="by an annotation"),

@@ -6,17 +6,9 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.defrag._checks import quota as rules
-from etcdmaint.defrag._checks.result import NoRoom, Verdict
 from etcdmaint.defrag._cluster.inputs import FileGrowth, Inputs, Transfer
-from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.health._leases import Lease, Leases
-
-QUOTA = 2 << 30
-POINT = QUOTA // 100
-
-
-def sizes(file, in_use, quota=QUOTA):
-    return {"sizes": MemberSizes(file * POINT, in_use * POINT, quota)}
+from tests.unit.defrag.steps import POINT, QUOTA, YOUNG, action_of, sizes
 
 
 def grows(file, in_use, quota_in):
@@ -44,17 +36,10 @@ def decide(transfer=None, **observed):
     return rules.writes(inputs) if inputs.compaction_wait is None else rules.compaction(inputs)
 
 
-def action_of(result):
-    if result.verdict is Verdict.GO:
-        return "MOVE_LEADER" if result.move_leader else "BEGIN"
-    return "MAKE_WAY" if isinstance(result.error, NoRoom) else result.verdict.name
-
-
 PERSON, BURST, COMPACTS = {"of_policy": False}, {"burst": True}, {"compaction_wait": 200}
 PATRONI = Lease(ttl=30, age=4, size=200, renewed_at=10)
 API_SERVER = Lease(ttl=15, age=4, size=200, of_kubernetes=True)
 BEGUN = Leases(events(60).sample[:10])
-YOUNG = Lease(ttl=60, age=5, size=55 * POINT)
 # The action, its reason, and the reasons of the warnings.
 TABLE = {
     "quiet": ({}, "BEGIN"),

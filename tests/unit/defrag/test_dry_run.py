@@ -9,11 +9,11 @@ from etcdmaint.cli.reports.outcome import advise
 from etcdmaint.defrag.record import Ending, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import AuthenticationRequired, PermissionDenied, RPCTimeout
-from tests.unit.protection.test_rescue import FakeHistory, full, rescuing
+from tests.unit.defrag.steps import member, target
+from tests.unit.protection.rescues import FakeHistory, full, rescuing
 
 from .interference import Scene
 from .pretended import MIB, PretendedClient, timeless
-from .test_checklist import member, target
 
 
 def locked(scene):

@@ -11,7 +11,7 @@ from etcdmaint.defrag.rule import Rule
 from etcdmaint.etcd.discovery import unreachable
 from etcdmaint.protection._rescue.rescue import Rescue
 from tests.unit.diagnosis.test_conclusions import diagnosed, down, member
-from tests.unit.protection.test_rescue import FakeHistory, full
+from tests.unit.protection.rescues import FakeHistory, full
 
 from .interference import Scene
 from .pretended import PretendedCluster, now, timeless

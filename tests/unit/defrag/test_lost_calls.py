@@ -7,20 +7,9 @@ from etcdmaint.defrag.tickets import SUPPLY, TicketLock, refill
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import EtcdError, RPCTimeout
+from tests.unit.defrag.lost_calls import LOST, other_client, writes
 
 from .pretended import Fault, PretendedClient, Process, Rival, World, now, timeless
-
-LOST = pytest.mark.parametrize("fault", [Fault.REQUEST_LOST, Fault.ANSWER_LOST])
-
-
-def other_client(world):
-    return PretendedClient(Rival(world, "other"), world.members[1])
-
-
-def writes(world):
-    """The indexes of the awaits that are writes of the lock or the tickets."""
-    names = world.awaited[-world.awaits :]
-    return [at for at, name in enumerate(names) if name in {"grant", "txn", "keepalive", "revoke"}]
 
 
 async def command(faults, *, full, broken):

@@ -11,9 +11,9 @@ from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import CredentialsUnavailable, KubeError, MemberUnreachable
+from tests.unit.defrag.lost_calls import other_client
 
 from .pretended import LEASE_FREE_AFTER, Fault, PretendedClient, Process, Rival, World, timeless
-from .test_lost_calls import other_client
 
 
 def pause(process, why="an annotation pauses it"):

@@ -11,11 +11,11 @@ from etcdmaint.defrag._checks.context import Candidate, run_checks
 from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
 from etcdmaint.defrag.record import Outcome, Role
 from etcdmaint.health._leases import Leases
+from tests.unit.defrag.steps import POINT, YOUNG, action_of, sizes
 from tests.unit.health.observations import with_status
 
 from .interference import Scene
 from .pretended import now, timeless
-from .test_decision import POINT, YOUNG, action_of, sizes
 
 
 async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):

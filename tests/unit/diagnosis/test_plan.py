@@ -27,8 +27,8 @@ from etcdmaint.etcd.types import AlarmKind, KeyValue, Member
 from etcdmaint.health.load import Load, LoadKind
 from etcdmaint.health.result import CheckName
 from etcdmaint.storage._undeletable import Undeletable
-from tests.unit.health.test_checks import survey
-from tests.unit.health.test_disk import volume
+from tests.unit.health.surveys import survey
+from tests.unit.health.volumes import volume
 
 from .test_conclusions import FULL, MIB, down, member
 from .test_volume import on

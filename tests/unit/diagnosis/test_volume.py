@@ -15,7 +15,7 @@ from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.health._disk import disk_of
 from etcdmaint.storage.footprint import ByteRange
 from tests.unit.health.observations import status
-from tests.unit.health.test_disk import LEFTOVER, volume
+from tests.unit.health.volumes import LEFTOVER, volume
 
 from .test_conclusions import FULL, MIB, commands, diagnosed, member
 

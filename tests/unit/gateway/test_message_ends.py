@@ -4,8 +4,7 @@ import h2.events
 import pytest
 
 from etcdmaint.etcd.proto import etcd_pb2 as pb
-from tests.unit.gateway.test_relay import KEY, PUT, policy, ranged
-from tests.unit.gateway.test_write_guards import txn
+from tests.unit.gateway.messages import KEY, PUT, policy, ranged, txn
 from tests.unit.gateway.wire import ANSWERED, OK, Wire, message
 
 FIRST, SECOND = (

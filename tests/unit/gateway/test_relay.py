@@ -12,31 +12,11 @@ import pytest
 from hyperframe.frame import DataFrame, RstStreamFrame
 
 from etcdmaint.compression.frame import encode, varint
-from etcdmaint.compression.gateway_policy import GatewayPolicy
-from etcdmaint.compression.policy_file import PolicyEntry, render
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.gateway.relay import HELD
 from tests.unit.compression.objects import MALFORMED, NEWER
+from tests.unit.gateway.messages import KEY, PUT, TEXT, kv, policy, ranged, unwritten
 from tests.unit.gateway.wire import ANSWERED, Wire, message
-
-TEXT = b'{"kind":"ConfigMap","data":"' + b"all work and no play " * 200 + b'"}'
-KEY = b"/registry/configmaps/default/a"
-
-
-def policy(*compress: str) -> GatewayPolicy:
-    file = render([PolicyEntry(("configmaps",), "Deflate")])
-    return GatewayPolicy.parse(GatewayPolicy(file, compress).render())
-
-
-def kv(value: bytes, key: bytes = KEY) -> pb.KeyValue:
-    return pb.KeyValue(key=key, value=value, mod_revision=5, version=1, create_revision=5, lease=3)
-
-
-def ranged(*values: bytes) -> bytes:
-    header = pb.ResponseHeader(cluster_id=1, member_id=2, revision=9, raft_term=3)
-    return pb.RangeResponse(
-        header=header, kvs=map(kv, values), count=7, more=True
-    ).SerializeToString()
 
 
 @pytest.mark.parametrize("cut", [1, 3, 1 << 20])
@@ -460,22 +440,6 @@ async def test_who_breaks_the_protocol_is_disconnected(rubbish: bytes) -> None:
     wire.relay.client.data_received(rubbish)
     assert wire.relay.closed.is_set()
     assert wire.client.transport.closed
-
-
-PUT = pb.TxnRequest(
-    compare=[pb.Compare(key=KEY, target=2, mod_revision=3)],
-    success=[pb.RequestOp(request_put=pb.PutRequest(key=KEY, value=TEXT, lease=9))],
-    failure=[pb.RequestOp(request_range=pb.RangeRequest(key=KEY))],
-)
-
-
-def unwritten(revision: int, *, policy_holds: bool = True) -> bytes:
-    """What etcd answers where a comparison failed: the client's own, or that of the policy."""
-    header = pb.ResponseHeader(cluster_id=1, member_id=2, revision=revision, raft_term=3)
-    read = pb.ResponseOp(response_range=pb.RangeResponse(kvs=[kv(encode(TEXT))]))
-    inner = pb.TxnResponse(succeeded=policy_holds, responses=[read][: int(policy_holds)])
-    answer = pb.TxnResponse(header=header, responses=[pb.ResponseOp(response_txn=inner)])
-    return answer.SerializeToString()
 
 
 async def test_etcd_itself_compares_the_policy_with_each_write_that_rests_on_it() -> None:

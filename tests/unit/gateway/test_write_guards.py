@@ -8,17 +8,13 @@ from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.gateway.http2 import ErrorCode
 from etcdmaint.gateway.policy import PolicyFollower
 from tests.unit.compression.objects import entry
-from tests.unit.gateway.test_relay import KEY, PUT, TEXT, policy, unwritten
+from tests.unit.gateway.messages import KEY, PUT, TEXT, policy, txn, unwritten
 from tests.unit.gateway.wire import Wire, message
 
 
 @pytest.fixture
 async def wire():
     return await Wire(policy=policy("configmaps")).start()
-
-
-def txn(**operation):
-    return pb.TxnRequest(success=[pb.RequestOp(**operation)])
 
 
 async def passes_unchanged(wire, request):

@@ -17,9 +17,8 @@ from etcdmaint.handlers.runtime.status import read_state
 from etcdmaint.kube.client import Forbidden, NotFound, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 from etcdmaint.kube.targets._resolver import ClusterResolver
-
-from .runtime.test_environment import Api, asked, environment
-from .test_policy import CLUSTER, World
+from tests.unit.handlers.policies import CLUSTER, World
+from tests.unit.handlers.runtime.environments import Api, asked, environment
 
 SERVED = {"EtcdConnection": ["etcddefrags"], "EtcdCluster": ["etcddefrags", "etcdclusters"]}
 

@@ -20,10 +20,10 @@ from etcdmaint.protection._floods.braking import automatic_brake
 from etcdmaint.protection._floods.trial import TRIAL_REASON
 from etcdmaint.rollout.decision import Action
 from tests.unit.clock import START
-from tests.unit.handlers.test_defrag import House
-from tests.unit.handlers.test_policy import World
+from tests.unit.handlers.defrags import House
+from tests.unit.handlers.policies import World
 from tests.unit.kube.fakes import FakeLeadership
-from tests.unit.rollout.test_decision import an_object
+from tests.unit.rollout.states import an_object
 
 SCOPE = BrakeScope("jobs.batch", "shop")
 

@@ -8,11 +8,10 @@ import pytest
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.errors import PermissionDenied, RevisionCompacted
+from tests.unit.handlers.policies import CLUSTER, STOPS, World, full
 from tests.unit.kube.fakes import merged
 
 from .etcds import working
-from .test_policy import CLUSTER, World, full
-from .test_stopped_policy import STOPS
 
 
 @pytest.mark.parametrize(

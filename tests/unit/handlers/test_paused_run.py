@@ -9,8 +9,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.defrag.record import Phase, RunState
 from etcdmaint.handlers.runtime.status import write_state
-
-from .test_policy import CLUSTER, World, full
+from tests.unit.handlers.policies import CLUSTER, World, full
 
 
 def by_hand(name):

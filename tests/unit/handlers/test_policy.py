@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
 import copy
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any
@@ -13,155 +10,27 @@ from typing import Any
 import pytest
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionMember
+from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.policy import DEFRAG_POLICIES, EtcdDefragPolicyStatus
-from etcdmaint.api.vocabulary import Role
-from etcdmaint.defrag.admission import RunQueue
+from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.errors import ClusterNotReady, KubeError
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.authority import Authority, Deferral
-from etcdmaint.handlers.runtime.controller import Controller, Tracked
-from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.health.measurement import Measurement
-from etcdmaint.kube.client import Conflict, Forbidden, Rejected, Unavailable
+from etcdmaint.kube.client import Forbidden, Rejected, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
-from tests.unit.clock import START, FakeClock, settle
-from tests.unit.kube.fakes import FakeApi, FakeLeadership
+from tests.unit.clock import START, settle
+from tests.unit.handlers.policies import CLUSTER, Defrags, Json, World, full
+from tests.unit.handlers.scraping import shown
 
 from .etcds import working
-from .test_show_metrics import shown
-
-Json = dict[str, Any]
-HOURLY = {"cron": "0 * * * *"}
-CLUSTER = ObjectRef(ETCD_CONNECTIONS, "ns", "etcd", "uid-etcd")
-
-
-class Api(FakeApi):
-    """Also creates. `lost` creates are carried out, and not answered."""
-
-    def __init__(self, clock: Any) -> None:
-        super().__init__(clock)
-        self.created: list[Json] = []
-        self.lost = 0
-        self.refusal: Exception | None = None
-        self.reads = 0
-
-    async def get(self, *arguments: Any, **options: Any) -> Json:
-        self.reads += 1
-        await asyncio.sleep(0)  # as a real answer, it lets others go on
-        return await super().get(*arguments, **options)
-
-    async def create(
-        self, resource: Any, namespace: str, body: Json, *, strict: bool = False
-    ) -> Json:
-        assert strict
-        if self.refusal is not None:
-            raise self.refusal
-        if (resource.plural, namespace, body["metadata"]["name"]) in self.objects:
-            raise Conflict("exists already")
-        found = self.put(resource, copy.deepcopy(body))
-        self.created.append(found)
-        if self.lost:
-            self.lost -= 1
-            raise Unavailable("no answer")
-        return copy.deepcopy(found)
-
-
-class Defrags(Controller[Tracked]):
-    """Knows the EtcdDefrags, and carries none out."""
-
-    resource = ETCD_DEFRAGS
-
-    def track(self, ref: ObjectRef, obj: Json) -> Tracked:
-        return Tracked(ref, obj)
-
-    async def reconcile(self, it: Tracked) -> float | None:
-        return None
 
 
 class Connections(Defrags):
     """Knows the EtcdConnections."""
 
     resource = ETCD_CONNECTIONS
-
-
-class World:
-    """Stands for the operator's other parts, too."""
-
-    def __init__(self, limit: int = 8) -> None:
-        self.clock = FakeClock(stepped=True)
-        self.api = Api(self.clock)
-        self.events: list[str] = []
-        self.refused: ClusterNotReady | None = None
-        self.deferral: Deferral | None = None
-        self.checks = 0
-        deps = Dependencies(
-            api=self.api,
-            clusters=None,
-            events=self,
-            leadership=FakeLeadership(),
-            clock=self.clock,
-            authority=self,
-            queue=RunQueue(limit),
-            list_interval=1e9,
-        )
-        self.deps = deps
-        self.defrags = Defrags(deps)
-        self.policies = PolicyController(deps, self.defrags)
-        self.api.put(ETCD_CONNECTIONS, {"metadata": {"name": "etcd"}, "spec": {}})
-
-    def post(self, ref: object, severity: object, reason: str, message: str) -> None:
-        """Stands for `EventSink`."""
-        self.events.append(reason)
-
-    async def defer_policy(self, obj: Json, writer: str, written: object) -> Deferral | None:
-        """Stands for `Authority`."""
-        return self.deferral
-
-    async def check_policy(self, obj: Json, age: float) -> None:
-        """Stands for `Authority`."""
-        self.checks += 1
-        if self.refused is not None:
-            raise self.refused
-
-    def put(self, name: str = "hourly", generation: int = 1, **spec: Any) -> Json:
-        before = self.api.objects.get(("etcddefragpolicies", "ns", name), {})
-        reference = {"name": "etcd", "kind": "EtcdConnection"}
-        obj = {
-            "metadata": {
-                "name": name,
-                "generation": generation,
-                "creationTimestamp": "2026-01-01T00:00:00Z",
-            },
-            "spec": {"clusterRef": reference, "schedule": HOURLY, **spec},
-            "status": copy.deepcopy(before.get("status", {})),
-        }
-        return copy.deepcopy(self.api.put(DEFRAG_POLICIES, obj))
-
-    def status(self, name: str = "hourly") -> EtcdDefragPolicyStatus:
-        return EtcdDefragPolicyStatus.of(self.api.objects["etcddefragpolicies", "ns", name])
-
-    async def finish(self, run: Json, **status: Any) -> None:
-        """The run is over."""
-        name = run["metadata"]["name"]
-        obj = copy.deepcopy(self.api.objects["etcddefrags", "ns", name])
-        now = self.clock.now().strftime("%Y-%m-%dT%H:%M:%SZ")
-        obj["status"] = {"phase": "Complete", "completedAt": now, **status}
-        self.defrags.on_update(copy.deepcopy(self.api.put(ETCD_DEFRAGS, obj)))
-        await settle()
-
-    @asynccontextmanager
-    async def running(self, *others: Controller[Any]) -> AsyncIterator[None]:
-        async with asyncio.TaskGroup() as group:
-            working = (self.defrags, self.policies, *others)
-            tasks = [group.create_task(each.run()) for each in working]
-            await settle()
-            yield
-            for task in tasks:
-                task.cancel()
 
 
 async def test_a_run_costs_two_reads_a_create_and_two_writes_and_nothing_in_between() -> None:
@@ -446,15 +315,6 @@ async def test_finished_runs_beyond_the_limit_are_deleted() -> None:
     assert [name for verb, name, _ in world.api.writes if verb == "delete"] == [
         run["metadata"]["name"] for run in world.api.created[:2]
     ]
-
-
-def full(cluster_id: int = 1) -> Measurement:
-    """A cluster whose NOSPACE alarm is armed."""
-    member = ConnectionMember(
-        member_id=1, role=Role.LEADER, db_size=100, db_size_in_use=1, quota=100
-    )
-    armed = Condition(False, "NoSpaceAlarm", "armed")
-    return Measurement(Condition(True, "AllMembersAnswer", ""), armed, cluster_id, (member,))
 
 
 async def test_an_armed_alarm_makes_one_run_whoever_names_the_cluster() -> None:

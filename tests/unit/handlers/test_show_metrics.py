@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
@@ -23,28 +21,13 @@ from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.controller import Controller
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.targets._resolver import ClusterResolver
-from etcdmaint.observability.metrics import StateCollector
 from tests.unit.clock import FakeClock
+from tests.unit.handlers.runtime.house import House
+from tests.unit.handlers.scraping import LABELS, shown
 
 from .etcds import World
-from .runtime.test_controller import House
 
-LABELS = {"namespace": "team-a", "name": "etcd", "kind": "EtcdConnection"}
 MEMBER = LABELS | {"member_id": "0000000000000abc"}
-
-
-@contextmanager
-def shown(show: Callable[[], None]) -> Iterator[Callable[..., float | None]]:
-    """Reads a series, of what `show` fills anew at each scrape."""
-    collector = StateCollector(show)
-
-    def value(name: str, /, **labels: str) -> float | None:
-        return REGISTRY.get_sample_value(f"etcdmaint_{name}", labels)
-
-    try:
-        yield value
-    finally:
-        REGISTRY.unregister(collector)
 
 
 @pytest.fixture

@@ -9,17 +9,10 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.errors import ClusterNotReady
 from tests.unit.clock import settle
+from tests.unit.handlers.policies import STOPS, World
+from tests.unit.handlers.runtime.environments import Api, asked, environment
 from tests.unit.kube.fakes import merged
 
-from .runtime.test_environment import Api, asked, environment
-from .test_policy import World
-
-STOPS = {
-    "suspend": {"spec": {"suspend": True}},
-    "dryRun": {"spec": {"dryRun": True}},
-    "paused": {"metadata": {"annotations": {"etcdmaint.io/paused": "true"}}},
-    "dry-run": {"metadata": {"annotations": {"etcdmaint.io/dry-run": "true"}}},
-}
 RUNS = {
     "waiting": {"status": {"phase": "Pending"}},
     "begun": {"status": {"phase": "Running"}},

@@ -6,7 +6,6 @@ import pytest
 
 from etcdmaint.defrag._copy_room import unknown_disks, why_copy_does_not_fit
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.handlers.clusters.connection import wanted_status
@@ -14,19 +13,11 @@ from etcdmaint.health import availability
 from etcdmaint.health._disk import disk_of
 from etcdmaint.health.measurement import measurement_of
 from etcdmaint.health.survey import Scrape, Survey
-from etcdmaint.target import Target
+from tests.unit.health.volumes import LEFTOVER, volume
 
 from .observations import MIB, member, observation, status
 
 SEGMENT = 64_000_000
-LEFTOVER = (("/data/member/snap/db.tmp.7", 20 * MIB),)
-
-
-def volume(stated=None, free=None, wal=0, leftovers=()):
-    """A target with a fake measurement of member 1. Sizes are in MiB."""
-    found = {} if free is None else {1: MeasuredDisk(free * MIB, wal * MIB, leftovers)}
-    size = stated and stated * MIB
-    return Target(seeds=(), volume_size=size, measure_disk=lambda s: found.get(s.header.member_id))
 
 
 def surveyed(target, file, quota=2048, logged=0):

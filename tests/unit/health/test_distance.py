@@ -11,9 +11,9 @@ from etcdmaint.diagnosis.evidence import of_summary
 from etcdmaint.diagnosis.summary import summarize
 from etcdmaint.etcd.metrics import parse_metrics
 from etcdmaint.health._distance import distant_leader
+from tests.unit.health.surveys import SLOW, survey, timed, took
 
 from .observations import observation
-from .test_checks import SLOW, survey, timed, took
 
 NAME = "etcd_network_peer_round_trip_time_seconds"
 

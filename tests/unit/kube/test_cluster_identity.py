@@ -16,24 +16,8 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.kube import cluster_identity
 from etcdmaint.kube.client import Forbidden, NotFound
 from etcdmaint.kube.cluster_identity import stored_uid, unproven_reason
+from tests.unit.kube.identity import UID, Reachable, protobuf
 from tests.unit.storage.fake_etcd import FakeEtcd
-
-UID = "0f62e595-83a5-46f2-86e0-7a09056f92cf"
-
-
-def field(number: int, octets: bytes) -> bytes:
-    """A protobuf field of bytes."""
-    length = len(octets)
-    assert length < 1 << 14
-    size = bytes([length]) if length < 128 else bytes([length & 127 | 128, length >> 7])
-    return bytes([number << 3 | 2]) + size + octets
-
-
-def protobuf(name: str = "kube-system", kind: str = "Namespace", uid: str = UID) -> bytes:
-    """A Namespace as kube-apiserver stores it."""
-    meta = field(1, name.encode()) + field(5, uid.encode())
-    unknown = field(1, field(1, b"v1") + field(2, kind.encode())) + field(2, field(1, meta))
-    return b"k8s\x00" + unknown + field(3, b"") + field(4, b"")
 
 
 def in_json(name: str = "kube-system", kind: str = "Namespace", api: str = "v1") -> bytes:
@@ -77,19 +61,6 @@ def test_nothing_else_does(value: bytes) -> None:
 def test_no_bytes_make_it_raise(octets: bytes, cut: int) -> None:
     stored_uid(octets)
     stored_uid(protobuf()[:cut] + octets)
-
-
-class Reachable:
-    """A cluster of one member that has a Namespace kube-system."""
-
-    members = (SimpleNamespace(id=1),)
-
-    def client(self, _: int) -> Reachable:
-        return self
-
-    async def range(self, key: bytes, **_: Any) -> Any:
-        assert key == b"/registry/namespaces/kube-system"
-        return SimpleNamespace(kvs=(SimpleNamespace(value=protobuf()),))
 
 
 @pytest.mark.parametrize(

@@ -10,12 +10,7 @@ from etcdmaint.compression import protobuf
 from etcdmaint.objects.decoding import decode
 from etcdmaint.objects.yaml_form import to_yaml
 from tests.unit.compression.objects import CBOR, field
-
-
-def stored(kind, rest=b"", version="v1", meta=b""):
-    types = field(1, version.encode()) + field(2, kind.encode())
-    raw = field(1, field(1, b"x") + field(3, b"shop") + meta) + rest
-    return b"k8s\0" + field(1, types) + field(2, raw)
+from tests.unit.objects.envelopes import stored
 
 
 def test_false_and_zero_are_printed_where_they_differ_from_unset():

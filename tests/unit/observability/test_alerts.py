@@ -13,15 +13,12 @@ import yaml
 
 from etcdmaint.observability import gateway
 from etcdmaint.observability.metrics import DECLARED, StateGauge
+from tests.unit.observability.alerts import ALERTS, ROOT, RULES
 from tests.unit.observability.promtool import promtool
 
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).parents[3]
-ALERTS = ROOT / "deploy" / "chart" / "etcdmaint" / "files" / "alerts.yaml"
 CASES = Path(__file__).with_name("alerts.test.yaml")
-(GROUP,) = yaml.safe_load(ALERTS.read_text())["groups"]
-RULES: list[dict[str, Any]] = GROUP["rules"]
 
 
 def test_every_alert_fires_and_is_silent_as_its_cases_say() -> None:

@@ -12,8 +12,8 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import Incident, IncidentCause
 from etcdmaint.observability import metrics
 from etcdmaint.observability.protection import show_protection
+from tests.unit.observability.alerts import ALERTS
 from tests.unit.observability.promtool import promtool
-from tests.unit.observability.test_alerts import ALERTS
 
 PANELS = json.loads(ALERTS.with_name("dashboard.json").read_text())["panels"]
 

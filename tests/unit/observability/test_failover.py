@@ -6,8 +6,8 @@ import subprocess
 import pytest
 import yaml
 
+from tests.unit.observability.alerts import RULES
 from tests.unit.observability.promtool import promtool
-from tests.unit.observability.test_alerts import RULES
 
 ETCD = 'namespace="a", name="etcd", kind="EtcdConnection"'
 ALARM = f'etcdmaint_cluster_alarm{{{ETCD}, alarm="NOSPACE"}}'

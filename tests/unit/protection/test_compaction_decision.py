@@ -5,8 +5,7 @@ import pytest
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.decision import Hold, Observation, decide
 from etcdmaint.protection._early_compaction.growth import Growth, Retention
-
-from .test_growth import DEFAULT, QUOTA, status
+from tests.unit.protection.planning import DEFAULT, QUOTA, status
 
 SLOW, FAST = 1e-5, 0.0006
 """Shares of the quota a second. From 85 %, etcd is full in four hours, or in four minutes."""

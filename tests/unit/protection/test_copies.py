@@ -16,9 +16,9 @@ from etcdmaint.protection.protector import Protection
 from tests.unit.clock import FakeClock
 from tests.unit.compaction.stepped import WatchedStore
 from tests.unit.defrag.pretended import MIB, QUOTA, timeless
+from tests.unit.protection.full_member import FullMember, judge_of
+from tests.unit.protection.parts import GIB, TARGET, cluster_of, using
 from tests.unit.protection.protected import Protected
-from tests.unit.protection.test_live_data import FullMember, judge_of
-from tests.unit.protection.test_protector import GIB, TARGET, cluster_of, using
 from tests.unit.storage.stores import platform_store
 
 LARGE, SMALL = ValueSizes.of([(MIB, 2000)]), ValueSizes.of([(2048, 1_000_000)])

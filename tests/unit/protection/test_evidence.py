@@ -13,7 +13,7 @@ from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.protector import Protection
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.clock import FakeClock
-from tests.unit.protection.test_protector import TARGET, cluster_of, rescuer, using
+from tests.unit.protection.parts import TARGET, cluster_of, rescuer, using
 
 PROTECTED = True, "Protected"
 WITH_TLS = replace(TARGET, access=Access(Tls(b"")))

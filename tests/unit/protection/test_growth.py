@@ -7,16 +7,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdmaint.etcd.types import Header, MemberStatus
 from etcdmaint.health.room import ValueSizes, copied_by_compaction
 from etcdmaint.protection._early_compaction.growth import Growth, Retention
-
-QUOTA = 1 << 30
-DEFAULT = Retention(75, 10)
-
-
-def status(revision, used, size=None):
-    return MemberStatus(Header(1, 1, revision), "3.7.3", int(size or used), int(used), 1, 0, 0, 1)
+from tests.unit.protection.planning import DEFAULT, QUOTA, status
 
 
 @dataclass

@@ -7,74 +7,23 @@ tests/etcd/test_protect.py does the same on real servers.
 """
 
 import asyncio
-import contextlib
 import os
 from dataclasses import replace
 
 import pytest
-from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY, TicketLock, refill
+from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY
 
 from etcdmaint.defrag.record import Ending, RunOver
-from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.defrag.run import Timing
-from etcdmaint.errors import EtcdmaintError, KubeError, RPCTimeout
-from etcdmaint.protection._rescue import healer
+from etcdmaint.errors import KubeError, RPCTimeout
 from tests.unit.defrag.pretended import (
-    QUOTA,
     Fault,
-    PretendedClient,
     Process,
-    Rival,
     now,
     timeless,
 )
-from tests.unit.protection.test_rescue import FakeHistory, full, heal, look
-
-TAKEOVER = 120
-
-
-class Replica(Rival):
-    """Needs no Lease, so only the tickets can stop it."""
-
-    @property
-    def leads(self):
-        return self.alive
-
-
-def client(process):
-    return PretendedClient(process, process.world.members[1])
-
-
-def tickets(world):
-    return sorted(key for key in world.keys if key.startswith(TICKETS_KEY + b"0"))
-
-
-@pytest.fixture
-def prepared(monkeypatch):
-    async def prepare(left=None):
-        world = full(live=True)
-        world.nospace = False
-        await refill(client(Rival(world, "earlier")), TAKEOVER, timeout=5)
-        for key in tickets(world)[left:] if left is not None else ():
-            del world.keys[key]
-        for member in world.members.values():
-            member.takes = 20.0
-        world.nospace, world.awaits, history = True, 0, FakeHistory(world)
-        monkeypatch.setattr(healer, "ManualCompaction", lambda *_: history)
-        return world
-
-    return prepare
-
-
-async def keep_healing(world, name, until=3000):
-    process = Replica(world, name, holder=name)
-    one = healer.Healer(process.dependencies(patience=0.0), process.connect)
-    outcomes = []
-    while world.nospace and now() < until:
-        with contextlib.suppress(EtcdmaintError):
-            outcomes.append(await one.heal(client(process), MemberSizes(QUOTA, 0, QUOTA)))
-        await process.sleep(30)
-    return [each.reason for each in outcomes if each]
+from tests.unit.protection.healers import TAKEOVER, hold, keep_healing, tickets
+from tests.unit.protection.healers import prepared as prepared
+from tests.unit.protection.rescues import FakeHistory, heal, look
 
 
 async def both(world):
@@ -83,12 +32,6 @@ async def both(world):
         if isinstance(end, Exception):
             raise end
     await asyncio.gather(*world.working)
-
-
-async def hold(world):
-    gone = Rival(world, "gone")
-    lock = TicketLock(gone, Timing())
-    await lock.take(client(gone), await lock.read(client(gone)))
 
 
 @pytest.mark.slow

@@ -11,10 +11,10 @@ from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.protection._rescue.healer import Healer
+from tests.unit.defrag.lost_calls import LOST, writes
 from tests.unit.defrag.pretended import QUOTA, Fault, PretendedClient, Rival, now, timeless
-from tests.unit.defrag.test_lost_calls import LOST, writes
-from tests.unit.protection.test_healer_model import TAKEOVER, Replica, client, hold, keep_healing
-from tests.unit.protection.test_healer_model import prepared as prepared
+from tests.unit.protection.healers import TAKEOVER, Replica, client, hold, keep_healing
+from tests.unit.protection.healers import prepared as prepared
 
 FULL, SMALL = MemberSizes(QUOTA, 0, QUOTA), MemberSizes(0, 0, QUOTA)
 

@@ -6,57 +6,28 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 from etcdmaint.defrag.tickets import Tickets
-from etcdmaint.defrag.turn_limit import Probes
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.protection import protector
-from etcdmaint.protection._rescue import live_data, obstacles
+from etcdmaint.protection._rescue import live_data
 from etcdmaint.protection._rescue.healer import Healer
 from etcdmaint.protection.contents import Contents
-from etcdmaint.protection.sampler import Sampler
 from etcdmaint.storage import value_sizes
 from etcdmaint.storage._live_sample import sample_live
 from etcdmaint.storage._quick_sample import sample_quickly
 from tests.unit.clock import FakeClock
 from tests.unit.defrag.pretended import QUOTA, Rival, now, timeless
-from tests.unit.protection import test_healer_model as model
+from tests.unit.protection.full_member import FullMember, judge_of
+from tests.unit.protection.healers import TAKEOVER, Replica, client
+from tests.unit.protection.healers import prepared as prepared
+from tests.unit.protection.parts import GIB, SHORT_PROBE, TARGET, cluster_of, rescuer, using
 from tests.unit.protection.protected import Protected
-from tests.unit.protection.test_protector import (
-    GIB,
-    SHORT_PROBE,
-    TARGET,
-    cluster_of,
-    rescuer,
-    using,
-)
+from tests.unit.protection.rescues import full
 from tests.unit.storage.stores import Ranges, drawn_store
-
-prepared = model.prepared
-
-
-class FullMember(Ranges):
-    """Each request takes a millisecond."""
-
-    revision = 1000
-    lease_count = AsyncMock(return_value=0)
-
-    async def range(self, *arguments, **options):
-        await asyncio.sleep(0.001)
-        found = await super().range(*arguments, **options)
-        return replace(found, more=len(found.kvs) < found.count)
-
-    async def status(self, **_):
-        in_use = sum(size for size, _ in self.written.values())
-        return Mock(header=Mock(revision=self.revision), db_size_in_use=in_use)
-
-    def delete(self, word):
-        self.keys = [key for key in self.keys if word not in key]
-        self.revision += 1
 
 
 def test_a_store_of_many_resources_is_not_read_before_its_compaction():
@@ -113,7 +84,7 @@ def test_an_earlier_count_does_not_hold_back_the_rescue_after_a_deletion(key, re
         member = FullMember(
             (key % {b"kind": k, b"n": n}, size) for n, (k, size) in enumerate(kinds)
         )
-        live = live_data.LiveData(Rival(model.full(), "clock"), 5)
+        live = live_data.LiveData(Rival(full(), "clock"), 5)
         before = await live.measure(member)
         member.delete(b"flood")
         member.load.clear()
@@ -123,17 +94,6 @@ def test_an_earlier_count_does_not_hold_back_the_rescue_after_a_deletion(key, re
         assert (await live.measure(member) if reads else size) < 0.15 * before
 
     timeless(main())
-
-
-async def judge_of(monkeypatch, in_use, target=TARGET, probes=None):
-    """Return the obstacles of a full member with a quota of 8 GiB, and its cluster."""
-    monkeypatch.setattr(obstacles, "read_turns", AsyncMock(return_value=()))
-    sizes = {"db_size": 8 * GIB, "db_size_in_use": int(in_use * GIB), "db_size_quota": 8 * GIB}
-    cluster = cluster_of(using(0, errors=("memberID:1 alarm:NOSPACE ",), **sizes))
-    environment = Mock(probes=AsyncMock(return_value=probes or Probes()))
-    deps = protector.rescue_dependencies(environment, Mock(), FakeClock(), None, Timing())
-    await (sampler := Sampler(deps.clock)).sample(cluster, target)
-    return obstacles.Obstacles(deps, sampler), cluster
 
 
 @pytest.mark.parametrize(
@@ -182,20 +142,18 @@ async def test_after_the_compaction_it_counts_only_if_the_bytes_in_use_do_not_fi
 @pytest.mark.parametrize("keeps_history", [False, True])
 def test_an_obstacle_that_shows_late_stops_the_defragmentation(prepared, keeps_history):
     async def find(*_):
-        await asyncio.sleep(2 * model.TAKEOVER)
+        await asyncio.sleep(2 * TAKEOVER)
         return Condition(False, "TurnTooLong", "it takes too long")
 
     async def main():
         world = await prepared()
-        process = model.Replica(world, "a", holder="a")
+        process = Replica(world, "a", holder="a")
         if keeps_history:
             process.target = replace(process.target, volume_size=20 * QUOTA)
             for member in world.members.values():
                 member.in_use = QUOTA // 4
         one = Healer(process.dependencies(patience=0.0), process.connect)
-        found = await one.heal(
-            model.client(process), MemberSizes(QUOTA, 0, QUOTA), None, None, find
-        )
+        found = await one.heal(client(process), MemberSizes(QUOTA, 0, QUOTA), None, None, find)
         assert found.reason == "TurnTooLong"
         assert ("History was dropped" not in found.message) == keeps_history
         assert [member.asked for member in world.members.values()] == [0, 0, 0]
@@ -232,7 +190,7 @@ def test_what_is_deleted_after_the_compaction_is_no_room_for_the_defragmentation
 
     async def main():
         member = FullMember((b"/app/flood/%04d" % n, 100_000) for n in range(100))
-        live, compacted = live_data.LiveData(Rival(model.full(), "clock"), 5), member.revision
+        live, compacted = live_data.LiveData(Rival(full(), "clock"), 5), member.revision
 
         async def delete(**_):
             member.delete(b"flood")

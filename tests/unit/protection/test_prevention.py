@@ -8,8 +8,7 @@ from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._early_compaction.prevention import Prevention
-
-from .test_growth import QUOTA, status
+from tests.unit.protection.planning import QUOTA, status
 
 
 def dependencies():

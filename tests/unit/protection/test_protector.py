@@ -6,7 +6,6 @@ from datetime import timedelta
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from etcdmaint.defrag.turn_limit import Probe, Probes
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.defrag.run import Timing
@@ -14,38 +13,16 @@ from etcdmaint.errors import FutureRevision, NotEtcd, PermissionDenied, RPCTimeo
 from etcdmaint.etcd._last_seen import LastSeen
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.types import Member
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection import protector
 from etcdmaint.protection._early_compaction import election as early_compaction
 from etcdmaint.protection._early_compaction import prevention
 from etcdmaint.protection._early_compaction.growth import Retention
-from etcdmaint.protection._rescue import obstacles
 from etcdmaint.protection._rescue.dialler import RescueDialler
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.target import Target
 from tests.unit.clock import FakeClock
-from tests.unit.health.observations import status
-
-QUOTA = 100 << 20
-TARGET = Target(seeds=("seed",))
-
-
-def cluster_of(*statuses, cluster_id=7):
-    cluster = AsyncMock(cluster_id=cluster_id, endpoint="member-{}".format)
-    by_id = cluster.statuses.return_value = {each.header.member_id: each for each in statuses}
-    cluster.members = tuple(Member(each, f"etcd-{each}", (), ("url",)) for each in by_id)
-    cluster.client = lambda member_id: AsyncMock(status=AsyncMock(return_value=by_id[member_id]))
-    cluster.metrics.return_value = None
-    return cluster
-
-
-def using(percent, member_id=1, **changes):
-    one, size = status(member_id), QUOTA * percent // 100
-    one = replace(one, header=replace(one.header, revision=10 + percent))
-    return replace(
-        one, **{"db_size": size, "db_size_in_use": size, "db_size_quota": QUOTA, **changes}
-    )
+from tests.unit.protection.parts import GIB, QUOTA, SHORT_PROBE, TARGET, cluster_of, rescuer, using
 
 
 async def test_a_quota_that_the_first_scrape_missed_is_known_at_the_next_sample():
@@ -179,21 +156,6 @@ async def test_a_rescue_does_not_fall_back_on_members_that_are_outdated_or_were_
     dialler.remember(full, Target(seeds=(sampled,)), [1])
     with pytest.raises(RPCTimeout):
         await dialler.connect((given,), Access(last_seen=last_seen))
-
-
-def rescuer(monkeypatch, clock, *, probes=None, live=0):
-    healer = AsyncMock(prepare=AsyncMock(return_value=None), recheck=Mock(), unreported=str)
-    monkeypatch.setattr(protector, "Healer", lambda *_: healer)
-    monkeypatch.setattr(obstacles, "read_turns", AsyncMock(return_value=()))
-    for estimate in ("live_bytes", "live_bytes_since"):
-        monkeypatch.setattr(prevention.Contents, estimate, AsyncMock(return_value=live))
-    environment = Mock(probes=AsyncMock(return_value=probes or Probes()))
-    deps = protector.rescue_dependencies(environment, Mock(), clock, None, Timing())
-    return protector.Protector(deps, AsyncMock(return_value=None)), healer
-
-
-GIB = 1 << 30
-SHORT_PROBE = Probes(found=(Probe(owner="etcd-1", period=10, failures=3),))
 
 
 @pytest.mark.parametrize(

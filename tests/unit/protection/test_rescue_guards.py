@@ -15,7 +15,7 @@ from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.protector import Protection
 from tests.unit.defrag.pretended import MIB, QUOTA, PretendedClient, PretendedCluster, timeless
-from tests.unit.health.test_disk import volume as with_disk
+from tests.unit.health.volumes import volume as with_disk
 
 from .protected import Protected
 

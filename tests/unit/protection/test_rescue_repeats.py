@@ -8,8 +8,7 @@ from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import RPCTimeout
 from tests.unit.defrag.pretended import now, timeless
-
-from .test_rescue import FakeHistory, full, rescuing
+from tests.unit.protection.rescues import FakeHistory, full, rescuing
 
 
 class Scene:

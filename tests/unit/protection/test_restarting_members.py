@@ -26,10 +26,10 @@ from tests.unit.defrag.pretended import (
     now,
     timeless,
 )
-from tests.unit.protection.test_healer_model import Replica, client, keep_healing, prepared
-from tests.unit.protection.test_rescue import FakeHistory, full
+from tests.unit.protection.healers import Replica, client, keep_healing
+from tests.unit.protection.healers import prepared as prepared
+from tests.unit.protection.rescues import FakeHistory, full
 
-__all__ = ["prepared"]
 TIGHT = Probes(found=(Probe(owner="Pod etcd"),))  # 21 s
 
 

@@ -10,7 +10,7 @@ from etcdmaint.defrag.run import Timing
 from etcdmaint.protection.protector import IDLE_PAUSE, Protection, Protector, rescue_dependencies
 from etcdmaint.protection.sampler import Sampler
 from tests.unit.clock import FakeClock
-from tests.unit.protection.test_protector import QUOTA, TARGET, cluster_of, using
+from tests.unit.protection.parts import QUOTA, TARGET, cluster_of, using
 
 BUMP = 10**9
 

@@ -6,7 +6,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.protection.incidents import news_in, with_incident
 from etcdmaint.protection.protector import Protection
 from tests.unit.clock import FakeClock
-from tests.unit.protection.test_protector import TARGET, cluster_of, rescuer, using
+from tests.unit.protection.parts import TARGET, cluster_of, rescuer, using
 
 FULL = using(100, errors=("memberID:1 alarm:NOSPACE ",))
 HEALED = using(100, db_size=1000, db_size_in_use=1000)

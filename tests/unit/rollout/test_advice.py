@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.api.compression import AuditStatus, GatewaysStatus, ResourceCount
+from etcdmaint.api.compression import GatewaysStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.kube.client import Forbidden
@@ -12,11 +12,11 @@ from etcdmaint.rollout.decision import Action, decide
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy, converged
 from etcdmaint.rollout.observation import EtcdIdentity
 from etcdmaint.rollout.policy import read_version
-from etcdmaint.storage.gateway_keys import GatewayKeys
 from tests.unit.api.compression_cases import entry
-from tests.unit.handlers.compression.test_controller import V1_38
-from tests.unit.kube.fakes import EPOCH
-from tests.unit.rollout.test_decision import (
+from tests.unit.handlers.compression.world import V1_38
+from tests.unit.rollout.audits import EMPTIED, OLD, SETTLED, audit, encrypted, keys, servers
+from tests.unit.rollout.policies import V1_37
+from tests.unit.rollout.states import (
     APPLIED,
     COUNTED,
     FILE,
@@ -26,30 +26,9 @@ from tests.unit.rollout.test_decision import (
     REWRITTEN,
     TOO_LARGE,
     at,
-    fleet,
     then,
     with_spec,
 )
-from tests.unit.rollout.test_policy import V1_37
-
-
-def servers(*versions):
-    facts = {"fleet": fleet(*versions), "converged": converged(fleet(*versions), FILE.policy)}
-    return SETTLED | facts | {"server": read_version(versions[0])}
-
-
-def audit(revision=9, **fields):
-    return {
-        "audit": AuditStatus(cluster_id=7, completed_at=EPOCH, first_revision=revision, **fields)
-    }
-
-
-def keys(*marked, rewritten=0):
-    return {"gateway_keys": GatewayKeys("/registry", marked=frozenset(marked), rewritten=rewritten)}
-
-
-def encrypted(*names):
-    return audit(resources=tuple(ResourceCount(resource=n, forms={"encrypted": 1}) for n in names))
 
 
 def gateways(reason="Converged", compressed=("pods",), verified=("pods",), through=1, **spec):
@@ -66,13 +45,10 @@ def gateways(reason="Converged", compressed=("pods",), verified=("pods",), throu
     )
 
 
-SETTLED = then(NEW, Action.PUBLISH_FILE, Action.CORRECT_FILE, Action.WRITE_GATEWAY_POLICY) | keys()
-OLD = servers(V1_37)
 DENIED = {"config_map_error": Forbidden("exceeded quota")}
 NO_RIGHTS = DENIED | {"lacks_rights": True}
 UNLISTED = {"fleet": Fleet(missing="no"), "converged": Condition(None, "ApiServerUnknown", "no")}
 PLAIN = OLD | with_spec(migration={}) | {"fleet": None}
-EMPTIED = OLD | with_spec(resources=[]) | {"converged": NEW["converged"]}
 LEFT, NONE_LEFT = audit(uncompressed=("pods",)), audit(uncompressed=())
 NOT_FOUND = {
     "etcd": EtcdIdentity(fault=ClusterNotFound("no")),

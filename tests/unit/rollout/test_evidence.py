@@ -8,7 +8,6 @@ import pytest
 from etcdmaint.api.compression import (
     CompressionCondition,
     MigrationStatus,
-    ResourceCount,
     StorageCompressionStatus,
 )
 from etcdmaint.api.conditions import Condition, set_conditions
@@ -17,16 +16,18 @@ from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout._frames_left import may_have_frames
 from etcdmaint.rollout._readers import readable
 from etcdmaint.rollout._selected import selects_less
-from etcdmaint.rollout.decision import Action, decide
+from etcdmaint.rollout.decision import Action
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy, converged
 from etcdmaint.rollout.observation import NOT_READ
 from etcdmaint.rollout.plan import MigrationPlan
 from etcdmaint.rollout.portions import FITS
 from tests.unit.compression import objects
-from tests.unit.handlers.compression.test_controller import V1_38
+from tests.unit.handlers.compression.world import V1_38
 from tests.unit.kube.fakes import EPOCH
-from tests.unit.rollout.test_advice import EMPTIED, SETTLED, audit, encrypted, keys
-from tests.unit.rollout.test_decision import (
+from tests.unit.rollout.audits import EMPTIED, SETTLED, audit, encrypted, keys
+from tests.unit.rollout.decisions import BACK, COMPLETE, back_at, decided, stored, with_frame
+from tests.unit.rollout.kubeadm import condition as kubeadm_condition
+from tests.unit.rollout.states import (
     APPLIED,
     CONFIRMED,
     DEFRAGMENTED,
@@ -34,32 +35,11 @@ from tests.unit.rollout.test_decision import (
     FILE,
     FOREIGN,
     READ,
-    at,
     pods,
     running,
     then,
     with_spec,
 )
-from tests.unit.rollout.test_kubeadm import condition as kubeadm_condition
-
-BACK = with_spec(resources=[])
-
-
-def decided(facts):
-    return decide(replace(APPLIED, **then(facts, Action.PUBLISH_FILE)))
-
-
-def back_at(phase, reason="", **fields):
-    status = at(phase, reason, **fields)["stored"].migration
-    return BACK | stored(status.model_copy(update={"hash": BACK["file"].policy.hash}))
-
-
-def stored(migration):
-    return {"stored": StorageCompressionStatus(migration=migration)}
-
-
-def with_frame(name, revision=30):
-    return audit(revision, resources=(ResourceCount(resource=name, forms={"deflate": 1}),))
 
 
 def loaded(file_hash, missing="", framed=()):
@@ -149,7 +129,6 @@ def test_a_downgrade_is_followed_by_one_audit():
 
 
 SUCCEEDED = READ | running("Succeeded") | back_at("Migrating")
-COMPLETE = SETTLED | back_at("Complete", "Complete", pending=(), migrated_revision=20)
 
 
 @pytest.mark.parametrize(

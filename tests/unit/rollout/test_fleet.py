@@ -12,7 +12,7 @@ from etcdmaint.kube.api_servers import api_server_addresses
 from etcdmaint.rollout.decision import resumed
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy, converged
 from tests.unit.kube.fakes import FakeApi
-from tests.unit.rollout.test_migration import policy
+from tests.unit.rollout.policies import policy
 
 SOME, NOTHING = policy(1024), policy(None)
 

@@ -1,37 +1,20 @@
 """Whether kubeadm-config keeps the compression flags."""
 
 import re
-from pathlib import Path
 
 import pytest
 
 from etcdmaint.kube.resources import CONFIG_MAPS
-from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
-from etcdmaint.rollout.kubeadm import downgrade_warnings, survives_upgrade
+from etcdmaint.rollout.kubeadm import downgrade_warnings
 from tests.unit.kube.fakes import FakeApi
-from tests.unit.kube.test_api_servers import GATEWAY, entry, put_pod
-from tests.unit.rollout.test_migration import policy
+from tests.unit.kube.test_api_servers import GATEWAY, entry
+from tests.unit.rollout.kubeadm import SETTINGS, condition
 
-GUIDE = (Path(__file__).parents[3] / "docs" / "how-to" / "compress.md").read_text()
-SETTINGS = re.search(r"```yaml\n(.*?)```", GUIDE, re.DOTALL)[1]
 NO_VERSION = SETTINGS.replace("min-compatibility-version", "v")
 
 
 def beside(name, value):
     return SETTINGS.replace("  extraVolumes", f"{entry(name, value)}  extraVolumes")
-
-
-async def condition(configuration, release="v1.38.0", loaded="sha256:a", min_size=1024):
-    api = FakeApi()
-    flags = re.findall(r"name: (\S+)\n +value: '?([^'\n]+)", SETTINGS) if loaded else ()
-    put_pod(api, "a", *(f"--{name}={value}" for name, value in flags))
-    if configuration is not None:
-        metadata = {"name": "kubeadm-config", "namespace": "kube-system"}
-        api.put(
-            CONFIG_MAPS, {"metadata": metadata, "data": {"ClusterConfiguration": configuration}}
-        )
-    fleet = Fleet((FleetServer("a:6443", {"gitVersion": release}, LoadedPolicy(loaded)),))
-    return await survives_upgrade(api, fleet, policy(min_size))
 
 
 @pytest.mark.parametrize(

@@ -11,8 +11,6 @@ import pytest
 
 from etcdmaint.compression import frame
 from etcdmaint.compression.encryption.chain import EncryptionChain
-from etcdmaint.compression.policy import Policy, Stage
-from etcdmaint.compression.policy_file import PolicyEntry, render
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.health.room import ValueSizes
@@ -21,14 +19,10 @@ from etcdmaint.rollout.portions import migrate_in_portions
 from etcdmaint.rollout.rewrite import QuotaUsage
 from tests.unit.compression import objects
 from tests.unit.compression.encryption.files import configured, keyed
+from tests.unit.rollout.policies import policy
 
 KEY = b"/registry/secrets/default/a"
 MIB = 1 << 20
-
-
-def policy(min_size):
-    entries = [PolicyEntry(("secrets",), "Deflate", min_size)] if min_size else []
-    return Policy.load(render(entries), stage=Stage.ALPHA, min_compatibility_version="1.38")
 
 
 def pending(value, min_size, framed, **options):

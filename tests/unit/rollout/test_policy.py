@@ -27,7 +27,8 @@ from etcdmaint.rollout.policy import (
 )
 from tests.unit.api.cases import Case
 from tests.unit.api.compression_cases import ADMITTED, KEP_SAMPLE, entry, policy
-from tests.unit.api.test_specs import stored
+from tests.unit.api.documents import stored
+from tests.unit.rollout.policies import V1_37
 
 
 def file_of(spec: Any) -> PolicyFile:
@@ -141,15 +142,6 @@ def test_secrets_by_name_are_warned_of_once_and_by_wildcard_not_at_all(
         assert read_policy(stored(spec)).valid.reason == "Valid"
 
 
-V1_37 = {
-    "major": "1",
-    "minor": "37",
-    "emulationMajor": "1",
-    "emulationMinor": "37",
-    "minCompatibilityMajor": "1",
-    "minCompatibilityMinor": "36",
-    "gitVersion": "v1.37.2",
-}
 UNKNOWN = Condition(None, "NotThisCluster", "it is another API server's etcd")
 NOTHING = entry(algorithm="None")
 REWRITES = entry(rewrite="OnWrite", algorithm="None") | {"stage": "beta"}

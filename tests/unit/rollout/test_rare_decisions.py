@@ -15,8 +15,10 @@ from etcdmaint.rollout.policy import read_version
 from tests.unit.api.compression_cases import entry
 from tests.unit.cli.fake_operator import servers
 from tests.unit.clock import FakeClock
-from tests.unit.rollout.test_advice import audit
-from tests.unit.rollout.test_decision import (
+from tests.unit.rollout.audits import audit
+from tests.unit.rollout.decisions import COMPLETE, back_at, decided, with_frame
+from tests.unit.rollout.policies import V1_37
+from tests.unit.rollout.states import (
     APPLIED,
     AWAY,
     CLEARED,
@@ -37,8 +39,6 @@ from tests.unit.rollout.test_decision import (
     then,
     with_spec,
 )
-from tests.unit.rollout.test_evidence import COMPLETE, back_at, decided, with_frame
-from tests.unit.rollout.test_policy import V1_37
 
 OTHER_FIRST = at("Migrating", pending=("configmaps", "pods"), deferred=("pods",))
 # Each row ends in an action, or in the reason of the migration.

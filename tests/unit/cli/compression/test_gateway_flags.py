@@ -20,7 +20,7 @@ from etcdmaint.cli.compression.gateway_object import GATEWAY_URL, GatewayObject,
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.kube.client import KubeApi
 from tests.unit.cli.commandline import CommandLine, one_sentence
-from tests.unit.handlers.compression.test_controller import Api
+from tests.unit.handlers.compression.world import Api
 
 ETCD = "https://127.0.0.1:2379"
 EVENTS = "https://10.0.0.9:2379"

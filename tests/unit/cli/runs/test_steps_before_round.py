@@ -11,7 +11,7 @@ from etcdmaint.compaction.election import KEY
 from etcdmaint.errors import MemberUnreachable, PermissionDenied, RPCTimeout
 from etcdmaint.health.consistency import MembersDiffer
 from etcdmaint.storage.value_sizes import ValueSizeSampler
-from tests.unit.compaction.test_callers import FILLS, INTERVAL, STATES, UNCHECKED, Stage
+from tests.unit.compaction.situations import FILLS, INTERVAL, STATES, UNCHECKED, Stage
 from tests.unit.defrag.pretended import Fault, now, timeless
 
 

@@ -15,14 +15,11 @@ import pytest
 from etcdmaint.defrag.lock import is_dead
 
 from etcdmaint.api.vocabulary import Severity
-from etcdmaint.cli.runs.terminal import TerminalRun
-from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, Outcome, Role, RunState
 from etcdmaint.defrag.run import MemberTurn
 from etcdmaint.errors import LockHeld
-from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.target import Target
+from tests.unit.cli.runs.terminal import run_of
 
 NOON = datetime(2026, 5, 4, 12, 0, tzinfo=UTC)
 ROW = MemberRow(
@@ -50,10 +47,6 @@ DONE = replace(
     reclaimed_bytes=240 << 20,
     finished_at=NOON + timedelta(seconds=2.4),
 )
-
-
-def run_of(**limits: int) -> TerminalRun:
-    return TerminalRun(ConnectionOptions(Target(seeds=(Endpoint("a"),))), limits)
 
 
 # What is said.
@@ -259,7 +252,7 @@ def test_a_run_that_does_not_let_go_is_left_all_the_same() -> None:
     script = textwrap.dedent("""
         import asyncio, os, signal
         from etcdmaint.cli import signals
-        from tests.unit.cli.runs.test_terminal import run_of
+        from tests.unit.cli.runs.terminal import run_of
 
         signals.LEAVING_SECONDS = 0.05
 

@@ -6,19 +6,11 @@ import grpc
 import pytest
 
 from etcdmaint.compression.encryption.chain import EncryptionChain
-from etcdmaint.compression.encryption.ciphers import Gcm
 from etcdmaint.compression.encryption.pace import Pace
 from etcdmaint.errors import EncryptionUnsupported, KmsUnavailable
 from tests.controlplane.processes import wait_until
+from tests.unit.compression.encryption.chains import KEY, v1_value
 from tests.unit.compression.encryption.files import configured, kms
-
-KEY = b"/registry/secrets/default/a"
-
-
-def v1_value(plugin, plaintext, key=KEY):
-    wrapped = plugin.wrap(bytes(32), plugin.keys[0])
-    body = Gcm(bytes(32)).encrypt(plaintext, key)
-    return b"k8s:enc:kms:v1:vault:" + len(wrapped).to_bytes(2, "big") + wrapped + body
 
 
 @pytest.mark.parametrize(("cachesize", "calls", "waits"), [(5, 1, []), (-1, 3, [0.25, 0.5])])

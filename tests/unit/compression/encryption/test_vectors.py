@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -19,7 +17,8 @@ from etcdmaint.errors import (
     FrameError,
     InvalidInput,
 )
-from tests.kms_plugin import KmsPlugin
+from tests.unit.compression.encryption.chains import Plugins, open_chain
+from tests.unit.compression.encryption.chains import plugins as plugins
 from tests.unit.compression.vectors import octets, parameters, same
 
 FRAME_ERRORS = {
@@ -52,51 +51,6 @@ WRITES = [
     if case.values[0].get("random") and b"kms:v1" not in octets(case.values[0]["stored"])[:16]
 ]
 LOADS = parameters("encryption", operation="load")
-
-
-class Plugins:
-    """The plugins that the cases want, kept from one case to the next."""
-
-    def __init__(self) -> None:
-        self._running: dict[str, KmsPlugin] = {}
-
-    def serve(self, wanted: list[dict[str, Any]]) -> None:
-        for one in wanted:
-            socket = f"@vectors-kms-{one['name']}-{os.getpid()}"
-            if socket not in self._running:
-                self._running[socket] = KmsPlugin(socket, one["keys"]).start()
-            self._running[socket].keys = one["keys"]
-            self._running[socket].annotate = one.get("annotate", False)
-
-    def stop(self) -> None:
-        for plugin in self._running.values():
-            plugin.stop()
-
-    def rewrite(self, config: str) -> str:
-        """Other workers of the same test run have plugins of the same name."""
-        lines = config.splitlines(keepends=True)
-        return "".join(
-            f"{line.rstrip()}-{os.getpid()}\n"
-            if "endpoint: unix:///@vectors-kms-" in line
-            else line
-            for line in lines
-        )
-
-
-@pytest.fixture(scope="module")
-def plugins() -> Iterator[Plugins]:
-    serving = Plugins()
-    yield serving
-    serving.stop()
-
-
-def open_chain(
-    plugins: Plugins, config: str | None, wanted: list[dict[str, Any]]
-) -> EncryptionChain:
-    plugins.serve(wanted)
-    if config is None:
-        return EncryptionChain()
-    return EncryptionChain(EncryptionConfiguration.load(plugins.rewrite(config).encode()))
 
 
 @pytest.mark.parametrize("case", [case for case in READS if case.values[0]["outcome"] == "ok"])

@@ -8,7 +8,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.errors import CredentialsUnavailable, MemberUnreachable
 from etcdmaint.handlers.clusters.connection import wanted_status
 from etcdmaint.health.measurement import unreachable
-from tests.unit.handlers.clusters.test_connection import MIB, NOW, look, obj, status
+from tests.unit.handlers.clusters.looks import MIB, NOW, look, obj, status
 
 FIELDS = ("size", "quotaUsed", "message")
 NO_TICKETS = Condition(False, "NoTickets", "The tickets are missing.")

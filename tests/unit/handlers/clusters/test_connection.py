@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -19,43 +18,12 @@ from etcdmaint.errors import (
     RPCTimeout,
 )
 from etcdmaint.etcd.access import Tls
-from etcdmaint.etcd.types import Header, Member, MemberStatus
+from etcdmaint.etcd.types import Header, MemberStatus
 from etcdmaint.handlers.clusters.connection import certificate_expiry, wanted_status
 from etcdmaint.health.measurement import Measurement, measured, unreachable
 from etcdmaint.health.observation import Observation
 from tests.controlplane.certificates import CertificateAuthority
-
-NOW = datetime(2026, 1, 1, tzinfo=UTC)
-MIB = 1 << 20
-MEMBERS = tuple(
-    Member(id=n, name=f"m{n}", client_urls=(f"http://10.0.0.{n}:2379",)) for n in (1, 2, 3)
-)
-
-
-def status(number: int, **changes: Any) -> MemberStatus:
-    base = MemberStatus(
-        header=Header(cluster_id=9, member_id=number, raft_term=4),
-        version="3.7.3",
-        db_size=100 * MIB,
-        db_size_in_use=60 * MIB,
-        leader=1,
-        raft_index=10,
-        raft_applied_index=10,
-        raft_term=4,
-        db_size_quota=2048 * MIB,
-    )
-    return replace(base, **changes)
-
-
-def look(changes: dict[int, MemberStatus | EtcdError] | None = None, **all_: Any) -> Measurement:
-    statuses: dict[int, MemberStatus | EtcdError] = {n: status(n, **all_) for n in (1, 2, 3)}
-    observation = Observation(members=MEMBERS, statuses={**statuses, **(changes or {})})
-    return measured(9, observation, quota_bytes=None)
-
-
-def obj(measurement: Measurement, now: datetime = NOW) -> dict[str, Any]:
-    bare = {"metadata": {"name": "etcd", "generation": 1}}
-    return {**bare, "status": wanted_status(bare, measurement, now)}
+from tests.unit.handlers.clusters.looks import MEMBERS, MIB, NOW, look, obj, status
 
 
 def test_a_well_cluster_is_reachable_and_healthy_with_a_row_for_each_member() -> None:

@@ -11,7 +11,7 @@ from etcdmaint.api.protection import Incident
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.clusters.protection import ConnectionProtection
 from tests.unit.handlers.etcds import World
-from tests.unit.handlers.test_show_metrics import LABELS, shown
+from tests.unit.handlers.scraping import LABELS, shown
 
 
 class Protecting(World):

@@ -22,9 +22,9 @@ from etcdmaint.rollout.report import audited, damaged
 from etcdmaint.storage.scan import ScanProgress
 from etcdmaint.storage.storage_statistics import StorageStatistics
 from tests.unit.api.compression_cases import PODS, policy
-from tests.unit.api.test_specs import stored
-from tests.unit.kube.test_cluster_identity import protobuf
-from tests.unit.rollout.test_decision import FILE
+from tests.unit.api.documents import stored
+from tests.unit.kube.identity import protobuf
+from tests.unit.rollout.states import FILE
 
 NOON = datetime(2026, 11, 30, 12, tzinfo=UTC)
 BARE = protobuf()

@@ -10,8 +10,8 @@ from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.target import Target
-from tests.unit.handlers.compression.test_controller import World
-from tests.unit.rollout.test_decision import FILE, REF, an_object
+from tests.unit.handlers.compression.world import World
+from tests.unit.rollout.states import FILE, REF, an_object
 
 TARGET = Target(seeds=(Endpoint("etcd", 2379),))
 

@@ -3,39 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS, GatewaysStatus, StorageCompressionSpec
-from etcdmaint.api.conditions import Condition
+from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.errors import ClusterNotFound, LeadershipLost
 from etcdmaint.handlers.compression import controller as compression
 from tests.unit.api.compression_cases import entry
-from tests.unit.handlers.compression.test_controller import V1_38, World
+from tests.unit.handlers.compression.gateways import WITHOUT, Policies
+from tests.unit.handlers.compression.world import V1_38, World
 from tests.unit.kube.fakes import FakeLeadership
 
-CONFIGMAPS = entry(resources=["configmaps"])
-ETCD = {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
-WITHOUT = CONFIGMAPS | ETCD
 COMPRESS = WITHOUT | {"gateway": {"compress": ["configmaps"]}}
-
-
-class Policies(dict[int, tuple[str, ...]]):
-    """Stands for every `GatewayPublisher`: what gateways compress, by the ID of their etcd cluster."""
-
-    prefix = "/registry"
-
-    async def converge(
-        self, cluster: Any, spec: StorageCompressionSpec, *, edited: bool
-    ) -> tuple[Condition, GatewaysStatus]:
-        assert spec.gateway is not None
-        self[cluster.cluster_id] = spec.gateway.compress
-        return Condition(True, "Converged", "they do"), GatewaysStatus(policy_revision=7)
-
-    async def withdraw(self, cluster: Any) -> None:
-        self.pop(cluster.cluster_id, None)
 
 
 @pytest.fixture

@@ -13,11 +13,11 @@ from etcdmaint.etcd.types import DeleteOp
 from etcdmaint.handlers.compression import gateway
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout import routes
+from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, POLICY
 from tests.unit.cli.fake_plane import ENCRYPTED
-from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, MARKER, POLICY
 from tests.unit.clock import FakeClock
 from tests.unit.compression.policies import gateway_policy
-from tests.unit.handlers.compression.test_gateway import WITHOUT
+from tests.unit.handlers.compression.gateways import WITHOUT
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 PROVEN, DOWN = Routes(2, 2), Routes(2, 1, "one is down")

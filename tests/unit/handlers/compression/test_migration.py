@@ -13,13 +13,13 @@ from etcdmaint.compression.frame import encode
 from etcdmaint.handlers.compression.migration import Migration
 from etcdmaint.health.room import QuotaUsage
 from etcdmaint.rollout import fleet
-from etcdmaint.rollout.migrations import MIGRATIONS
 from etcdmaint.rollout.plan import ResourcePlan
 from etcdmaint.rollout.policy import read_policy
 from tests.unit.api.compression_cases import entry
 from tests.unit.compression import objects
-from tests.unit.handlers.compression.test_controller import DEFLATE, V1_38, Api, World
-from tests.unit.rollout.test_decision import an_object
+from tests.unit.handlers.compression.migrating import MigrationsApi
+from tests.unit.handlers.compression.world import DEFLATE, V1_38, World
+from tests.unit.rollout.states import an_object
 
 MIB = 1 << 20
 SPEC = DEFLATE | entry(resources=["*.*"]) | {"migration": {"enabled": True}}
@@ -32,26 +32,6 @@ def row(name, now, then, values=10):
         plan.now.add(int(now * MIB / values))
         plan.then.add(int(then * MIB / values))
     return plan
-
-
-class MigrationsApi(Api):
-    def __init__(self):
-        super().__init__()
-        self.version, self.migrations = V1_38, {}
-
-    async def create(self, resource, namespace, body):
-        if resource != MIGRATIONS:
-            return await super().create(resource, namespace, body)
-        assert self.migrations.setdefault(body["metadata"]["name"], body) is body
-        return body
-
-    async def list(self, resource, *where, **how):
-        if resource == MIGRATIONS:
-            return [*self.migrations.values()]
-        return await super().list(resource, *where, **how)
-
-    async def delete(self, ref):
-        del self.migrations[ref.name]
 
 
 class Migrating(World):

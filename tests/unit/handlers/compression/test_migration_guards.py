@@ -2,56 +2,20 @@
 
 import json
 from dataclasses import replace
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.api.compression import COMPRESSIONS, MigrationStatus
-from etcdmaint.api.names import Resource
+from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.errors import ClusterNotHealthy, LeadershipLost
 from etcdmaint.handlers.compression import migration
-from etcdmaint.handlers.compression.rollout import RolloutCache
-from etcdmaint.rollout import fleet, migrations
+from etcdmaint.rollout import fleet
 from etcdmaint.rollout.decision import Action
-from etcdmaint.rollout.observation import child_name
+from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
 from tests.unit.cli.fake_operator import deflate, servers
 from tests.unit.cli.fake_plane import ENCRYPTED, key_of
-from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, POD
-from tests.unit.handlers.compression.test_migration import MigrationsApi
-from tests.unit.rollout.test_decision import APPLIED, FILE, an_object, with_spec
-from tests.unit.storage.fake_etcd import FakeEtcd
-
-WIDGETS = Resource("example.com", "v1", "widgets", "Widget")
-STATUS = MigrationStatus(revision=10, pending=("widgets.example.com",), migrated_revision=20)
-
-
-class Scene(MigrationsApi):
-    def __init__(self):
-        super().__init__()
-        self.etcd, self.deps = (
-            FakeEtcd(),
-            Mock(api=self, clock=self.clock, leadership=Mock(unsafe=True)),
-        )
-        self.cache, self.seen = (
-            RolloutCache(self.deps, 600),
-            replace(APPLIED, may_create_migrations=True),
-        )
-
-    async def act(self, action, **status):
-        return await self.cache.act(action, self.seen, STATUS.model_copy(update=status), self.etcd)
-
-    def add(self, plural, generation=1, **body):
-        metadata = {"name": "a", "generation": generation}
-        self.put(Resource("", "", plural, ""), {"metadata": metadata, **body})
-
-    def start(self, *resources):
-        for each in resources:
-            name = child_name(APPLIED.obj, STATUS, each)
-            self.migrations[name] = migrations.migration(name, "", each)
-
-    @property
-    def running(self):
-        return [each["spec"]["resource"]["resource"] for each in self.migrations.values()]
+from tests.unit.handlers.compression.migrating import STATUS, WIDGETS, Scene
+from tests.unit.rollout.states import FILE, an_object, with_spec
 
 
 @pytest.fixture

@@ -9,10 +9,10 @@ from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout.fleet import FleetServer, LoadedPolicy
 from etcdmaint.storage.gateway_keys import read_keys
-from tests.unit.cli.test_rewrite_guards import BARE, FRAME, KEY, MARKER
-from tests.unit.handlers.compression.test_controller import AUDITED, CONFLICT, LATER, V1_38, World
-from tests.unit.handlers.compression.test_gateway import Policies
-from tests.unit.rollout.test_policy import V1_37
+from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER
+from tests.unit.handlers.compression.gateways import Policies
+from tests.unit.handlers.compression.world import AUDITED, CONFLICT, LATER, V1_38, World
+from tests.unit.rollout.policies import V1_37
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 UNREADABLE, ABSENT = ("False", "FramesUnreadable"), ("", "")

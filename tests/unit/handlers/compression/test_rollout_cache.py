@@ -8,9 +8,9 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.handlers.compression import migration
 from etcdmaint.rollout.decision import Action
+from tests.unit.cli.compressed_pods import FRAME
 from tests.unit.cli.fake_plane import key_of
-from tests.unit.cli.test_rewrite_guards import FRAME
-from tests.unit.handlers.compression.test_migration_guards import WIDGETS, Scene
+from tests.unit.handlers.compression.migrating import WIDGETS, Scene
 
 JOBS = ("jobs.batch",)
 

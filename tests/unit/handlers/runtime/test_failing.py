@@ -11,9 +11,9 @@ from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.runtime._failing import show_failing
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Rejected, Unavailable
 from tests.unit.clock import settle
-from tests.unit.handlers.runtime.test_controller import House
-from tests.unit.handlers.runtime.test_environment import Api, deps
-from tests.unit.handlers.test_show_metrics import shown
+from tests.unit.handlers.runtime.environments import Api, deps
+from tests.unit.handlers.runtime.house import House
+from tests.unit.handlers.scraping import shown
 
 
 def exported(controller, name, **labels):

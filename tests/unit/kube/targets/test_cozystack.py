@@ -8,38 +8,9 @@ import pytest
 
 from etcdmaint.errors import ClusterNotReady
 from etcdmaint.kube.targets.cozystack import read_cluster, restart_count, root_secret, tls_secrets
+from tests.unit.kube.targets.objects import cluster, member
 
 GIB = 1 << 30
-
-
-def cluster(**changes: Any) -> dict[str, Any]:
-    base: dict[str, Any] = {
-        "metadata": {"name": "c", "namespace": "n", "uid": "u"},
-        "spec": {"replicas": 3},
-        "status": {"clusterID": "1f", "clusterToken": "t", "observed": {"replicas": 3}},
-    }
-    for key, value in changes.items():
-        part = base
-        *path, last = key.split("__")
-        for step in path:
-            part = part.setdefault(step, {})
-        part[last] = value
-    return base
-
-
-def member(name: str, number: int = 0, **changes: Any) -> dict[str, Any]:
-    base: dict[str, Any] = {
-        "metadata": {"name": name, "ownerReferences": [{"uid": "u", "controller": True}]},
-        "spec": {"clusterName": "c"},
-        "status": {"memberID": f"{number:016x}"} if number else {},
-    }
-    for key, value in changes.items():
-        part = base
-        *path, last = key.split("__")
-        for step in path:
-            part = part.setdefault(step, {})
-        part[last] = value
-    return base
 
 
 THREE = [member("c-a", 1), member("c-b", 2), member("c-c", 3)]

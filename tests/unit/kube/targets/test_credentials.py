@@ -12,19 +12,10 @@ from etcdmaint.errors import CredentialsUnavailable
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import SECRETS
 from etcdmaint.kube.targets.credentials import SecretData, make_login, make_tls, read_secret
-from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.kube.fakes import FakeApi
+from tests.unit.kube.targets.objects import AUTHORITY, CA, PAIR, secret
 
-AUTHORITY = CertificateAuthority("test")
-PAIR = AUTHORITY.issue("client")
 OTHER = AUTHORITY.issue("other")
-
-
-def secret(**data: bytes) -> SecretData:
-    return SecretData("ns", "s", {key.replace("_", "."): value for key, value in data.items()})
-
-
-CA = secret(ca_crt=AUTHORITY.certificate)
 
 
 async def test_a_secret_is_decoded_as_the_api_has_it() -> None:

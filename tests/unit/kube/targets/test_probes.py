@@ -4,29 +4,13 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
-from typing import Any
 
 import pytest
 from etcdmaint.defrag.turn_limit import Probe, Probes
 
 from etcdmaint.host.static_pods import read_probes
 from etcdmaint.kube.targets.probes import control_plane_probes, pod_probes
-
-URL = "https://10.0.0.11:2379"
-
-
-def pod(component: str, node: str | None = "a", urls: str = URL, **probe: Any) -> dict[str, Any]:
-    annotations = {"kubeadm.kubernetes.io/etcd.advertise-client-urls": urls}
-    metadata = {
-        "name": f"{component}-{node}" if node else component,
-        "namespace": "kube-system",
-        "labels": {"component": component, "tier": "control-plane"},
-        **({"annotations": annotations} if component == "etcd" else {}),
-    }
-    check = {"httpGet": {"path": "/livez", "port": 2381}, **probe}
-    container = {"name": component, "image": component, "livenessProbe": check}
-    spec = {"containers": [container], **({"nodeName": node} if node else {})}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+from tests.unit.kube.targets.objects import URL, pod
 
 
 def test_the_probe_of_an_etcd_in_a_pod_of_its_own() -> None:

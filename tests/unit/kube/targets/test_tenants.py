@@ -16,9 +16,7 @@ from etcdmaint.kube.targets import own_etcd
 from etcdmaint.kube.targets.clusters import Clusters
 from etcdmaint.kube.targets.credentials import make_login, make_tls
 from tests.unit.kube.fakes import FakeApi
-
-from .test_cozystack import cluster, member
-from .test_credentials import CA, PAIR, secret
+from tests.unit.kube.targets.objects import CA, PAIR, cluster, member, secret
 
 
 class OwnEtcd:

@@ -1,0 +1,17 @@
+"""The rights in what the chart renders."""
+
+from __future__ import annotations
+
+from tests.cluster.chart import Manifest
+
+
+def rights(role: Manifest) -> dict[tuple[str, str], set[str]]:
+    """The verbs by API group and resource, with the names in brackets where a rule is for those."""
+    found: dict[tuple[str, str], set[str]] = {}
+    for rule in role["rules"]:
+        for group in rule.get("apiGroups", [""]):
+            for resource in rule.get("resources") or rule["nonResourceURLs"]:
+                for name in rule.get("resourceNames", [""]):
+                    key = (group, f"{resource}[{name}]" if name else resource)
+                    found.setdefault(key, set()).update(rule["verbs"])
+    return found

@@ -1,0 +1,50 @@
+"""The compactors of one process, on the virtual clock."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Any
+
+from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
+from etcdmaint.compaction.election import Result
+from tests.unit.clock import FakeClock, settle
+from tests.unit.compaction.stepped import FakeCluster, WatchedStore
+
+INTERVAL = 300.0
+
+
+class World:
+    """The compactors of one process, and the rounds that they have counted."""
+
+    def __init__(self) -> None:
+        self.clock = FakeClock(stepped=True)
+        self.rounds: list[str] = []
+        self.compactors = Compactors(self.clock, self._count)
+
+    def _count(self, cluster: str, result: Result, by: int, *_: str) -> None:
+        self.rounds += [result.value] * by
+
+    def join(
+        self, *stores: WatchedStore, interval: float = INTERVAL, **changes: Any
+    ) -> Participant:
+        participant = Participant(FakeCluster(stores, **changes), interval)
+        self.compactors.join(participant)
+        return participant
+
+    def of(self, participant: Participant) -> Compactor:
+        (found,) = [each for each in self.compactors if participant in each.participants]
+        return found
+
+
+@asynccontextmanager
+async def running() -> AsyncIterator[World]:
+    world = World()
+    async with asyncio.TaskGroup() as group:
+        task = group.create_task(world.compactors.run())
+        await settle()
+        try:
+            yield world
+        finally:
+            task.cancel()

@@ -1,0 +1,29 @@
+"""What gateways compress, for the controller of compression."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from etcdmaint.api.compression import GatewaysStatus, StorageCompressionSpec
+from etcdmaint.api.conditions import Condition
+from tests.unit.api.compression_cases import entry
+
+CONFIGMAPS = entry(resources=["configmaps"])
+ETCD = {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
+WITHOUT = CONFIGMAPS | ETCD
+
+
+class Policies(dict[int, tuple[str, ...]]):
+    """Stands for every `GatewayPublisher`: what gateways compress, by the ID of their etcd cluster."""
+
+    prefix = "/registry"
+
+    async def converge(
+        self, cluster: Any, spec: StorageCompressionSpec, *, edited: bool
+    ) -> tuple[Condition, GatewaysStatus]:
+        assert spec.gateway is not None
+        self[cluster.cluster_id] = spec.gateway.compress
+        return Condition(True, "Converged", "they do"), GatewaysStatus(policy_revision=7)
+
+    async def withdraw(self, cluster: Any) -> None:
+        self.pop(cluster.cluster_id, None)

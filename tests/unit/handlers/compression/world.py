@@ -1,0 +1,209 @@
+"""The controller of compression, with fakes for the API server and etcd."""
+
+from __future__ import annotations
+
+import asyncio
+import copy
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Any, Self
+
+import pytest
+
+from etcdmaint.api.compression import COMPRESSIONS, AuditStatus
+from etcdmaint.api.names import Resource
+from etcdmaint.api.vocabulary import Severity
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.handlers.compression import controller as compression
+from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.kube.client import Conflict
+from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
+from etcdmaint.rollout import fleet as compression_fleet
+from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
+from etcdmaint.storage.gateway_keys import GatewayKeys
+from etcdmaint.target import Target
+from tests.unit.api.compression_cases import entry
+from tests.unit.clock import FakeClock
+from tests.unit.kube.fakes import FakeApi, FakeLeadership
+from tests.unit.rollout.policies import V1_37
+
+V1_38 = V1_37 | {"gitVersion": "v1.38.0", "emulationMinor": "38", "minCompatibilityMinor": "38"}
+AUDITED = entry(algorithm="None") | {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
+NOTHING = entry(algorithm="None")
+DEFLATE = entry() | {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
+
+
+class Api(FakeApi):
+    """An API server that also creates and replaces, and says its version."""
+
+    version: Any = V1_37
+
+    async def create(self, resource: Resource, namespace: str, body: dict[str, Any]) -> Any:
+        self._answer()
+        self.disturb()
+        if (resource.plural, namespace, body["metadata"]["name"]) in self.objects:
+            raise Conflict("exists")
+        self.writes.append(("create", body["metadata"]["name"], body))
+        return self.put(resource, copy.deepcopy(body))
+
+    async def replace(self, resource: Resource, namespace: str, body: dict[str, Any]) -> Any:
+        self._answer()
+        self.disturb()
+        found = self._find(resource, namespace, body["metadata"]["name"])
+        if found["metadata"]["resourceVersion"] != body["metadata"]["resourceVersion"]:
+            raise Conflict("changed")
+        self.writes.append(("update", body["metadata"]["name"], body))
+        return self.put(resource, copy.deepcopy(body))
+
+    async def server_version(self) -> Any:
+        self._answer()
+        return self.version
+
+
+class Connection:
+    """Stands for a ClusterClient."""
+
+    def __init__(self, cluster_id: int) -> None:
+        self.cluster_id, self.closed = cluster_id, False
+
+    async def close(self, *_: object) -> None:
+        self.closed = True
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    __aexit__ = close
+
+
+async def _at_once(function, *arguments):
+    return function(*arguments)
+
+
+class World:
+    """A controller with everything around it: an API server, and etcds by the name of their object."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, api: Api | None = None) -> None:
+        self.api, self.clock = api or Api(), FakeClock(stepped=True)
+        self.events: list[tuple[str, str]] = []
+        self.ids = {"etcd": 7}
+        self.error: Exception | None = None
+        self.unproven = ""
+        self.silent: set[str] = set()
+        self.connections: list[Connection] = []
+        self.begun: list[int] = []
+        self.ended = 0
+        self.outcome: asyncio.Future[AuditStatus] = asyncio.get_running_loop().create_future()
+        # The virtual clock does not wait for a thread.
+        monkeypatch.setattr(asyncio, "to_thread", _at_once)
+        monkeypatch.setattr(compression, "unproven_reason", self._unproven)
+        monkeypatch.setattr(compression, "count_stored", self._count)
+        monkeypatch.setattr(Dependencies, "dial", self._dial)
+        monkeypatch.setattr(compression_fleet, "read_fleet", self._fleet)
+        monkeypatch.setattr(compression_fleet, "read_records", self._no_gateways)
+        monkeypatch.setattr(compression, "read_keys", self._keys)
+        self.rewritten, self.revision = 0, 1000
+        self.other_servers: list[FleetServer] = []
+        surroundings: Any = self
+        self.controller = CompressionController(
+            Dependencies(
+                api=surroundings.api,
+                clusters=surroundings,
+                events=surroundings,
+                leadership=FakeLeadership(),
+                clock=self.clock,
+                authority=surroundings,
+            ),
+            CompressionIntervals(interval=10.0),
+            "kube-system/kube-etcd",
+            {"kube-system"},
+        )
+
+    async def until(self, condition: Callable[[], object]) -> None:
+        """Let time pass until it holds."""
+        for _ in range(1000):
+            if condition():
+                return
+            await self.clock.advance(1.0)
+        pytest.fail("it does not come true")
+
+    async def a_few_rounds(self) -> None:
+        await self.clock.advance(80.0)
+
+    def post(self, ref: ObjectRef, severity: Severity, reason: str, message: str) -> None:
+        self.events.append((ref.name, reason))
+
+    async def find(self, namespace: str, ref: Any) -> Target:
+        if self.error:
+            raise self.error
+        return Target(seeds=(Endpoint(ref.name, 2379),))
+
+    async def _dial(self, target: Target, **_: Any) -> Any:
+        if target.seeds[0].host in self.silent:
+            await asyncio.Event().wait()
+        self.connections.append(Connection(self.ids[target.seeds[0].host]))
+        return self.connections[-1]
+
+    async def _fleet(self, _: Any) -> Fleet:
+        return Fleet((FleetServer("a:6443", self.api.version, LoadedPolicy()), *self.other_servers))
+
+    async def _no_gateways(self, *_: Any) -> list[Any]:
+        return []
+
+    async def _keys(self, _, prefix):
+        return GatewayKeys(prefix, rewritten=self.rewritten, revision=self.revision)
+
+    async def _unproven(self, *_: Any, **__: Any) -> str:
+        return self.unproven
+
+    async def _count(
+        self, _: Dependencies, __: Target, *, bytes_per_second: int, **___: Any
+    ) -> Any:
+        self.begun.append(bytes_per_second)
+        try:
+            return await asyncio.shield(self.outcome)
+        except asyncio.CancelledError:
+            self.ended += 1
+            raise
+
+    def put(self, name: str = "policy", spec: Any = NOTHING, **metadata: Any) -> dict[str, Any]:
+        """Create or replace an object; the controller hears of it."""
+        before = self.api.objects.get((COMPRESSIONS.plural, "ns", name), {})
+        created = {"creationTimestamp": "2026-11-30T10:00:00Z", "generation": 1}
+        obj = {
+            "apiVersion": COMPRESSIONS.api_version,
+            "kind": COMPRESSIONS.kind,
+            "metadata": {"name": name, **created, **metadata},
+            "spec": spec,
+            "status": before.get("status", {}),
+        }
+        self.controller.on_update(self.api.put(COMPRESSIONS, obj))
+        return obj
+
+    def said(self, kind: str, name: str = "policy", namespace: str = "ns") -> tuple[str, str]:
+        """Status and reason of a condition."""
+        status = self.api.objects[COMPRESSIONS.plural, namespace, name].get("status", {})
+        for each in status.get("conditions", ()):
+            if each["type"] == kind:
+                return each["status"], each["reason"]
+        return "", ""
+
+    @property
+    def maps(self) -> dict[str, Any]:
+        """The data of each ConfigMap."""
+        return {
+            name: obj["data"]
+            for (plural, _, name), obj in self.api.objects.items()
+            if plural == CONFIG_MAPS.plural
+        }
+
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[World]:
+        task = asyncio.create_task(self.controller.run())
+        yield self
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+
+
+LATER = "2026-11-30T11:00:00Z"
+PUBLISHED, CONFLICT = ("True", "Published"), ("False", "Conflict")

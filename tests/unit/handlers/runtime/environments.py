@@ -1,0 +1,85 @@
+"""The environment of a run, beside a fake API server."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag
+from etcdmaint.etcd.endpoint import AddressMap
+from etcdmaint.handlers.runtime.authority import Authority
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.environment import DefragEnvironment
+from etcdmaint.kube.events import EventSink
+from etcdmaint.kube.resources import EVENTS, ObjectRef
+from etcdmaint.kube.targets.clusters import Clusters
+from tests.unit.kube.fakes import FakeApi, FakeLeadership
+
+REF = ObjectRef(ETCD_DEFRAGS, "ns", "now", "uid-now")
+
+
+class Api(FakeApi):
+    """With a schema, and Events that are only counted."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.additions = True
+        self.posted: list[dict[str, Any]] = []
+
+    async def schema(self, resource: Any) -> dict[str, Any]:
+        return document(self.additions)
+
+    async def create(self, resource: Any, namespace: str, body: dict[str, Any], **_: Any) -> Any:
+        assert resource is EVENTS
+        self.posted.append(body)
+        return body
+
+
+def document(additions: bool) -> dict[str, Any]:
+    leaf: dict[str, Any] = {}
+    spec: dict[str, Any] = {"clusterRef": {"properties": {"name": leaf}}, "rule": leaf}
+    row: dict[str, Any] = {"name": leaf}
+    if additions:
+        spec |= {"dryRun": leaf, "leaderTransfer": leaf, "maxTurn": leaf}
+        spec["clusterRef"]["properties"]["kind"] = leaf
+        spec["rule"] = {"properties": {"fragmentationAbove": leaf}}
+        row["memberID"] = leaf
+    kinds = [{"kind": "EtcdDefrag"}, {"kind": "EtcdDefragPolicy"}]
+    schema = {
+        "x-kubernetes-group-version-kind": kinds,
+        "properties": {
+            "spec": {"properties": spec},
+            "status": {"properties": {"members": {"items": {"properties": row}}}},
+        },
+    }
+    return {"components": {"schemas": {"other": {}, "defrag": schema}}}
+
+
+def deps(api: Api, **changes: Any) -> Dependencies:
+    return Dependencies(
+        **{
+            "api": api,
+            "clusters": Clusters(api, AddressMap()),
+            "authority": Authority(api, api.clock),
+            "events": EventSink(api, api.clock, instance="pod-0"),
+            "leadership": FakeLeadership(),
+            "clock": api.clock,
+            **changes,
+        }
+    )
+
+
+def asked(kind: str = "EtcdConnection", **changes: Any) -> dict[str, Any]:
+    metadata = {
+        "name": "now",
+        "namespace": "ns",
+        "uid": "uid-now",
+        "creationTimestamp": "2026-01-01T00:00:00Z",
+        **changes.pop("metadata", {}),
+    }
+    spec = {"clusterRef": {"name": "etcd", "kind": kind}}
+    return {"metadata": metadata, "spec": spec, **changes}
+
+
+def environment(api: Api, obj: dict[str, Any], **changes: Any) -> DefragEnvironment:
+    api.put(ETCD_DEFRAGS, obj)
+    return DefragEnvironment(deps(api, **changes), REF, EtcdDefrag.parse(obj))

@@ -1,0 +1,80 @@
+"""Controllers that note their calls, beside a fake API server."""
+
+from __future__ import annotations
+
+import asyncio
+import copy
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Any
+
+from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.handlers.runtime.controller import Controller, Tracked
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
+from tests.unit.clock import FakeClock, settle
+from tests.unit.kube.fakes import FakeApi, FakeLeadership
+
+Json = dict[str, Any]
+
+
+class Connections(Controller[Tracked]):
+    """Notes what it is called for; `work` is what it does then."""
+
+    resource = ETCD_CONNECTIONS
+
+    def __init__(self, deps: Dependencies) -> None:
+        super().__init__(deps)
+        self.reconciled: list[str] = []
+        self.released: list[str] = []
+        self.pause: float | None = None
+        self.work: Callable[[str], None] = lambda name: None
+        self.status: Json | None = None
+
+    def track(self, ref: ObjectRef, obj: Json) -> Tracked:
+        return Tracked(ref, obj)
+
+    async def reconcile(self, it: Tracked) -> float | None:
+        self.reconciled.append(it.ref.name)
+        self.work(it.ref.name)
+        await self.write_status(it, lambda obj: self.status)
+        return self.pause
+
+    async def release(self, it: Tracked) -> None:
+        self.released.append(it.ref.name)
+
+
+class Clusters(Connections):
+    resource = ETCD_CLUSTERS
+
+
+class House:
+    """Controllers beside one API server."""
+
+    def __init__(self, **deps: Any) -> None:
+        self.clock, self.api = FakeClock(stepped=True), FakeApi()
+        self.deps = Dependencies(
+            api=self.api,  # a stand-in of its shape
+            clusters=None,  # nothing is dialled here
+            events=None,  # nothing is told
+            leadership=FakeLeadership(),
+            clock=self.clock,
+            authority=None,  # of no matter here
+            **deps,
+        )
+        self.connections, self.clusters = Connections(self.deps), Clusters(self.deps)
+
+    def put(self, name: str = "etcd", generation: int = 1, **metadata: Any) -> Json:
+        found = self.api.objects.get(("etcdconnections", "ns", name), {})
+        status = copy.deepcopy(found.get("status", {}))
+        meta = {"name": name, "generation": generation, **metadata}
+        return copy.deepcopy(self.api.put(ETCD_CONNECTIONS, {"metadata": meta, "status": status}))
+
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        async with asyncio.TaskGroup() as group:
+            tasks = [group.create_task(each.run()) for each in (self.connections, self.clusters)]
+            await settle()
+            yield
+            for task in tasks:
+                task.cancel()

@@ -1,0 +1,54 @@
+"""A healthy survey, in which a test changes one thing."""
+
+from dataclasses import replace
+
+from etcdmaint.etcd.metrics import Durations, LoadMetrics, MemberMetrics
+from etcdmaint.health.consistency import Comparison
+from etcdmaint.health.survey import Scrape, Survey
+from etcdmaint.health.timed_reads import TimedReads
+from tests.unit.health.observations import MIB, observation, status
+
+NOW, DAY = 1_800_000_000.0, 86400.0
+
+
+def took(*milliseconds):
+    """With etcd's buckets: from 1 ms, doubling."""
+    buckets = tuple((2**n / 1000, sum(ms <= 2**n for ms in milliseconds)) for n in range(14))
+    return Durations(len(milliseconds), sum(milliseconds) / 1000, buckets)
+
+
+FAST, SLOW = [2] * 1000, [300] * 20
+WELL = MemberMetrics(
+    process_start=NOW - DAY, compacted_revision=50, wal_fsync=took(*FAST), backend_commit=took(*FAST),
+    peer_round_trip=took(*FAST), leader_changes=1, proposals_pending=0, proposals_failed=0, proposals_applied=9,
+)  # fmt: skip
+
+
+def survey(says=None, before=None, seconds=5, **metrics):
+    """Member m2 `says` other things in its status, and has other metrics now and `before`."""
+    statuses = {n: status(n, db_size=100 * MIB) for n in (1, 2, 3)}
+    statuses[2] = says if isinstance(says, Exception) else replace(statuses[2], **says or {})
+    return Survey(
+        cluster_id=1,
+        observation=observation(statuses=statuses),
+        latest=Scrape(NOW, {1: WELL, 2: replace(WELL, **metrics), 3: WELL}),
+        earlier=Scrape(NOW - seconds, {} if before is None else {2: replace(WELL, **before)}),
+        data=Comparison(),
+    )
+
+
+def loaded(before=None, seconds=5, of_member=None, **load):
+    """Member m2 has a database of 30 MiB and this load; its counters were 0 before."""
+    calm = LoadMetrics(
+        resident_bytes=60 * MIB, slow_requests=0, watchers=0, slow_watchers=0, pending_events=0
+    )
+    earlier = {"load": replace(calm, **before or {})}
+    now = {"file_bytes": 30 * MIB, "load": replace(calm, **load), **(of_member or {})}
+    surveyed = survey(before=earlier, seconds=seconds, **now)
+    others = dict.fromkeys((1, 3), replace(WELL, file_bytes=30 * MIB, load=calm))
+    return replace(surveyed, latest=Scrape(NOW, {**surveyed.latest.members, **others}))
+
+
+def timed(*milliseconds, round_trip=1):
+    reads = TimedReads(tuple(each / 1000 for each in milliseconds), round_trip / 1000)
+    return replace(loaded(), reads={2: reads})

@@ -1,0 +1,13 @@
+"""The alert rules that the chart ships."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+ROOT = Path(__file__).parents[3]
+ALERTS = ROOT / "deploy" / "chart" / "etcdmaint" / "files" / "alerts.yaml"
+(GROUP,) = yaml.safe_load(ALERTS.read_text())["groups"]
+RULES: list[dict[str, Any]] = GROUP["rules"]

@@ -1,0 +1,46 @@
+"""A fake full member, and the obstacles to its rescue."""
+
+import asyncio
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+from etcdmaint.defrag.turn_limit import Probes
+
+from etcdmaint.defrag.run import Timing
+from etcdmaint.protection import protector
+from etcdmaint.protection._rescue import obstacles
+from etcdmaint.protection.sampler import Sampler
+from tests.unit.clock import FakeClock
+from tests.unit.protection.parts import GIB, TARGET, cluster_of, using
+from tests.unit.storage.stores import Ranges
+
+
+class FullMember(Ranges):
+    """Each request takes a millisecond."""
+
+    revision = 1000
+    lease_count = AsyncMock(return_value=0)
+
+    async def range(self, *arguments, **options):
+        await asyncio.sleep(0.001)
+        found = await super().range(*arguments, **options)
+        return replace(found, more=len(found.kvs) < found.count)
+
+    async def status(self, **_):
+        in_use = sum(size for size, _ in self.written.values())
+        return Mock(header=Mock(revision=self.revision), db_size_in_use=in_use)
+
+    def delete(self, word):
+        self.keys = [key for key in self.keys if word not in key]
+        self.revision += 1
+
+
+async def judge_of(monkeypatch, in_use, target=TARGET, probes=None):
+    """Return the obstacles of a full member with a quota of 8 GiB, and its cluster."""
+    monkeypatch.setattr(obstacles, "read_turns", AsyncMock(return_value=()))
+    sizes = {"db_size": 8 * GIB, "db_size_in_use": int(in_use * GIB), "db_size_quota": 8 * GIB}
+    cluster = cluster_of(using(0, errors=("memberID:1 alarm:NOSPACE ",), **sizes))
+    environment = Mock(probes=AsyncMock(return_value=probes or Probes()))
+    deps = protector.rescue_dependencies(environment, Mock(), FakeClock(), None, Timing())
+    await (sampler := Sampler(deps.clock)).sample(cluster, target)
+    return obstacles.Obstacles(deps, sampler), cluster

@@ -1,0 +1,34 @@
+"""The audits of a rollout."""
+
+from etcdmaint.api.compression import AuditStatus, ResourceCount
+from etcdmaint.rollout.decision import Action
+from etcdmaint.rollout.fleet import converged
+from etcdmaint.rollout.policy import read_version
+from etcdmaint.storage.gateway_keys import GatewayKeys
+from tests.unit.kube.fakes import EPOCH
+from tests.unit.rollout.policies import V1_37
+from tests.unit.rollout.states import FILE, NEW, fleet, then, with_spec
+
+
+def servers(*versions):
+    facts = {"fleet": fleet(*versions), "converged": converged(fleet(*versions), FILE.policy)}
+    return SETTLED | facts | {"server": read_version(versions[0])}
+
+
+def audit(revision=9, **fields):
+    return {
+        "audit": AuditStatus(cluster_id=7, completed_at=EPOCH, first_revision=revision, **fields)
+    }
+
+
+def keys(*marked, rewritten=0):
+    return {"gateway_keys": GatewayKeys("/registry", marked=frozenset(marked), rewritten=rewritten)}
+
+
+def encrypted(*names):
+    return audit(resources=tuple(ResourceCount(resource=n, forms={"encrypted": 1}) for n in names))
+
+
+SETTLED = then(NEW, Action.PUBLISH_FILE, Action.CORRECT_FILE, Action.WRITE_GATEWAY_POLICY) | keys()
+OLD = servers(V1_37)
+EMPTIED = OLD | with_spec(resources=[]) | {"converged": NEW["converged"]}
