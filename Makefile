@@ -29,7 +29,7 @@ DOCTOR = $(NEEDS_PYTHON) -m scripts.doctor
 WITH_NODE := $(if $(filter 1,$(NODE)),node)
 LEFT_OUT := $(if $(WITH_NODE),,and not node)
 
-.PHONY: help install doctor programs node test test-all test-rest test-node test-kind soak coverage unit unit-shipped unit-newest check format demo bundle image deploy release publish publish-files bench fuzz docs pins clean
+.PHONY: help install doctor programs node test test-all test-rest test-node test-kind soak coverage unit unit-shipped unit-newest check format demo bundle image deploy release publish publish-files bench fuzz docs site pins clean
 
 help: ## Show what can be made
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -177,6 +177,14 @@ fuzz: install ## Fuzz everything that decodes what is stored: MINUTES=n
 docs: install ## Generate the reference pages
 	@for page in cli_reference crd_reference metrics_reference requirements_table; do \
 		$(BIN)/python -m scripts.generate.$$page || exit; done
+
+.venv-site/.installed: requirements/site.txt
+	@$(NEEDS_PYTHON) -m venv --clear .venv-site
+	@.venv-site/bin/python -m pip install --quiet --disable-pip-version-check --no-deps --require-hashes -r $<
+	@touch $@
+
+site: .venv-site/.installed ## Build the manual as a site, in build/site; PROJECT=URL links it to the repository
+	@.venv-site/bin/python -m scripts.manual_site $(call flag,project,PROJECT)
 
 # Each file's header has its command. run.txt constrains the others, so it comes first.
 pins: ## Pin the Python packages in requirements/ anew; UPGRADE=1 takes the newest that are allowed

@@ -31,7 +31,7 @@ jobs:
           if-no-files-found: error
           overwrite: true # when the job is run again
           retention-days: 14
-      - run: make --keep-going check test
+      - run: make --keep-going check site test
       - if: failure() || cancelled()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

@@ -43,7 +43,7 @@ def test_actionlint_accepts_the_workflows():
     assert (done.returncode, done.stdout) == (0, "")
 
 
-def test_the_workflows_pin_their_actions_hold_no_logic_and_only_one_job_may_write():
+def test_the_workflows_pin_their_actions_hold_no_logic_and_only_the_jobs_that_publish_may_write():
     writers = []
     for workflow in WORKFLOWS.values():
         for name, job in workflow["jobs"].items():
@@ -58,7 +58,8 @@ def test_the_workflows_pin_their_actions_hold_no_logic_and_only_one_job_may_writ
                     assert re.fullmatch(
                         r"make [^;&|$\n]+|sudo env [^;&|\n]+ (\.ci/run|make [\w-]+)", step["run"]
                     )
-    assert writers == ["publish"]
+    assert sorted(writers) == ["deploy", "publish"]
+    assert all("run" not in step for step in WORKFLOWS["site"]["jobs"]["deploy"]["steps"])
 
 
 def test_each_job_that_runs_tests_on_servers_uploads_the_logs_of_those_that_fail():

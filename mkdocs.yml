@@ -1,0 +1,149 @@
+# `make site` builds docs/ with Zensical, through scripts/manual_site.py. Every page must be in `nav`.
+site_name: etcdmaint
+site_description: Compact, defragment and heal etcd
+theme:
+  font: false # The site fetches nothing from other hosts.
+  icon:
+    logo: lucide/database
+  features:
+    - navigation.footer
+    - search.highlight
+  palette:
+    - media: "(prefers-color-scheme)"
+      toggle: {icon: lucide/sun-moon, name: Light mode}
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: {icon: lucide/sun, name: Dark mode}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: {icon: lucide/moon, name: As the system}
+validation:
+  invalid_links: true
+  invalid_link_anchors: true
+# Only what GitHub renders too, with its anchors.
+markdown_extensions:
+  - tables
+  - sane_lists
+  - pymdownx.highlight
+  - pymdownx.magiclink
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
+nav:
+  - Overview: README.md
+  - getting-started.md
+  - how-to/replace-a-cronjob.md
+  - concepts/security.md
+  - Defragmentation: concepts/sweep.md
+  - concepts/quota-protection.md
+  - Alerts and the dashboard: how-to/alerts.md
+  - how-to/pause.md
+  - how-to/diagnose.md
+  - runbooks/NoSpaceAlarm.md
+  - Runbooks:
+      - By symptom or alert: runbooks/README.md
+      - runbooks/QuotaProtection.md
+      - runbooks/Flood.md
+      - runbooks/VolumeFull.md
+      - runbooks/FullSoon.md
+      - runbooks/CheckFailed.md
+      - runbooks/LostMajority.md
+      - runbooks/AfterRestore.md
+      - runbooks/CompactionStalled.md
+      - runbooks/NotDefragmented.md
+      - runbooks/run-waits-or-failed.md
+      - runbooks/PolicyWithoutSuccess.md
+      - runbooks/stuck-finalizer.md
+      - runbooks/EndedBrakes.md
+      - runbooks/ClientCertificateEnds.md
+      - runbooks/ConnectionRefused.md
+      - runbooks/OperatorDoesNotLead.md
+      - runbooks/OperatorFails.md
+      - runbooks/Compression.md
+      - runbooks/CompressionRollout.md
+  - Install and connect:
+      - how-to/install.md
+      - how-to/connect-with-the-chart.md
+      - how-to/connect.md
+      - how-to/etcd-behind-a-service.md
+      - concepts/room.md
+      - how-to/install-brakes.md
+      - how-to/bundle.md
+      - how-to/protect.md
+      - how-to/gitops.md
+      - how-to/run-beside-cozystack.md
+      - how-to/upgrade.md
+      - how-to/uninstall.md
+  - Investigate and recover:
+      - how-to/what-fills-my-etcd.md
+      - how-to/raise-the-quota.md
+      - how-to/purge.md
+      - how-to/restore-objects.md
+      - how-to/read-a-snapshot.md
+      - how-to/decode-a-value.md
+  - Concepts:
+      - concepts/compaction.md
+      - concepts/policy.md
+      - concepts/rescue.md
+      - concepts/brakes.md
+      - concepts/raft-log.md
+      - concepts/lock.md
+      - concepts/consistency.md
+      - concepts/tenants.md
+      - concepts/encryption-at-rest.md
+  - Compression:
+      - how-to/what-would-compression-save.md
+      - how-to/compress.md
+      - how-to/compress-with-a-gateway.md
+      - how-to/verify-a-downgrade.md
+      - how-to/decompress-without-an-api-server.md
+      - concepts/storage-compression-configuration.md
+      - reference/compression-policy-file.md
+      - concepts/compression-frame.md
+      - reference/compression-api.md
+  - Reference:
+      - reference/command-line.md
+      - reference/custom-resources.md
+      - reference/metrics.md
+      - reference/permissions.md
+      - reference/kubeconfig.md
+      - reference/support-matrix.md
+      - reference/checks.md
+      - reference/diagnosis.md
+      - reference/defragmentation.md
+      - reference/leader-transfer.md
+      - reference/quota-protection.md
+      - reference/brakes.md
+      - glossary.md
+  - Benchmarks:
+      - Summary: benchmarks.md
+      - benchmarks/protection.md
+      - benchmarks/diagnose.md
+      - benchmarks/scan.md
+      - benchmarks/forecast.md
+      - benchmarks/compression.md
+      - benchmarks/migration.md
+      - benchmarks/gateway.md
+  - For contributors:
+      - decisions/README.md
+      - decisions/0000-the-house.md
+      - decisions/0001-own-etcd-client.md
+      - decisions/0100-one-loop-for-every-kind.md
+      - decisions/0101-resuming-a-run.md
+      - decisions/0102-the-lock.md
+      - decisions/0103-forecast.md
+      - decisions/0200-the-frame-and-its-policy.md
+      - decisions/0300-reading-encrypted-values.md
+      - decisions/0400-one-election-with-kube-apiserver.md
+      - decisions/0401-healing-a-full-etcd.md
+      - decisions/0402-protecting-the-quota.md
+      - decisions/0403-braking-a-flood.md
+      - decisions/0500-reading-a-whole-etcd.md
+      - decisions/0501-finding-the-cause.md
+      - decisions/0600-publishing-a-policy.md
+      - decisions/0700-a-relay-that-compresses.md
+      - decisions/0800-an-ordinary-job.md
+      - reference/requirements.md
+      - how-to/release.md
+      - how-to/check-another-implementation.md
