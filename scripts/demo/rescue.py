@@ -31,6 +31,8 @@ def fill_and_heal(cluster: Cluster) -> None:
     acknowledged = _write_until_refused(cluster)
     refused_at, size_before = time.monotonic(), cluster.file_size()
     say(f'After {acknowledged} writes of one large ConfigMap, Kubernetes answers "{_REFUSAL}".')
+    # The status tells of the rescue seconds after it has ended.
+    outage = _write_until_accepted(cluster) - refused_at
 
     def rescue() -> Any:
         incidents = cluster.get("etcdconnections")["status"].get("incidents", ())
@@ -38,9 +40,8 @@ def fill_and_heal(cluster: Cluster) -> None:
 
     incident = cluster.wait(rescue, "done with the rescue")
     cause = incident.get("cause")
-    api.request("POST", CONFIG_MAPS, {"metadata": {"name": "after-the-rescue"}})
     say(
-        f"{time.monotonic() - refused_at:.0f} s later it accepts writes again, with no person acting. "
+        f"{outage:.0f} s later it accepts writes again, with no person acting. "
         f"The file: {mebibytes(size_before)} -> {mebibytes(cluster.file_size())}."
     )
     say(f'The EtcdConnection records the incident: "{incident["action"]}"')
@@ -65,3 +66,11 @@ def _write_until_refused(cluster: Cluster) -> int:
                 raise
             return acknowledged
     raise DemoFailed("etcd accepted twice its quota")
+
+
+def _write_until_accepted(cluster: Cluster) -> float:
+    """Return the monotonic time at which the first write was acknowledged."""
+    # A write that has timed out may still take effect, so each has a name of its own.
+    body = {"metadata": {"generateName": "after-the-rescue-"}}
+    cluster.wait(lambda: cluster.plane.api.request("POST", CONFIG_MAPS, body), "accepting writes")
+    return time.monotonic()
