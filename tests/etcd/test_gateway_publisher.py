@@ -360,7 +360,7 @@ async def test_nothing_is_compressed_while_it_is_not_known_what_an_upgrade_would
     async def refuse(*_: object) -> str:
         raise Forbidden("get configmaps: no")
 
-    monkeypatch.setattr(compression_routes, "dropped_by_upgrade", refuse)
+    monkeypatch.setattr(compression_routes, "read_kubeadm_settings", refuse)
     publisher.clock.time += CHECK_EVERY
     assert (await publisher.publish(client, "configmaps"))[1].compressed == ()
 

@@ -2,6 +2,10 @@
 
 No single source knows them all. One that shuts down takes back its address, and newer releases also their
 identity Lease. Its Pod stays. An API server that no kubelet runs has no Pod.
+
+A list can make etcd send all Pods of kube-system, so a periodic check takes their names from the watch cache.
+It reads everything else as it is now. A cache that lags can then hide only an API server that is new and down.
+Before anything begins to store frames, the Pods are listed without the cache.
 """
 
 from __future__ import annotations
@@ -17,8 +21,7 @@ from etcdmaint.api.containers import containers_of, program_flags
 from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import part_of
 from etcdmaint.etcd.endpoint import Endpoint
-from etcdmaint.kube._unreadable import may_be_unreadable
-from etcdmaint.kube.client import Json, KubeApi, NotFound, Unavailable, read_time
+from etcdmaint.kube.client import Json, KubeApi, MaybeUnreadable, NotFound, Unavailable, read_time
 from etcdmaint.kube.resources import LEASES, PODS
 from etcdmaint.quantities import format_list, format_part
 
@@ -52,6 +55,10 @@ class KnownServers:
     """The `addresses` of those that are up, the `hosts` that have an identity Lease, and the Pods.
 
     `silent_leases` names the Leases that are no longer renewed. `pods_fault` says why the Pods are not known.
+
+    `restart_marks` changes when an API server may have restarted with other flags. Its identity Lease gets a
+    new holder only if the release deletes it at a shutdown. Each shutdown takes back the address. After a kill,
+    or where another program publishes, only the Pod shows the new flags.
     """
 
     addresses: tuple[str, ...]
@@ -59,6 +66,7 @@ class KnownServers:
     pods: tuple[ServerPod, ...]
     silent_leases: tuple[str, ...]
     pods_fault: str = ""
+    restart_marks: frozenset[str] = frozenset()
 
     @property
     def count(self) -> int:
@@ -102,34 +110,65 @@ def hosts_at(addresses: Iterable[str]) -> set[str]:
     return {address.rpartition(":")[0].strip("[]") for address in addresses if address}
 
 
-async def known_servers(api: KubeApi, *, needs_pods: bool = True) -> KnownServers:
-    """Read the addresses, the Leases and the Pods. Raises KubeError.
+async def known_servers(
+    api: KubeApi, *, needs_pods: bool = True, cached: bool = False
+) -> KnownServers:
+    """Read the addresses, the Leases and the Pods, which `server_pods` may find `cached`. Raises KubeError.
 
     Pods can be frames that this API server cannot read. To find that out, a caller must do without them.
     """
-    leases = await identity_leases(api)
-    silent = tuple(each["metadata"]["name"] for each in leases if _age(api, each) > _RENEWED)
-    addresses = tuple(sorted(set(await api_server_addresses(api))))
-    pods, fault = (await server_pods(api), "") if needs_pods else await _pods_or_fault(api)
-    return KnownServers(addresses, tuple(map(_host_of, leases)), pods, silent, fault)
-
-
-async def _pods_or_fault(api: KubeApi) -> tuple[tuple[ServerPod, ...], str]:
+    leases, slices = await identity_leases(api), await _endpoint_slices(api)
     try:
-        return await server_pods(api), ""
-    except Unavailable as error:
-        if not may_be_unreadable(error):
+        pods, fault = await server_pods(api, cached=cached), ""
+    except MaybeUnreadable as error:
+        if needs_pods:
             raise
-        return (), f"the Pods of the API servers cannot be listed: {error}"
+        pods, fault = (), f"the Pods of the API servers cannot be listed: {error}"
+    marks = (
+        *(str(part_of(each, "spec").get("holderIdentity")) for each in leases),
+        *(str(each["metadata"].get("resourceVersion")) for each in slices),
+        *map(repr, pods),
+    )
+    return KnownServers(
+        addresses=tuple(sorted({address for each in slices for address in _addresses_in(each)})),
+        hosts=tuple(map(_host_of, leases)),
+        pods=pods,
+        silent_leases=tuple(e["metadata"]["name"] for e in leases if _age(api, e) > _RENEWED),
+        pods_fault=fault,
+        restart_marks=frozenset(marks),
+    )
 
 
-async def server_pods(api: KubeApi) -> tuple[ServerPod, ...]:
-    """Read the Pods of the API servers. Raises KubeError."""
+async def server_pods(api: KubeApi, *, cached: bool = False) -> tuple[ServerPod, ...]:
+    """Read the Pods of the API servers; if `cached`, those that the watch cache knows. Raises KubeError."""
     found = []
-    for pod in await api.list(PODS, "kube-system", labels="component=kube-apiserver"):
+    for listed in await _list(api, PODS, "kube-system", "component=kube-apiserver", cached=cached):
+        name = listed["metadata"]["name"]
+        try:
+            pod = await api.get(PODS, "kube-system", name) if cached else listed
+        except NotFound:
+            continue
         flags = (program_flags(each, "kube-apiserver") for each in containers_of(pod))
-        found.append(ServerPod(pod["metadata"]["name"], next(filter(None, flags), {})))
+        found.append(ServerPod(name, next(filter(None, flags), {})))
     return tuple(found)
+
+
+async def _list(
+    api: KubeApi, resource: Resource, namespace: str, label: str, *, cached: bool = False
+) -> list[Json]:
+    """List the objects that have the label KEY=VALUE, also while the watch cache does not start.
+
+    Kubernetes 1.31 and 1.32 give the same answer for a cache that is starting and for one that has met a frame.
+    They pass a list without a selector on to etcd, which then gives the objects or the cause.
+    """
+    try:
+        return await api.list(resource, namespace, labels=label, cached=cached)
+    except Unavailable as error:
+        if error.cause != "CacheNotReady":
+            raise
+    key, _, value = label.partition("=")
+    objects = api.iterate(resource, namespace)
+    return [each async for each in objects if part_of(each, "metadata", "labels").get(key) == value]
 
 
 async def api_server_hosts(api: KubeApi) -> list[str]:
@@ -139,7 +178,7 @@ async def api_server_hosts(api: KubeApi) -> list[str]:
 
 async def identity_leases(api: KubeApi) -> list[Json]:
     """The identity Leases that API servers have renewed within the last hour."""
-    leases = await api.list(LEASES, "kube-system", labels=_IDENTITY)
+    leases = await _list(api, LEASES, "kube-system", _IDENTITY)
     return [lease for lease in leases if _age(api, lease) < _FRESH]
 
 
@@ -154,20 +193,8 @@ def _age(api: KubeApi, lease: Json) -> timedelta:
 
 
 async def api_server_processes(api: KubeApi) -> frozenset[str]:
-    """Return a set that changes when an API server may have restarted with other flags.
-
-    Its identity Lease gets a new holder only if the release deletes it at a shutdown. Each shutdown takes back
-    the address. After a kill, or where another program publishes, only the Pod shows the new flags.
-    """
-    leases, slices = await identity_leases(api), await _endpoint_slices(api)
-    pods, _ = await _pods_or_fault(api)
-    return frozenset(
-        (
-            *(str(part_of(each, "spec").get("holderIdentity")) for each in leases),
-            *(str(each["metadata"].get("resourceVersion")) for each in slices),
-            *map(repr, pods),
-        )
-    )
+    """Return a set that changes when an API server may have restarted with other flags."""
+    return (await known_servers(api, needs_pods=False)).restart_marks
 
 
 async def api_server_addresses(api: KubeApi) -> list[str]:
@@ -176,8 +203,7 @@ async def api_server_addresses(api: KubeApi) -> list[str]:
 
 
 async def _endpoint_slices(api: KubeApi) -> list[Json]:
-    labels = "kubernetes.io/service-name=kubernetes"
-    return await api.list(_ENDPOINT_SLICES, _NAMESPACE, labels=labels)
+    return await _list(api, _ENDPOINT_SLICES, _NAMESPACE, "kubernetes.io/service-name=kubernetes")
 
 
 async def published_addresses(api: KubeApi) -> list[str]:

@@ -117,14 +117,22 @@ def _depends_on_order(flag: str, value: str) -> bool:
     return flag not in ETCD_FLAGS or len(_meaning(flag, value)) < len(set(value.split(",")))
 
 
-async def dropped_by_upgrade(api: KubeApi, direct: Collection[str] = ()) -> str:
+def find_dropped(
+    settings: KubeadmSettings | None, pods: Iterable[ServerPod], direct: Collection[str] = ()
+) -> str:
     """Why the next `kubeadm upgrade` may connect API servers to etcd directly; "" where it would not.
 
     Only the present flags are proven, so kubeadm has to write the same. Those of the API servers at the
-    addresses `direct` lead to no gateway, and need not stay. Raises KubeError.
+    addresses `direct` lead to no gateway, and need not stay.
     """
-    settings = await read_kubeadm_settings(api)
     if settings is None or settings.fault:
         return settings.fault if settings else ""
-    pods = [pod for pod in await server_pods(api) if pod.host not in hosts_at(direct)]
-    return changed_flags(settings, pods, ETCD_FLAGS)
+    proven = (pod for pod in pods if pod.host not in hosts_at(direct))
+    return changed_flags(settings, proven, ETCD_FLAGS)
+
+
+async def dropped_by_upgrade(api: KubeApi, direct: Collection[str] = ()) -> str:
+    """Read kubeadm-config and the Pods, and return what `find_dropped` says. Raises KubeError."""
+    settings = await read_kubeadm_settings(api)
+    pods = await server_pods(api) if settings and not settings.fault else ()
+    return find_dropped(settings, pods, direct)

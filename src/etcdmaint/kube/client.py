@@ -2,7 +2,7 @@
 
 It does not use the official client's generated API classes:
 each of those costs 9 MiB resident and its first use a second. An answer is a plain JSON object; what
-goes wrong is one of five classes. This module must not know what the objects mean.
+goes wrong is one of a few classes. This module must not know what the objects mean.
 """
 
 from __future__ import annotations
@@ -36,6 +36,9 @@ _RETRIES = 10
 """How often Retry-After is followed for one request, as in client-go."""
 _MERGE_PATCH = "application/merge-patch+json"
 _APPLY_PATCH = "application/apply-patch+yaml"
+_NO_CACHE = "storage is (re)initializing"
+# An election or a slow etcd gives the same status as a value that cannot be decoded.
+_OF_ETCD = ("etcdserver:", "rpc error", "context deadline", "context canceled")
 
 
 class NotFound(KubeError):
@@ -64,10 +67,22 @@ class Rejected(KubeError):
 
 
 class Unavailable(KubeError):
-    """No answer, or one that says: later. The request may have been carried out."""
+    """No answer, or one that says: later. The request may have been carried out.
+
+    `cause` is `CacheNotReady` where the watch cache has not started, and the answer does not say why.
+    """
 
     reason = "KubernetesUnavailable"
     retryable = True
+
+
+class MaybeUnreadable(Unavailable):
+    """The answer of an API server that cannot decode a stored value, such as a frame.
+
+    The words differ by encoding and release, so this is any internal error that does not come from etcd.
+    """
+
+    reason = Unavailable.reason
 
 
 Observe = Callable[[str, str, int | None, float], None]
@@ -141,15 +156,29 @@ class KubeApi:
         *,
         labels: str = "",
         fields: str = "",
+        cached: bool = False,
     ) -> list[Json]:
-        """Every object, of one namespace or of all."""
-        return [each async for each in self.iterate(resource, namespace, labels, fields)]
+        """Every object, of one namespace or of all.
+
+        A `cached` list comes from the watch cache, which can lag. For any other, Kubernetes 1.30 has etcd send
+        all objects of the namespace, whatever the selectors say.
+        """
+        found = self.iterate(resource, namespace, labels, fields, cached=cached)
+        return [each async for each in found]
 
     async def iterate(
-        self, resource: Resource, namespace: str = "", labels: str = "", fields: str = ""
+        self,
+        resource: Resource,
+        namespace: str = "",
+        labels: str = "",
+        fields: str = "",
+        *,
+        cached: bool = False,
     ) -> AsyncIterator[Json]:
         """Read every object page by page, without managedFields, which take most of the memory."""
         query = {"limit": str(_PAGE), "labelSelector": labels, "fieldSelector": fields}
+        if cached:
+            query["resourceVersion"] = "0"
         while True:
             path = resource.path(namespace) + "?" + urlencode({k: v for k, v in query.items() if v})
             page = await self._request("list", resource.plural, path)
@@ -397,8 +426,13 @@ def _error(status: int, answer: Json, what: str) -> KubeError:
         return Conflict(text, status=status)
     if status in (401, 403):
         return Forbidden(text, status=status, cause=cause)
+    # From Kubernetes 1.33 on, a watch cache that has failed to start names the cause.
+    failed = status == 500 or f"{_NO_CACHE}: " in message
+    if failed and not any(each in message for each in _OF_ETCD):
+        return MaybeUnreadable(text, status=status)
     if status in (410, 429) or status >= 500:  # 410: a page of a list that took too long
-        return Unavailable(text, status=status)
+        cause = "CacheNotReady" if message.endswith(_NO_CACHE) else ""
+        return Unavailable(text, status=status, cause=cause)
     return Rejected(text, status=status, cause=cause)
 
 

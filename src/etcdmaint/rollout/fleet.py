@@ -20,12 +20,8 @@ from etcdmaint.compression.policy import Policy
 from etcdmaint.compression.resources import Keyspace, named
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.kube._known_servers import ServerPod, known_servers
-from etcdmaint.kube.api_servers import (
-    api_server_processes,
-    probes_seen,
-    served_resource,
-)
+from etcdmaint.kube._known_servers import KnownServers, ServerPod, known_servers
+from etcdmaint.kube.api_servers import probes_seen, served_resource
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, KubeError
 from etcdmaint.rollout.plan import group_and_plural
 from etcdmaint.rollout.policy import can_compress, read_version
@@ -116,10 +112,13 @@ class Fleet:
         return frozenset().union(*(each.loaded.framed for each in self.servers if each.loaded))
 
 
-async def read_fleet(api: KubeApi) -> Fleet:
-    """Ask each API server at its own address. Raises KubeError while the Kubernetes API does not answer."""
+async def read_fleet(api: KubeApi, known: KnownServers | None = None) -> Fleet:
+    """Ask each API server at its own address. They are listed unless they are `known`.
+
+    Raises KubeError while the Kubernetes API does not answer.
+    """
     try:
-        known = await known_servers(api)
+        known = known or await known_servers(api)
     except Forbidden as error:
         return Fleet(missing=f"the API servers cannot be listed: {error}")
     # One after the other: each page of metrics has megabytes.
@@ -195,20 +194,20 @@ class FleetObserver:
         self._clock = clock
         self._every = every
         self._due = 0.0
-        self._processes = frozenset[str]()
+        self._restart_marks = frozenset[str]()
         self._behind: list[str] | None = None
         self.fleet = Fleet()
 
     async def refresh(self, *, now: bool = False) -> Fleet:
-        """Ask them if that is due, or `now`. Raises KubeError."""
-        processes = frozenset[str]()
+        """Ask them if that is due, or `now`, which relies on no watch cache. Raises KubeError."""
+        known = None
         # `read_fleet` reports it.
         with suppress(Forbidden):
-            processes = await api_server_processes(self._api)
-        moment = self._clock.monotonic()
-        if now or self.fleet.fault or processes != self._processes or moment >= self._due:
-            self.fleet, self._behind = await read_fleet(self._api), None
-            self._processes, self._due = processes, moment + self._every
+            known = await known_servers(self._api, needs_pods=False, cached=not now)
+        moment, marks = self._clock.monotonic(), known.restart_marks if known else frozenset()
+        if now or self.fleet.fault or marks != self._restart_marks or moment >= self._due:
+            self.fleet, self._behind = await read_fleet(self._api, known), None
+            self._restart_marks, self._due = marks, moment + self._every
         return self.fleet
 
     async def converged(self, cluster: ClusterClient, prefix: str, policy: Policy) -> Condition:

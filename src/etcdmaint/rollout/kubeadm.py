@@ -20,8 +20,7 @@ from etcdmaint.kube._kubeadm_flags import (
     changed_flags,
     read_kubeadm_settings,
 )
-from etcdmaint.kube._unreadable import may_be_unreadable
-from etcdmaint.kube.client import Forbidden, KubeApi, Unavailable
+from etcdmaint.kube.client import Forbidden, KubeApi, MaybeUnreadable
 from etcdmaint.rollout.fleet import Fleet
 
 # From the next release on, the default minimum compatibility version allows compression.
@@ -42,10 +41,8 @@ async def survives_upgrade(api: KubeApi, fleet: Fleet, policy: Policy) -> Condit
         return None
     try:
         settings = await read_kubeadm_settings(api)
-        pods = await server_pods(api) if settings else ()
-    except Unavailable as error:
-        if not may_be_unreadable(error):
-            raise
+        pods = (fleet.pods or await server_pods(api, cached=True)) if settings else ()
+    except MaybeUnreadable as error:
         return Condition(None, "KubeadmConfigUnknown", str(error))
     except Forbidden as error:
         settings, pods = KubeadmSettings(fault=f"kubeadm-config cannot be read: {error}"), ()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
@@ -15,14 +14,9 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.etcd.types import prefix_end
 from etcdmaint.kube._known_servers import KnownServers, known_servers
-from etcdmaint.kube._unreadable import may_be_unreadable
-from etcdmaint.kube.api_servers import (
-    Routes,
-    api_server_processes,
-    check_routes,
-    dropped_by_upgrade,
-)
-from etcdmaint.kube.client import Forbidden, KubeApi, KubeError
+from etcdmaint.kube._kubeadm_flags import KubeadmSettings, find_dropped, read_kubeadm_settings
+from etcdmaint.kube.api_servers import Routes, check_routes
+from etcdmaint.kube.client import Forbidden, KubeApi, MaybeUnreadable
 from etcdmaint.storage.gateway_keys import stored_resource
 
 
@@ -41,7 +35,7 @@ class RouteChecker:
         self._clock = clock
         self._every = every
         self._due = 0.0
-        self._processes = frozenset[str]()
+        self._restart_marks = frozenset[str]()
 
     async def refresh(
         self, cluster: ClusterClient, names: Sequence[str], compressed: Collection[str] = ()
@@ -51,50 +45,47 @@ class RouteChecker:
         For those that are `compressed` now, a bypass has to be seen twice: a gateway may only be late in
         reporting what it has seen.
         """
-        now, processes = self._clock.monotonic(), frozenset[str]()
-        # `_check_all` says so where they may not be read.
-        with suppress(Forbidden):
-            processes = await api_server_processes(self._api)
-        fresh = self.checked_at and now < self._due and processes == self._processes
-        if (
-            fresh
-            and self.routes.keys() == set(names)
-            and not any(r.fault for r in self.routes.values())
-        ):
-            return False
-        routes = await self._check_all(cluster, names, compressed)
-        self.routes, self._processes = routes, processes
+        now, cached = self._clock.monotonic(), self.checked_at is not None
+        proven = {name for name, each in self.routes.items() if not each.fault}
+        try:
+            known = await known_servers(self._api, needs_pods=False, cached=cached)
+            marks = known.restart_marks
+            fresh = cached and now < self._due and marks == self._restart_marks
+            if fresh and self.routes.keys() == proven == set(names):
+                return False
+            routes = await self._check_all(cluster, names, compressed, known)
+            # Compression can begin on a new proof, so that must not rest on the watch cache.
+            if cached and any(not routes[name].fault for name in names if name not in proven):
+                current = await known_servers(self._api, needs_pods=False)
+                if current != known:
+                    routes = await self._check_all(cluster, names, compressed, current)
+        except Forbidden as error:
+            routes, marks = dict.fromkeys(names, Routes(fault=str(error))), frozenset()
+        self.routes, self._restart_marks = routes, marks
         self.checked_at, self._due = self._clock.now(), now + self._every
         return True
 
     async def _check_all(
-        self, cluster: ClusterClient, names: Sequence[str], compressed: Collection[str]
+        self,
+        cluster: ClusterClient,
+        names: Sequence[str],
+        compressed: Collection[str],
+        known: KnownServers,
     ) -> dict[str, Routes]:
         try:
-            known = await known_servers(self._api, needs_pods=False)
-        except Forbidden as error:
-            return dict.fromkeys(names, Routes(fault=str(error)))
-        # By the API servers that read etcd directly. They are usually the same for each resource.
-        dropped: dict[Collection[str], str] = {(): await self._dropped()}
+            settings = await read_kubeadm_settings(self._api)
+        except (MaybeUnreadable, Forbidden) as error:
+            # kubeadm-config may be a frame, and the API server may bypass.
+            settings = KubeadmSettings(fault=str(error))
+        dropped = partial(find_dropped, settings, known.pods)
         routes = {}
         for name in names:
             found = await self._check(cluster, name, known)
             if found.bypassed and name in compressed:
                 found = await self._check(cluster, name, known)
-            if found.direct not in dropped:
-                dropped[found.direct] = dropped[()] and await self._dropped(found.direct)
-            doubt = dropped[found.direct]
+            doubt = dropped() and dropped(found.direct)
             routes[name] = replace(found, fault=found.fault or doubt, doubt=found.doubt or doubt)
         return routes
-
-    async def _dropped(self, direct: Collection[str] = ()) -> str:
-        try:
-            return await dropped_by_upgrade(self._api, direct)
-        except KubeError as error:
-            # kubeadm-config may be a frame, and the API server may bypass.
-            if not (may_be_unreadable(error) or isinstance(error, Forbidden)):
-                raise
-            return str(error)
 
     async def _check(self, cluster: ClusterClient, name: str, known: KnownServers) -> Routes:
         plural, _, group = name.partition(".")

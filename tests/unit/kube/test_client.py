@@ -28,6 +28,7 @@ from etcdmaint.kube.client import (
     Forbidden,
     KubeApi,
     KubeError,
+    MaybeUnreadable,
     NotFound,
     Rejected,
     Unavailable,
@@ -166,6 +167,39 @@ async def test_each_answer_has_its_class(
     with pytest.raises(kind):
         await api.get(ETCD_DEFRAGS, "ns", "now")
     assert api.reachable is (status < 500)
+
+
+NO_CACHE = "storage is (re)initializing"
+FRAME = "illegal base64 data at input byte 0"
+
+
+@pytest.mark.parametrize(
+    ("status", "message", "kind", "cause"),
+    [
+        (500, FRAME, MaybeUnreadable, ""),
+        (500, f"StorageError: corrupt object, Code: 7: {FRAME}", MaybeUnreadable, ""),
+        (429, f"{NO_CACHE}: failed to list *core.Pod: {FRAME}", MaybeUnreadable, ""),
+        (429, NO_CACHE, Unavailable, "CacheNotReady"),
+        (429, f"{NO_CACHE}: failed to list *core.Pod: etcdserver: no leader", Unavailable, ""),
+        (429, "Too many requests, please try again later.", Unavailable, ""),
+        (500, "etcdserver: leader changed", Unavailable, ""),
+        (500, "rpc error: code = Unavailable", Unavailable, ""),
+    ],
+)
+async def test_a_value_that_cannot_be_decoded_is_told_from_a_busy_server(
+    server, api, status, message, kind, cause
+):
+    """k8s.io/apiserver: 0.31 and 0.32 never name the cause in cacher.go, and ready.go does from 0.33 on."""
+    server.status, server.bodies = status, [{"message": message}]
+    with pytest.raises(Unavailable) as raised:
+        await api.list(ETCD_DEFRAGS, "ns")
+    assert (type(raised.value), raised.value.cause) == (kind, cause)
+
+
+@pytest.mark.parametrize("cached", [True, False])
+async def test_only_a_cached_list_accepts_any_version(server, api, cached):
+    await api.list(ETCD_DEFRAGS, "ns", cached=cached)
+    assert ("resourceVersion=0" in server.asked[0][1]) is cached
 
 
 @pytest.mark.parametrize("body", [b"", b"<html>log in</html>", b'{"kind": ', [], b"[" * 100_000])

@@ -123,7 +123,7 @@ async def test_an_api_server_that_is_not_ready_has_loaded_nothing():
 def observer(monkeypatch):
     for name in (
         "read_fleet",
-        "api_server_processes",
+        "known_servers",
         "read_records",
         "served_resource",
         "probes_seen",
@@ -135,7 +135,7 @@ def observer(monkeypatch):
 async def test_api_servers_are_asked_again_after_a_fault_a_restart_and_a_while(observer):
     fleet.read_fleet.side_effect = [servers(missing="one is down"), *map(servers, "abc")]
     assert [(await observer.refresh()).files for _ in range(3)] == [set(), {"a"}, {"a"}]
-    fleet.api_server_processes.return_value = {"restarted"}
+    fleet.known_servers.return_value.restart_marks = {"restarted"}
     assert (await observer.refresh()).files == {"b"}
     await observer._clock.sleep(700)
     assert (await observer.refresh()).files == {"c"}

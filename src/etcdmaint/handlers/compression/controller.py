@@ -35,8 +35,15 @@ from etcdmaint.handlers.compression.status import show_statuses
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter
-from etcdmaint.kube._unreadable import may_be_unreadable
-from etcdmaint.kube.client import Forbidden, Json, KubeError, NotFound, Rejected, Unavailable
+from etcdmaint.kube.client import (
+    Forbidden,
+    Json,
+    KubeError,
+    MaybeUnreadable,
+    NotFound,
+    Rejected,
+    Unavailable,
+)
 from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
 from etcdmaint.observability import metrics
@@ -175,8 +182,8 @@ class CompressionController(Controller[TrackedConfiguration]):
         """Take back what the status claims if a check fails again, for an object that cannot be read."""
         try:
             yield
-        except Unavailable as error:
-            if may_be_unreadable(error) and it.failures.count:
+        except MaybeUnreadable as error:
+            if it.failures.count:
                 with suppress(KubeError):
                     await self.write_status(it, partial(in_doubt, error, self._deps.clock.now()))
             raise
@@ -296,7 +303,7 @@ class CompressionController(Controller[TrackedConfiguration]):
             return seen
         except (Forbidden, Rejected, Unavailable) as error:
             # The ConfigMap may be a frame that this API server cannot read. Gateways are checked without it.
-            if error.retryable and not (may_be_unreadable(error) and it.failures.count):
+            if error.retryable and not (isinstance(error, MaybeUnreadable) and it.failures.count):
                 raise
             is_denied = error.status == HTTPStatus.FORBIDDEN
             return _fail_publishing(replace(seen, lacks_rights=is_denied), error)

@@ -42,7 +42,8 @@ class RolloutCache:
 
     async def observe(self, seen: Observation, *, ask: bool) -> Observation:
         """Add the API servers, as they last answered unless told to `ask`. Raises KubeError."""
-        fleet = await self.observer.refresh() if ask else self.observer.fleet
+        # Unless they were just read, `survives_upgrade` reads the Pods.
+        fleet = await self.observer.refresh() if ask else replace(self.observer.fleet, pods=())
         # Without an answer, it is not known whether any has a file.
         is_known = any(each.loaded for each in fleet.servers)
         upgrade = (

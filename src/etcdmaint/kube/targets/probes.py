@@ -79,7 +79,7 @@ async def find_pod(
     for address in filter(_IP_ADDRESS.fullmatch, hosts):
         for where in watched or (namespace, ""):
             with _if_readable():
-                pods = await api.list(PODS, where, fields=f"status.podIP={address}")
+                pods = await api.list(PODS, where, fields=f"status.podIP={address}", cached=True)
                 if pod := member_pod(pods, urls):
                     return pod
     return None
@@ -118,7 +118,7 @@ async def read_control_plane_probes(
     """
     from etcdmaint.kube.cluster_identity import unproven_reason
 
-    pods = await api.list(PODS, CONTROL_PLANE_NAMESPACE, labels=_CONTROL_PLANE_PODS)
+    pods = await api.list(PODS, CONTROL_PLANE_NAMESPACE, labels=_CONTROL_PLANE_PODS, cached=True)
     found = control_plane_probes(pods, member.client_urls)
     if found.found is None:
         return found

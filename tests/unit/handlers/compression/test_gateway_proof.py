@@ -11,6 +11,8 @@ from etcdmaint.errors import MessageTooLarge
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import DeleteOp
 from etcdmaint.handlers.compression import gateway
+from etcdmaint.kube._known_servers import KnownServers
+from etcdmaint.kube._kubeadm_flags import KubeadmSettings
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout import routes
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, POLICY
@@ -20,6 +22,7 @@ from tests.unit.compression.policies import gateway_policy
 from tests.unit.handlers.compression.gateways import WITHOUT
 from tests.unit.storage.fake_etcd import FakeEtcd
 
+KNOWN = KnownServers(("a:6443", "b:6443"), ("a", "b"), (), ())
 PROVEN, DOWN = Routes(2, 2), Routes(2, 1, "one is down")
 BYPASSED = Routes(2, 1, "one reads etcd directly", bypassed=True)
 
@@ -31,8 +34,9 @@ class Scene:
         api = AsyncMock(get=AsyncMock(return_value={"metadata": {"uid": "ours"}}))
         self.publisher = gateway.GatewayPublisher(api, self.clock, "/registry", 600)
         monkeypatch.setattr(MemberClient, "put", FakeEtcd.put)
-        for name in ("check_routes", "api_server_processes", "dropped_by_upgrade"):
-            monkeypatch.setattr(routes, name, AsyncMock(return_value=""))
+        monkeypatch.setattr(routes, "known_servers", AsyncMock(return_value=KNOWN))
+        for name in ("check_routes", "read_kubeadm_settings"):
+            monkeypatch.setattr(routes, name, AsyncMock(return_value=None))
 
     async def compresses(self, *probes, wanted=("configmaps",), edited=False):
         """Reconcile with these results of probes. The last one stays."""
@@ -57,7 +61,7 @@ async def test_compression_begins_only_with_a_new_proof_for_every_api_server(sce
 
 
 async def test_compression_does_not_begin_if_an_upgrade_would_remove_the_gateways(scene):
-    routes.dropped_by_upgrade.return_value = "kubeadm drops the flags"
+    routes.read_kubeadm_settings.return_value = KubeadmSettings(fault="it may drop the flags")
     assert not await scene.compresses(PROVEN)
 
 
@@ -90,7 +94,7 @@ async def test_a_proof_ends_when_an_api_server_restarts(scene):
     await scene.compresses(PROVEN)
     revision = scene.etcd.revision
     assert (await scene.compresses(BYPASSED), scene.etcd.revision) == (True, revision)
-    routes.api_server_processes.return_value = {"restarted"}
+    routes.known_servers.return_value = replace(KNOWN, restart_marks={"restarted"})
     assert not await scene.compresses(BYPASSED)
 
 

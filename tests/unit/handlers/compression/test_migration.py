@@ -60,7 +60,7 @@ class Migrating(World):
 
             monkeypatch.setattr(Migration, name, method)
 
-    async def _fleet(self, _):
+    async def _fleet(self, *_):
         loaded = fleet.LoadedPolicy(read_policy(an_object(SPEC)).hash)
         return fleet.Fleet((fleet.FleetServer("a:6443", V1_38, loaded),))
 

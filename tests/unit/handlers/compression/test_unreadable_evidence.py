@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.compression.policy import Policy
 from etcdmaint.kube import api_servers
 from etcdmaint.kube.api_servers import Routes, api_server_processes
-from etcdmaint.kube.client import Unavailable
+from etcdmaint.kube.client import MaybeUnreadable, Unavailable
 from etcdmaint.kube.resources import CONFIG_MAPS, PODS
 from etcdmaint.rollout._readers import faults_of
 from etcdmaint.rollout.fleet import Fleet
@@ -18,11 +18,11 @@ from tests.unit.handlers.compression.world import AUDITED, World
 from tests.unit.kube.test_api_servers import ENDPOINT_SLICES, ApiServers
 from tests.unit.storage.fake_etcd import FakeEtcd
 
-FRAME = Unavailable("illegal base64 data at input byte 0", status=500)
-NO_CACHE = Unavailable(f"storage is (re)initializing: failed to list: {FRAME}", status=429)
+FRAME = MaybeUnreadable("illegal base64 data at input byte 0", status=500)
+NO_CACHE = MaybeUnreadable(f"storage is (re)initializing: failed to list: {FRAME}", status=429)
 PASSING = [
     Unavailable("no answer"),
-    Unavailable("storage is (re)initializing", status=429),
+    Unavailable("storage is (re)initializing", status=429, cause="CacheNotReady"),
     Unavailable("etcdserver: leader changed", status=500),
 ]
 

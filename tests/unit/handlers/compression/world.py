@@ -144,7 +144,7 @@ class World:
         self.connections.append(Connection(self.ids[target.seeds[0].host]))
         return self.connections[-1]
 
-    async def _fleet(self, _: Any) -> Fleet:
+    async def _fleet(self, *_: Any) -> Fleet:
         return Fleet((FleetServer("a:6443", self.api.version, LoadedPolicy()), *self.other_servers))
 
     async def _no_gateways(self, *_: Any) -> list[Any]:
