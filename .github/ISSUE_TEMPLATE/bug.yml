@@ -4,7 +4,7 @@ body:
   - type: markdown
     attributes:
       value: |
-        If etcd refuses writes now, follow `docs/runbooks/NoSpaceAlarm.md` first.
+        If etcd refuses writes now, follow `docs/runbooks/NoSpaceAlarm.md` first. Report a vulnerability in private, as `SECURITY.md` says.
 
         **Issues are public.** Never attach a snapshot, a database file, a kubeconfig, a private key, an encryption
         configuration, or what `storage get`, `storage decode` or `storage export` has written. They can hold your Secrets.
