@@ -67,13 +67,14 @@ nav:
       - how-to/connect-with-the-chart.md
       - how-to/connect.md
       - how-to/etcd-behind-a-service.md
-      - concepts/room.md
+      - Size the hosts: concepts/raft-log.md
       - how-to/install-brakes.md
       - how-to/bundle.md
       - how-to/protect.md
       - how-to/gitops.md
       - how-to/run-beside-cozystack.md
       - how-to/upgrade.md
+      - how-to/upgrade-from-earlier-releases.md
       - how-to/uninstall.md
   - Investigate and recover:
       - how-to/what-fills-my-etcd.md
@@ -87,7 +88,7 @@ nav:
       - concepts/policy.md
       - concepts/rescue.md
       - concepts/brakes.md
-      - concepts/raft-log.md
+      - concepts/room.md
       - concepts/lock.md
       - concepts/consistency.md
       - concepts/tenants.md
@@ -133,12 +134,15 @@ nav:
       - decisions/0101-resuming-a-run.md
       - decisions/0102-the-lock.md
       - decisions/0103-forecast.md
+      - decisions/0104-moving-leadership.md
       - decisions/0200-the-frame-and-its-policy.md
       - decisions/0300-reading-encrypted-values.md
       - decisions/0400-one-election-with-kube-apiserver.md
       - decisions/0401-healing-a-full-etcd.md
       - decisions/0402-protecting-the-quota.md
       - decisions/0403-braking-a-flood.md
+      - decisions/0404-room.md
+      - decisions/0405-the-raft-log.md
       - decisions/0500-reading-a-whole-etcd.md
       - decisions/0501-finding-the-cause.md
       - decisions/0600-publishing-a-policy.md

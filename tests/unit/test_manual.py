@@ -65,7 +65,7 @@ def unknown_words(line: str) -> list[str]:
 def test_every_link_to_a_section_finds_its_heading() -> None:
     broken = [
         f"{page.relative_to(ROOT)}: {target.name}#{anchor}"
-        for page in (*PAGES, ROOT / "CHANGELOG.md", ROOT / "CONTRIBUTING.md")
+        for page in (*PAGES, *ROOT.glob("*.md"))
         for target, anchor in links(page)
         if anchor and target.suffix == ".md" and anchor not in anchors(target)
     ]
@@ -115,6 +115,13 @@ def test_every_value_that_a_page_sets_is_one_of_the_chart() -> None:
                 level = level["properties"][key]
 
 
+@pytest.mark.parametrize("page", sorted(DOCS.glob("runbooks/*.md")), ids=lambda page: page.stem)
+def test_a_runbook_has_its_first_command_on_the_first_screen(page: Path) -> None:
+    before, found, _ = page.read_text().partition("```console")
+    assert found
+    assert len(before.split()) <= 80
+
+
 def test_the_manual_names_every_kind() -> None:
     picture = (DOCS / "images" / "system.svg").read_text()
     crds = list((ROOT / "crds").glob("*.yaml"))
@@ -129,6 +136,14 @@ def test_the_reference_lists_every_annotation() -> None:
     page = (DOCS / "reference" / "custom-resources.md").read_text()
     annotations = {value for name, value in vars(names).items() if name.endswith("_ANNOTATION")}
     assert set(re.findall(r"^\| `(etcdmaint\.io/[\w-]+)` \|", page, re.MULTILINE)) == annotations
+
+
+def test_the_uninstall_page_names_every_key_that_a_run_leaves_in_etcd() -> None:
+    source = "".join(path.read_text() for path in (ROOT / "src").rglob("*.py"))
+    keys = set(re.findall(r'b"(etcdmaint\.io/[\w/]+)"', source))
+    page = (DOCS / "how-to" / "uninstall.md").read_text()
+    assert len(keys) >= 4
+    assert {key for key in keys if key not in page} == set()
 
 
 def test_the_unsafe_releases_of_the_page_are_those_that_are_refused() -> None:
