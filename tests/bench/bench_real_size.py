@@ -1,8 +1,9 @@
-"""Quota protection at real size: `python -m tests.bench.bench_real_size [one|three|large]...`.
+"""Quota protection at real size: `python -m tests.bench.bench_real_size [steady|one|three|large]...`.
 
 Half of the quota is live keys of 1.2 KB. A client rewrites a value of 250 KB, with a heartbeat beside each
 write. `etcdmaint protect` runs with the operator's defaults. The writer gets faster until etcd refuses it,
-the rescue is timed, and then the first load runs without protection. No peer does this job.
+the rescue is timed, and then the first load runs without protection. `steady` has only the first load, with
+protection and without. No peer does this job.
 ETCDMAINT_BEFORE adds the same rates with an earlier release, each for one quota.
 """
 
@@ -43,9 +44,11 @@ class Size:
     keys: int
     rate: float
     seconds: float
+    gets_faster: bool = True
 
 
 SIZES = {
+    "steady": Size(1, 2 * GIB, 500_000, 2048 / 240, 600, gets_faster=False),
     "one": Size(1, 2 * GIB, 500_000, 2048 / 120, 600),
     "three": Size(3, 2 * GIB, 500_000, 2048 / 180, 180),
     "large": Size(1, 8 * GIB, 2_000_000, 8192 / 540, 540),
@@ -185,20 +188,21 @@ def measure(size, folder, name, python):
             while True:
                 load = asyncio.run(write(member, rate, seconds))
                 rows.append(row(cluster, size, live, name, load))
-                if load.full_at or load.rate < 0.9 * rate:
+                if load.full_at or load.rate < 0.9 * rate or not size.gets_faster:
                     break
                 rate *= FASTER
                 seconds = size.quota / MIB / rate
             print(guard.log_text(), flush=True)
         if python != sys.executable:
             return rows
-        if not load.full_at:
+        if size.gets_faster and not load.full_at:
             print("This machine cannot write faster. The rescue is timed without early compaction.")
             with protect(python, cluster, "--keep=1h") as guard:
                 wait_said(guard, "The rescue is on")
                 load = asyncio.run(write(member, rate, 3600))
                 print(guard.log_text(), flush=True)
-        print(describe_outage(cluster, load), flush=True)
+        if load.full_at:
+            print(describe_outage(cluster, load), flush=True)
         load = asyncio.run(write(member, size.rate, 3600, until_healed=False))
         rows.append(row(cluster, size, live, "not protected", load))
     return rows
