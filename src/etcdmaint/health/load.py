@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdmaint.health._next_fill import keeps_log_in_memory
 from etcdmaint.health.readings import Readings
 from etcdmaint.quantities import format_count, format_size, rough_duration
 
@@ -28,7 +29,7 @@ _LARGE_ANSWER = _MIB
 # An answer is decoded, encoded and buffered, the heap grows to twice that, and Go gives it back slowly.
 _COPIES, _LINGER_SECONDS = 6, 30
 # --snapshot-count before etcd 3.6, and the entries that are kept for followers that lag.
-_LOG_ENTRIES = 100_000 + 5_000
+_SNAPSHOT_COUNT, _KEPT_ENTRIES = 100_000, 5_000
 _USUAL_ENTRY = 4 * _KIB
 _READS = ("Range", "RangeStream")
 
@@ -111,7 +112,10 @@ def raft_log_bytes(member: Readings, *, usual: bool = False) -> int:
     """Estimate the most memory that the raft log takes; `usual`: if its entries were of ordinary size."""
     now = member.now
     entry = (now.put_bytes or 0) // now.puts if now.puts else _USUAL_ENTRY
-    entries = min(max(now.puts or 0, now.proposals_applied or 0), _LOG_ENTRIES)
+    keeps_all = not member.version or keeps_log_in_memory(member.version)
+    entries = min(
+        max(now.puts or 0, now.proposals_applied or 0), _KEPT_ENTRIES + keeps_all * _SNAPSHOT_COUNT
+    )
     return 2 * entries * (min(entry, _USUAL_ENTRY) if usual else entry)
 
 

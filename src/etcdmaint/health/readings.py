@@ -21,6 +21,7 @@ class Readings:
     before: MemberMetrics
     seconds: float
     uptime: float | None
+    version: str = ""
 
     @property
     def recently(self) -> str:
@@ -44,7 +45,9 @@ def readings(survey: Survey) -> Iterator[Readings]:
         if before is None or before.process_start != now.process_start:
             before, seconds = MemberMetrics(), 0.0
         uptime = now.process_start and max(survey.latest.at - now.process_start, 1.0)
-        yield Readings(member.id, str(member), now, before, seconds, uptime)
+        status = survey.observation.status(member.id)
+        version = status.version if status else ""
+        yield Readings(member.id, str(member), now, before, seconds, uptime, version)
 
 
 def of_each(check: CheckName, survey: Survey, judge: Callable[[Readings], Check | None]) -> Check:

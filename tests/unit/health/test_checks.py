@@ -15,7 +15,9 @@ from etcdmaint.etcd.metrics import LoadMetrics
 from etcdmaint.etcd.types import Header
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.consistency import Comparison, Difference
+from etcdmaint.health.load import raft_log_bytes
 from etcdmaint.health.measurement import measurement_of
+from etcdmaint.health.readings import readings
 from etcdmaint.health.result import CheckName
 from etcdmaint.health.survey import Scrape
 from etcdmaint.health.versions import find_data_defects
@@ -151,6 +153,12 @@ def test_a_check_ends_the_same_for_diagnose_and_the_operator(name, result, surve
 def test_every_check_is_run_and_can_fail():
     assert [check.name for check in run_checks(survey())] == list(CheckName)
     assert {name for name, result, _ in TABLE if result in ("failed", "urgent")} == set(CheckName)
+
+
+@pytest.mark.parametrize(("version", "entries"), [("3.5.21", 105_000), ("3.6.4", 5_000)])
+def test_from_3_6_on_memory_holds_only_the_end_of_the_raft_log(version, entries):
+    surveyed = survey({"version": version}, puts=10**6, put_bytes=10**9)
+    assert raft_log_bytes(list(readings(surveyed))[1]) == 2 * entries * 1000
 
 
 SLOWED = {"slow_requests": 1000}
