@@ -45,6 +45,8 @@ _REMEDIES = NEXT_STEPS | {
 
 async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
     """Add what would stop the advised commands. It takes at most twice --command-timeout."""
+    if facts.silent and facts.majority is False:  # The plan begins with the only remedy.
+        return facts
     calls = {step.call: None for each in findings_of(facts) for step in each.steps if step.call}
     if facts.ticket_held:  # The plan already says to wait for that client.
         calls = {call: None for call in calls if call.verb is not Verb.RESCUE}

@@ -19,6 +19,7 @@ from etcdmaint.errors import ConnectionLost
 from etcdmaint.protection._rescue import rescue
 from etcdmaint.protection._rescue.rescue import Findings, Rescued
 from etcdmaint.storage.scan import Scanner
+from tests.unit.health.observations import status
 from tests.unit.storage.memory import Alone, MemoryEtcd
 
 from .commandline import CommandLine, Said
@@ -46,6 +47,22 @@ def test_a_rescue_that_is_refused_says_why_and_once_that_nothing_was_touched(
 ) -> None:
     assert _finish(refused(RunOver(ending, "", refusal)), "table") == code
     assert capsys.readouterr().err == f"etcdmaint: {told}"
+
+
+@pytest.mark.parametrize("reason", ["MemberNotStarted", "MemberUnreachable"])
+@pytest.mark.parametrize(
+    ("leader", "errors", "words"),
+    [
+        (0, ("etcdserver: no leader",), "start the members that are down"),
+        (1, (), "no alarm is armed"),
+        (1, ("memberID:1 alarm:NOSPACE ",), "--accept-down"),
+    ],
+)
+def test_beside_a_silent_member_only_what_can_work_is_advised(reason, leader, errors, words):
+    answers = [status(1, leader=leader, errors=errors)]
+    advice = refused(RunOver(Ending.DEFERRED, reason, "member m2 is silent"), answers).advice
+    assert words in advice
+    assert ("member remove" in advice or "--accept-down" in advice) is (words == "--accept-down")
 
 
 def test_the_plan_tells_history_from_live_keys(capsys: pytest.CaptureFixture[str]) -> None:

@@ -140,10 +140,14 @@ def rescue(
             brake=late,
         )
 
-    async def look() -> tuple[str, Findings]:
+    async def look() -> tuple[str, Findings] | RescueResult:
         risk = await options.risk(connection)
         quietly = TerminalRun(connection, options.limits, quiet=True)
-        return risk, await rescue_by(quietly, TerminalRun(connection, options.limits)).look()
+        trial = rescue_by(quietly, TerminalRun(connection, options.limits))
+        try:
+            return risk, await trial.look()
+        except RunOver as refusal:
+            return refused(refusal, trial.statuses)
 
     async def warnings(findings: Findings) -> tuple[str, str]:
         target, timeout = (
@@ -163,10 +167,10 @@ def rescue(
         return await terminal.finish(rescue_by(terminal).carry_out(keep))
 
     with asyncio.Runner() as runner:
-        try:
-            risk, findings = run(look(), runner, doing="checking the cluster")
-        except RunOver as refusal:
-            return _finish(refused(refusal), style)
+        seen = run(look(), runner, doing="checking the cluster")
+        if isinstance(seen, RescueResult):
+            return _finish(seen, style)
+        risk, findings = seen
         if not (findings.full or findings.untold):
             if brake:
                 print_note("no brake was set: `etcdmaint brake` does that while etcd takes writes")

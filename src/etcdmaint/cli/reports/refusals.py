@@ -38,8 +38,8 @@ NEXT_STEPS = {
     "TLSFailed": "check --cacert, --cert and --key, and the member's own certificate; --accept-down MEMBER "
     "goes on without that member",
     "NoQuorum": f"start the members that are down; {_ADDRESSES}",
-    "MemberNotStarted": "start that member, remove it with `etcdctl member remove ID`, or go on without "
-    "it with --accept-down ID",
+    "MemberNotStarted": "start that member. If the others are a majority, you can also remove it with "
+    "`etcdctl member remove ID`, or go on without it with --accept-down ID",
     "MemberBusy": "run this again when the member answers, or give a longer --command-timeout",
     "RaftLag": "run this again when the member has caught up, or stop it and name it in --accept-down",
     "CorruptAlarm": "save a snapshot, replace the member whose data differs, and then run "

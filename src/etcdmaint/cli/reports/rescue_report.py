@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import TYPE_CHECKING, Any
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from etcdmaint.cli.reports.outcome import DefragResult
     from etcdmaint.cli.reports.scan_report import ScannedResource
     from etcdmaint.defrag.record import Ending, RunOver
+    from etcdmaint.etcd.types import MemberStatus
     from etcdmaint.protection._rescue.rescue import Findings, Rescued
 
 _NOT_DUE = ("NotSelected", "BelowThreshold", "Learner")
@@ -106,11 +108,18 @@ class RescueResult(CommandResult):
                 print_line()  # The cause and the next step follow on standard error.
 
 
-def refused(refusal: RunOver) -> RescueResult:
-    """Say why the rescue does not begin."""
-    from etcdmaint.cli.reports.outcome import CODES
+def refused(refusal: RunOver, statuses: Sequence[MemberStatus] = ()) -> RescueResult:
+    """Say why the rescue does not begin. The `statuses` are of the members that have answered."""
+    from etcdmaint.cli.reports.outcome import CODES, UNREACHABLE
 
-    why, step = for_wrong_name(str(refusal), _next_step(refusal.ending, refusal.reason))
+    step = _next_step(refusal.ending, refusal.reason)
+    if statuses and refusal.reason in {*UNREACHABLE, "MemberNotStarted"}:
+        # A member without a leader may not know of an alarm.
+        if not any(each.leader for each in statuses):
+            step = f"no member that answers has a leader: {NEXT_STEPS['NoQuorum']}"
+        elif not any("alarm:" in text for each in statuses for text in each.errors):
+            step = "no alarm is armed, so there is nothing to rescue. Run `etcdmaint diagnose`"
+    why, step = for_wrong_name(str(refusal), step)
     advice = f"nothing was touched; {step}" if step else "nothing was touched"
     # Another program may pass on the whole message of a run.
     why = stored_text.cause_of_refusal(why)

@@ -163,6 +163,11 @@ class Rescue:
         self.tickets = self.tickets or TicketLock(self.deps.clock, self.deps.timing)
         return self.tickets
 
+    @property
+    def statuses(self) -> tuple[MemberStatus, ...]:
+        """The last status of each member that has answered since `look` or `carry_out` began."""
+        return tuple(self._presence.seen.values())
+
     async def look(self) -> Findings:
         """Check the cluster, the alarms and the members by the rule; change nothing.
 
