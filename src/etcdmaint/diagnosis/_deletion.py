@@ -29,7 +29,13 @@ _WRITTEN_FIRST = (
 _HINTS = {
     "events": " New ones expire sooner with a shorter --event-ttl on each kube-apiserver (1h by default).",
     "pods": " kubectl selects those that have failed with --field-selector=status.phase=Failed.",
+    "secrets": " Of Helm's sh.helm.release.v1.*, delete only those with the label status=superseded.",
 }
+_HISTORY_MAX = Step(
+    "Keep fewer revisions of each Helm release: give `helm upgrade` a low --history-max, or set that in the "
+    "tool that runs Helm. 0 means no limit.",
+    role=Role.PREVENTION,
+)
 _NO_FINALIZERS = '{"metadata":{"finalizers":null}}'
 _FINALIZERS = (
     " Those with a finalizer cannot be deleted under NOSPACE: they need a larger quota first."
@@ -61,6 +67,7 @@ def room_for_live_data(
     armed, stuck = AlarmKind.NOSPACE in facts.alarms, facts.undeletable
     # A larger quota gains nothing on a full volume, and a stopped member has no API server.
     second = role if _volume.nearly_full(facts) else Role.ALTERNATIVE
+    lasting = [_HISTORY_MAX] * excess.is_of_helm
     if is_refused(facts, excess) or (armed and facts.is_stopped):
         when = "To keep all data"
         if not facts.is_stopped:
@@ -74,13 +81,13 @@ def room_for_live_data(
             if stuck
             else [deletion(facts, excess, Role.FOLLOW_UP)]
         )
-        return [_cures.quota(facts, when, role), *later]
+        return [_cures.quota(facts, when, role), *later, *lasting]
     if stuck and not armed:
         more = _cures.quota(facts, "To gain time", Role.ALTERNATIVE)
         harmless, *lossy = _release(facts, excess, stuck, role)
         return [harmless, more, *lossy]
     less = _release(facts, excess, stuck, second) if stuck else [deletion(facts, excess, second)]
-    return [_cures.quota(facts, "To keep all data", role), *less]
+    return [_cures.quota(facts, "To keep all data", role), *less, *lasting]
 
 
 def _release(facts: Facts, most: Evidence, found: Undeletable, role: Role) -> Iterator[Step]:
@@ -108,15 +115,16 @@ def _release(facts: Facts, most: Evidence, found: Undeletable, role: Role) -> It
     )
     namespace = shlex.quote(most.namespace or "NAMESPACE")
     yield Step(
-        f"If that controller is gone for good, remove the finalizers of the {resource} that have a "
-        f"metadata.deletionTimestamp. Their cleanup is then skipped: `kubectl patch {shlex.quote(resource)} "
+        f"If that controller is gone for good, patch the {resource} that have a metadata.deletionTimestamp. "
+        "This removes all their finalizers, also those of other controllers, and skips each cleanup: "
+        f"`kubectl patch {shlex.quote(resource)} "
         f"NAME --namespace={namespace} --type=merge --patch='{_NO_FINALIZERS}'`.",
         role=Role.ALTERNATIVE,
     )
 
 
 def deletion(facts: Facts, most: Evidence, role: Role) -> Step:
-    """A command is given only for the Events or custom resources of one namespace or writer."""
+    """A command is given for Helm's history, and for Events or custom resources of one namespace or writer."""
     resource, prefix = most.resource, facts.storage_prefix
     if most.resource in facts.subtrees:
         return Step(
@@ -126,10 +134,21 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> Step:
         prefix, _, resource = resource.rpartition("/")
     plural = resource.partition(".")[0]
     scope = [f"--namespace={most.namespace}"] if most.namespace else []
-    scope += [f"--writer={most.writer}"] if most.writer else []
+    where = [f"--storage-prefix={prefix}"] if prefix else []
     text = f"Delete the {most.resource} that are not needed.{_HINTS.get(resource, '')}"
     if is_refused(facts, most) or (facts.is_stopped and AlarmKind.NOSPACE in facts.alarms):
         return Step(f"Only after the rescue: {text}", role=role)
+    if most.is_of_helm:
+        superseded = "--selector=owner=helm,status=superseded"
+        return Step(
+            "Delete Helm's superseded revisions. The deployed releases stay, but you can no longer roll them "
+            "back. If Secrets are encrypted, add --encryption-config. It needs the API server. It counts them "
+            "first, and asks:",
+            facts.command("storage", "purge", resource, *scope, superseded, *where),
+            Call(Verb.PURGE, resource=resource),
+            role=role,
+        )
+    scope += [f"--writer={most.writer}"] if most.writer else []
     is_object = not resource.startswith(("(", "-"))
     if AlarmKind.NOSPACE in facts.alarms and is_object and resource != "events":
         text += _FINALIZERS
@@ -138,12 +157,11 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> Step:
         return Step(text, role=role)
     which = f" in namespace {most.namespace}" if most.namespace else " in any namespace"
     which += f" that {most.writer} wrote" if most.writer else ""
-    scope += [f"--storage-prefix={prefix}"] if prefix else []
     return Step(
         f"{text} To keep some, add --older-than=DURATION or --selector=LABEL=VALUE. Without those, this "
         f"command deletes all of them{which}, needed or not. It needs the API server. It counts them first, "
         "and asks:",
-        facts.command("storage", "purge", resource, *scope),
+        facts.command("storage", "purge", resource, *scope, *where),
         Call(Verb.PURGE, resource=resource),
         role=role,
     )

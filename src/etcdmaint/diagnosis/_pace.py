@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
+from etcdmaint.diagnosis._ties import ActivityWithTies
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._filling import seconds_until_full
 from etcdmaint.health.configuration import _STALLED_SECONDS
@@ -32,7 +33,7 @@ FAR_SECONDS = 6 * 3600.0
 _ENOUGH_WRITES, _ENOUGH_BYTES, HOUR = 50, 256 << 10, 3600.0
 
 
-class Watch(Activity):
+class Watch(ActivityWithTies):
     """An Activity that tells new keys from the turnover of a queue, folder by folder."""
 
     def __init__(self, *arguments: Any) -> None:

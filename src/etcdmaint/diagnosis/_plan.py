@@ -91,9 +91,10 @@ def plan_of(findings: Sequence[Finding]) -> Plan:
         parts.append(writer.part(finding, [*first, *_having([finding], Role.DO_NOT, *_AT_ONCE)]))
     # It comes after every cure: a restart of the members needs all of them.
     parts += writer.shared("To prevent it", _having(shown, Role.PREVENTION))
+    news = [each for each in minor if not writer.has_told(each.summary)]
     details = writer.shared("More steps", _having(shown, Role.DETAIL))
     details += [writer.part(each, _chains(each.steps)) for each in minor]
-    also = tuple(f"{_also(each)}: {each.summary.partition('. ')[0].rstrip('.')}." for each in minor)
+    also = tuple(f"{_also(each)}: {each.summary.partition('. ')[0].rstrip('.')}." for each in news)
     return Plan(tuple(parts), also, tuple(details))
 
 
@@ -108,7 +109,11 @@ def _shown(findings: Sequence[Finding]) -> list[Finding]:
         return urgent + [each for each in busy if _having([each], Role.PREPARATION)]
     cured = [each for each in findings if _having([each], Role.PREPARATION, Role.CURE)]
     best = [each for each in cured if any(step.call for step in each.steps)] or cured
-    return [each for each in findings if each is findings[0] or each in best[:1]]
+    first = findings[0]
+    alike = (step for each in best[:1] if each.state is first.state for step in each.steps)
+    if any(step.role is Role.WARNING and step.text.startswith(first.summary) for step in alike):
+        return best[:1]  # Its warning says what the first one does.
+    return [each for each in findings if each is first or each in best[:1]]
 
 
 def _preparations(findings: Sequence[Finding]) -> list[_Chain]:
@@ -159,6 +164,10 @@ class _Writer:
         """Write steps of several findings, if any is new."""
         sections = self._sections(heading, chains, later=heading)
         return [Part(None, sections=sections)] if sections else []
+
+    def has_told(self, text: str) -> bool:
+        """Whether a step or its warning has said this."""
+        return any(told.startswith(text) for told, _ in self._told)
 
     def _sections(
         self, first: str, chains: Sequence[_Chain], later: str = "Then"

@@ -11,6 +11,7 @@ from etcdmaint.diagnosis._pace import HOUR
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.diagnosis.time_left import HISTORY_SECONDS
+from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._next_fill import overload_at_first_sight, with_whole_log
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_list, format_size, rough_duration
@@ -25,22 +26,23 @@ def named(evidence: tuple[Evidence, ...], preposition: str, by: str = ", written
     """Name the objects and their writer if they are nearly all of it, else "". A blank leads."""
     if not evidence or (most := evidence[0]).percent < _NEARLY_ALL:
         return ""
-    return f" {preposition} {most.place}" + (f"{by} {most.writer}" if most.writer else "")
+    return f" {preposition} {most.place}" + (f"{by} {most.who}" if most.writer else "")
 
 
-def stop(
-    evidence: tuple[Evidence, ...], role: Role, otherwise: str = "or etcd fills again."
-) -> Step:
+def stop(facts: Facts, evidence: tuple[Evidence, ...], role: Role, otherwise: str = "") -> Step:
     """Who has to be stopped."""
+    otherwise = (
+        otherwise or f"or etcd fills {'again' if AlarmKind.NOSPACE in facts.alarms else 'up'}."
+    )
     most = evidence[0]
     if most.percent < _LEAST_PERCENT:
         text = "No single writer has most of it: `storage scan --history` lists them all."
         return Step(text, role=Role.FOLLOW_UP)
     if not most.writer:
         return Step(f"Find out who writes {most.place}, {otherwise}", role=role)
-    if _may_be_needed(most.writer):
-        return Step(f"Find out why {most.writer} writes so much, {otherwise}", role=role)
-    return Step(f"Stop {_stoppable(evidence) or most.writer}, {otherwise}", role=role)
+    if _may_be_needed(most) or most.is_of_helm:
+        return Step(f"Find out why {most.who} writes so much, {otherwise}", role=role)
+    return Step(f"Stop {_stoppable(evidence) or most.who}, {otherwise}", role=role)
 
 
 def stop_before_rescue(facts: Facts, evidence: tuple[Evidence, ...]) -> Iterator[Step]:
@@ -81,19 +83,19 @@ def next_fill(survey: Survey, *, may_be_protected: bool) -> str:
 
 def _stoppable(evidence: tuple[Evidence, ...]) -> str:
     """The writers of a large share, but for those of Kubernetes itself."""
-    large = (each.writer for each in evidence if each.percent >= _LEAST_PERCENT)
-    return format_list(
-        {
-            each: None
-            for each in large
-            if each and not (_may_be_needed(each) or each.startswith(DELETED))
-        }
-    )
+    large = [
+        each
+        for each in evidence
+        if each.percent >= _LEAST_PERCENT
+        and each.writer
+        and not (_may_be_needed(each) or each.writer.startswith(DELETED))
+    ]
+    names = {name: None for each in large for name in (each.writer, *each.other_writers)}
+    return large[0].who if len(large) == 1 else format_list(names)
 
 
-def _may_be_needed(writer: str) -> bool:
-    """Writers of the same second are joined by "or"."""
-    return any(each.startswith(_NEEDED) for each in writer.split(" or "))
+def _may_be_needed(evidence: Evidence) -> bool:
+    return any(each.startswith(_NEEDED) for each in (evidence.writer, *evidence.other_writers))
 
 
 def absorbed(facts: Facts, member: MemberReport) -> Finding | None:
@@ -119,5 +121,5 @@ def absorbed(facts: Facts, member: MemberReport) -> Finding | None:
         f"{rough_duration(max(round(ago), 1))} ago. {member.name} has {member.size_of_quota}.",
         f"{rate} are written a second{named(facts.growing, 'to', ' by')}.",
         facts.growing,
-        (stop(facts.growing, Role.CURE, cost), *_cures.of_history(facts, pressing=False)),
+        (stop(facts, facts.growing, Role.CURE, cost), *_cures.of_history(facts, pressing=False)),
     )

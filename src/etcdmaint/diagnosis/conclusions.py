@@ -26,7 +26,7 @@ from etcdmaint.diagnosis._plan import in_order
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.health.configuration import MANY_REVISIONS, judge_compaction
 from etcdmaint.health.result import OPTIONAL, Check, CheckName, CheckResult
-from etcdmaint.quantities import format_size
+from etcdmaint.quantities import format_count, format_size
 
 _BUSY = 100.0
 """Writes a second."""
@@ -158,21 +158,14 @@ def _with_caveats(facts: Facts, finding: Finding) -> Iterator[Step]:
             told.add(obstacle)
             yield Step(obstacle, role=Role.WARNING)
         if step.raises_quota and "restart" in step.text.lower():
-            yield from _before_restart(facts)
+            yield from members.before_restart(facts, step.role)
         yield step
         sets_flag = _ETCD_FLAG.search(step.text) and step.role not in (Role.NOTE, Role.WARNING)
-        if sets_flag and not step.command and where not in told:
+        # That page says where the flag goes, with any installer.
+        is_linked = not facts.profile and "raise-the-quota.md" in step.text
+        if sets_flag and not (step.command or is_linked) and where not in told:
             told.add(where)
             yield Step(where, role=Role.NOTE)
-
-
-def _before_restart(facts: Facts) -> Iterator[Step]:
-    """Warn if the members that answer are only just a majority."""
-    answering = len(facts.voters) - len(facts.silent)
-    if facts.silent and 2 * (answering - 1) <= len(facts.voters) < 2 * answering:
-        names = ", ".join(each.name for each in facts.silent)
-        text = f"If you can, bring {names} back first. Otherwise etcd may have no majority during each restart."
-        yield Step(text, role=Role.WARNING)
 
 
 def unknown_of(facts: Facts) -> Iterator[str]:
@@ -266,7 +259,8 @@ def _healthy(facts: Facts) -> Finding:
         text = "no check failed, but not everything could be checked."
     if member := facts.fullest:
         # No writes are also counted where none could be watched.
-        rate = f"; {facts.writes_per_second:.0f} writes a second" if facts.writes_per_second else ""
+        writes = round(facts.writes_per_second)
+        rate = f"; {format_count(writes, 'write')} a second" if writes else ""
         text += f" The fullest member, {member.name}, has {member.size_of_quota}{rate}."
         text += facts.file_growth(HOUR)
     if facts.checks:

@@ -4,18 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import Any
 
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.compression.stored_value import Decrypt, examine
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.diagnosis._ties import ActivityWithTies
 from etcdmaint.diagnosis.findings import Evidence, Facts
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.diagnosis.time_left import time_left
 from etcdmaint.storage.activity import Activity, GroupWrites, Writes, common_name
-from etcdmaint.storage.attribution import escaped
 from etcdmaint.storage.footprint import ByteRange
-from etcdmaint.storage.groups import By, Group, Grouper, metadata_of
+from etcdmaint.storage.groups import Group
 from etcdmaint.storage.inventory import Weighted
 from etcdmaint.storage.sample import ResourceSample
 from etcdmaint.storage.usage import Usage, size_of
@@ -107,30 +106,12 @@ def of_old(
     decrypt_for: Callable[[str, str], Decrypt | None],
 ) -> tuple[Evidence, ...]:
     """Say whose `size` bytes of old revisions are, by some that stand for all."""
-    grouper = Grouper(keyspace, By.WRITER, decrypt_for)
-    past = Activity(SystemClock(), keyspace, decrypt_for)
+    past = ActivityWithTies(SystemClock(), keyspace, decrypt_for)
     for entry, number in revisions:
-        group = grouper.group(entry)
-        if group.by and (at := keyspace.locate(entry.key)):
-            plaintext = examine(entry.value, entry.key, decrypt_for(at.group, at.resource))[1]
-            group = group._replace(by=_or_another(group.by, metadata_of(plaintext) or {}))
-        count = past.groups.setdefault(group, GroupWrites())
+        count = past.groups.setdefault(past.sample(entry, number), GroupWrites())
         for each in (count, count.keys.setdefault(entry.key, Writes())):
             each.add(size_of(entry) * number)
     return of_writes(past, bytes_of_all=size)
-
-
-def _or_another(writer: str, metadata: dict[str, Any]) -> str:
-    """An object tells the second in which each manager wrote. Within one second, their order is not known."""
-    try:
-        times = [
-            (each.get("time"), escaped(str(each["manager"]))) for each in metadata["managedFields"]
-        ]
-        latest = max(time for time, _ in times if time)
-    except (KeyError, TypeError, ValueError, AttributeError):
-        return writer
-    tied = sorted({name for time, name in times if time == latest})
-    return " or ".join(tied) if writer in tied else writer
 
 
 def facts_of(
@@ -202,6 +183,9 @@ def of_writes(activity: Activity, bytes_of_all: int | None = None) -> tuple[Evid
             if bytes_of_all is None
             else round(bytes_of_all * count.bytes / max(total, 1)),
             percent=round(100 * weight((group, count)) / max(total, 1)),
+            other_writers=activity.tied_with(group)
+            if isinstance(activity, ActivityWithTies)
+            else (),
         )
         for group, count in found[:_SHOWN]
     )

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, named
 from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis._ties import ActivityWithTies
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd._local_disk import measure_directory
@@ -18,7 +19,6 @@ from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.quantities import format_count
 from etcdmaint.storage._undeletable import Picks
 from etcdmaint.storage.account import parts_of_buckets
-from etcdmaint.storage.activity import Activity
 from etcdmaint.storage.footprint import Footprint
 from etcdmaint.storage.usage import Usage, size_of
 
@@ -39,7 +39,7 @@ def facts_of_file(
 ) -> Facts:
     """Read a file whole, with every bucket. `by_namespace` fills `Facts.stored`. Raises InvalidInput."""
     live, footprint = Usage(keyspace, decrypt_for), Footprint()
-    rewritten = Activity(SystemClock(), keyspace, decrypt_for)
+    rewritten = ActivityWithTies(SystemClock(), keyspace, decrypt_for)
     old_bytes, frames = 0, Counter[str]()
     picks = Picks(file.size, keyspace, decrypt_for)
     for found in file.revisions():

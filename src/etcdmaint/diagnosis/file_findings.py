@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
-from etcdmaint.diagnosis.majority import WAYS_OUT
+from etcdmaint.diagnosis.majority import ways_out
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.types import Member
 from etcdmaint.quantities import format_count
@@ -51,10 +51,12 @@ def cannot_start(facts: Facts) -> Iterator[Finding]:
         faults.append(f"The write-ahead log is damaged: {files.wal.fault}.")
     if faults:
         summary = "etcd cannot start on this data directory."
-        yield Finding(State.DAMAGED, summary, " ".join(faults), steps=(_KEEP, *_ways_out(files)))
+        yield Finding(
+            State.DAMAGED, summary, " ".join(faults), steps=(_KEEP, *_ways_out(facts, files))
+        )
 
 
-def _ways_out(files: MemberFiles) -> tuple[Step, ...]:
+def _ways_out(facts: Facts, files: MemberFiles) -> tuple[Step, ...]:
     if len(files.members) == 1:
         return (_RESTORE,)
     own = f"{files.wal.member_id:x}" if files.wal and files.wal.member_id else "ID"
@@ -62,7 +64,7 @@ def _ways_out(files: MemberFiles) -> tuple[Step, ...]:
         f"If the other members have a majority, nothing is lost. Run `etcdctl member remove {own}`, add the "
         f"member again, and {_REJOIN}"
     )
-    return replace_member, _COMPARE, *WAYS_OUT
+    return replace_member, _COMPARE, *ways_out(facts)
 
 
 def of_directory(facts: Facts) -> Iterator[Finding]:
@@ -71,7 +73,7 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
         return
     if files.wal is None:
         keep = replace(_KEEP, role=Role.DETAIL)
-        ways = (replace(each, role=Role.SEQUEL) for each in _ways_out(files))
+        ways = (replace(each, role=Role.SEQUEL) for each in _ways_out(facts, files))
         yield Finding(
             State.AT_RISK,
             "there is no write-ahead log in member/wal. Unless --wal-dir names another place, it is lost.",

@@ -82,6 +82,18 @@ class Evidence:
     percent: int = 0
     sampled: bool = False
     """Whether `objects` counts only those of a sample."""
+    other_writers: tuple[str, ...] = ()
+    """Those that often wrote in the same second as `writer`, so that the writes may be theirs."""
+
+    @property
+    def who(self) -> str:
+        """The writer, in words."""
+        return " or ".join(sorted((self.writer, *self.other_writers)))
+
+    @property
+    def is_of_helm(self) -> bool:
+        """Whether these are Helm's Secrets, of which it keeps one for each revision of a release."""
+        return self.resource.rpartition("/")[2] == "secrets" and self.writer.lower() == "helm"
 
     @property
     def place(self) -> str:
@@ -99,7 +111,7 @@ class Evidence:
             f"{self.percent}%",
             f"about {format_size(self.bytes)}" if self.bytes else "",
             f"{'at least ' if self.sampled else ''}{self.objects} object{'s' if self.objects > 1 else ''}",
-            f"by {self.writer}" if self.writer else "",
+            f"by {self.who}" if self.writer else "",
         ]
         return f"{self.place}: {', '.join(filter(None, parts))}"
 

@@ -25,6 +25,7 @@ from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.health.versions import find_hazards, parse_version
 from etcdmaint.quantities import format_size, rough_duration
 
 # As in the alert etcdDatabaseHighFragmentationRatio.
@@ -110,8 +111,13 @@ def unsafe_flags(facts: Facts) -> list[str]:
 
 
 def unsafe_warning(facts: Facts) -> list[Step]:
-    """What that flag accepts. It goes before each command that has the flag."""
-    return [_UNSAFE] if unsafe_flags(facts) else []
+    """What is known against defragmenting these releases. It goes before each command that does."""
+    if unsafe_flags(facts):
+        return [_UNSAFE]
+    releases = sorted({each.version for each in facts.members if each.version})
+    known = [text for each in releases if parse_version(each) for _, text in find_hazards(each)]
+    upgrade = "" if AlarmKind.NOSPACE in facts.alarms else " If this can wait, upgrade first."
+    return [Step(f"{'. '.join(known)}.{upgrade}", role=Role.WARNING)] if known else []
 
 
 def blocking(facts: Facts) -> str:

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdmaint.diagnosis.findings import Finding, Role, State, Step
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.discovery import endpoint_faults
@@ -19,6 +19,7 @@ from etcdmaint.etcd.metrics import read_metrics
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.health.survey import METRICS_SECONDS
 
+_API_SERVERS = Step("If Kubernetes uses this etcd, restart the API servers.", role=Role.SEQUEL)
 WAYS_OUT = (
     Step(
         "No member can be removed without a majority. Only if the majority is lost for good, stop all "
@@ -36,9 +37,10 @@ WAYS_OUT = (
         "All writes since the snapshot are lost.",
         role=Role.SEQUEL,
     ),
+    _API_SERVERS,
     Step(
-        "Then restart the API servers, and add the other members again empty. etcdmaint replaces no members: "
-        "use your installer, or `etcdctl member add`. See https://etcd.io/docs/v3.6/op-guide/recovery/",
+        "Last, add the other members again empty. etcdmaint replaces no members: use your installer, or "
+        "`etcdctl member add`. See https://etcd.io/docs/v3.6/op-guide/recovery/",
         role=Role.SEQUEL,
     ),
 )
@@ -46,6 +48,12 @@ _START = (
     "Start {} with the data it has: with a majority, etcd works again and nothing is lost. If a member does "
     "not start, read its log, and give its data directory to `diagnose --file`."
 )
+
+
+def ways_out(facts: Facts) -> list[Step]:
+    """The ways out, without the API servers where the keys show that there are none."""
+    may_have = facts.kubernetes or facts.live is None or bool(facts.file_fault)
+    return [each for each in WAYS_OUT if may_have or each is not _API_SERVERS]
 
 
 async def has_no_leader(error: EtcdError, access: Access, metrics_port: int | None) -> bool:

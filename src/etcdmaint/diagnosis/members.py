@@ -14,7 +14,7 @@ from etcdmaint.diagnosis.fragmentation import (
     is_due,
     unsafe_warning,
 )
-from etcdmaint.diagnosis.majority import WAYS_OUT, serves_nothing
+from etcdmaint.diagnosis.majority import serves_nothing, ways_out
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.errors import EtcdError, EtcdmaintError, RPCTimeout
 from etcdmaint.etcd.discovery import endpoint_faults
@@ -74,6 +74,12 @@ def damaged(facts: Facts) -> Iterator[Finding]:
             State.DAMAGED, f"{each.message}.", steps=(_CHANGE_NOTHING, Step(each.advice), again)
         )
     if AlarmKind.CORRUPT in facts.alarms:
+        # etcd's periodic check compares only with the leader, which may be the one that differs.
+        suspects = [each.member for each in facts.armed_alarms if each.alarm is AlarmKind.CORRUPT]
+        differ = {each for found in facts.differences for each in found.member_ids}
+        names = ", ".join(each.name for each in facts.members if each.member_id in differ)
+        names = names or ", ".join(filter(None, suspects))
+        which = f"If it confirms that {names}" if names else "If it shows a member that"
         yield Finding(
             State.DAMAGED,
             f"{facts.armed(AlarmKind.CORRUPT)}: etcd found that its members do not hold the same data, and "
@@ -81,8 +87,9 @@ def damaged(facts: Facts) -> Iterator[Finding]:
             steps=(
                 _CHANGE_NOTHING,
                 Step(
-                    "Save a snapshot of each member. Unless the member that differs was replaced already, "
-                    "remove it and add it again empty: https://etcd.io/docs/v3.6/op-guide/data_corruption/"
+                    "Save a snapshot of each member, and run `etcdctl endpoint hashkv --cluster`. "
+                    f"{which} differs from the majority, remove it and add it again empty: "
+                    "https://etcd.io/docs/v3.6/op-guide/data_corruption/"
                 ),
                 Step(
                     "When `etcdctl endpoint hashkv --cluster` shows one hash, run `etcdctl alarm disarm`."
@@ -144,7 +151,7 @@ def silent(facts: Facts) -> Iterator[Finding]:
             # They lose data, so a read that has timed out is not evidence enough.
             down = sum(each.may_be_down for each in missing)
             if 2 * down >= len(facts.voters) and not facts.has_leader:
-                steps += WAYS_OUT
+                steps += ways_out(facts)
         elif facts.accept_down and not facts.alarms and any(map(is_due, facts.measured)):
             text = "If it stays down, and the others must give space back now (each one stalls for {}):"
             steps += unsafe_warning(facts)
@@ -160,7 +167,7 @@ def silent(facts: Facts) -> Iterator[Finding]:
             summary = f"another member answers at the address of {names}. {consequence}"
         if all(member.role == "unstarted" for member in missing):
             summary = f"member {names} was added and has never started. {consequence}"
-        cause = " ".join(f"{member.error}." for member in missing)
+        cause = " ".join(filter(None, map(_why_silent, missing)))
         yield Finding(state, summary, cause, steps=(*steps, again))
     # If the majority needs a blocked member, it is back when that defragmentation ends.
     elif facts.majority is False and 2 * blocked < len(facts.voters):
@@ -185,7 +192,27 @@ def silent(facts: Facts) -> Iterator[Finding]:
                 "no other learner can join while it is listed."
             )
             steps = _advice([member], Role.CURE, removable=facts.majority is not False)
-            yield Finding(State.AT_RISK, summary, f"{member.error}.", steps=(*steps, again))
+            yield Finding(State.AT_RISK, summary, _why_silent(member), steps=(*steps, again))
+
+
+def _why_silent(member: MemberReport) -> str:
+    """What its connection showed, without what the finding says anyway."""
+    if member.unreachable is Unreachable.NOT_STARTED:
+        return ""
+    why = (member.error or "").removeprefix(f"{member.name} gives no status: ")
+    return f"{member.name}: {why.removeprefix(f'member {member.name} cannot be reached: ')}."
+
+
+def before_restart(facts: Facts, role: Role) -> Iterator[Step]:
+    """What goes before a restart of the members, if those that answer are only just a majority."""
+    answering = len(facts.voters) - len(facts.silent)
+    if facts.silent and 2 * (answering - 1) <= len(facts.voters) < 2 * answering:
+        # Members that are not known to be down come before every cure anyway.
+        if facts.accept_down and role in (Role.CURE, Role.FOLLOW_UP):
+            yield from _advice(facts.silent, role, removable=False)
+        names = ", ".join(each.name for each in facts.silent)
+        text = f"Without {names}, etcd may have no majority during each restart."
+        yield Step(text, role=Role.WARNING)
 
 
 def _majority(facts: Facts) -> tuple[State, str]:

@@ -145,12 +145,14 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
     else:
         return
     cause, evidence, steps = _explain(facts, member, parts)
-    if pace and seen and not (armed or soon) and pace.full_in(0) > FAR_SECONDS:
+    # What is nearly full already needs its cure, whatever the retention.
+    is_doubt = not (armed or soon or member.usage > NEARLY_FULL or _volume.nearly_full(facts))
+    if pace and seen and is_doubt and pace.full_in(0) > FAR_SECONDS:
         # The administrator knows the setting. History peaks at twice that, or for etcd's own at an hour more.
         holds = (pace.room + pace.history) // pace.history_rate
         fits = rough_duration(max(holds // 2.5, 1 if facts.kubernetes else holds - 1.5 * HOUR, 1))
-        text = f"Skip the other steps if your retention or interval is {fits} or less, and not 0."
-        steps.insert(0, Step(text))
+        enough = f"your retention or interval is {fits} or less, and not 0"
+        steps.insert(0, Step(f"Skip the other steps against history if {enough}."))
     much_history = 4 * parts[OLD] > (member.db_size or 0)
     steady = pace and pace.kept.regular and pace.history_rate and left == math.inf
     at_quota = armed or member.usage >= 1
@@ -161,7 +163,7 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
         )
         yield Finding(state, summary, cause, evidence, (more,))
         return
-    too_large = _is_live_too_large(facts, member)
+    too_large = _is_too_much(facts, member, _live_range(facts, member).likely)
     if armed:
         steps += _writers.stop_before_rescue(facts, evidence)
         raises = any(each.raises_quota and each.role is Role.CURE for each in steps)
@@ -179,7 +181,10 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
         steps += _cures.of_history(facts, pressing=pressing)
     raised = any(each.raises_quota for each in steps)
     if not (armed or raised) and pace and pace.full_in(0) < FAR_SECONDS:
-        role = Role.DETAIL if state is State.BUSY else Role.FOLLOW_UP
+        is_flood = pace.live_rate * HOUR > (
+            member.limit or 0
+        )  # Twice the quota gains only minutes.
+        role = Role.DETAIL if state is State.BUSY or is_flood else Role.FOLLOW_UP
         steps.append(_cures.quota(facts, "If the new keys are needed", role))
     yield Finding(state, summary, cause, evidence, tuple(steps))
 
@@ -187,7 +192,7 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
 def _has_just_begun(facts: Facts, member: MemberReport) -> bool:
     """Whether seconds of writes are all that speaks against an etcd with nine tenths of its room.
 
-    A first sync looks like that. A flood leaves less than an hour, or soon takes more than a tenth.
+    A first sync looks like that. Writes that go on end this while an hour is still left.
     """
     is_small = 10 * (member.db_size_in_use or 0) < (member.limit or 0)
     return is_small and _earliest(facts) > HOUR and facts.full_by != BY_OPERATOR
@@ -243,11 +248,13 @@ def _explain(
         steps = [_IS_IT_A_BURST] if doubt and leak >= HOUR else []
         if _has_just_begun(facts, member):
             steps = [_IS_IT_A_BURST]
-            steps += [_writers.stop(facts.growing, Role.DETAIL)] if leak < FAR_SECONDS else []
+            steps += (
+                [_writers.stop(facts, facts.growing, Role.DETAIL)] if leak < FAR_SECONDS else []
+            )
         elif leak < FAR_SECONDS or left < HISTORY_SECONDS:
             role = Role.FOLLOW_UP if _history_fills(facts) else Role.CURE
             steps += [
-                _writers.stop(facts.growing, role),
+                _writers.stop(facts, facts.growing, role),
                 *brake_now(facts, facts.growing[0]),
             ]
         return (
@@ -266,7 +273,10 @@ def _explain(
     whose = _writers.named(evidence, "in" if most == LIVE else "of")
     cause = f"{'not known' if most == UNEXPLAINED else most}{whose}."
     removing = most == UNEXPLAINED and _is_compacting(facts, member)
-    if most == LEASES:
+    if armed and most == FREE and parts[LIVE] > parts[FREE]:
+        # Free pages name nobody, and whoever wrote the rest may go on after the rescue.
+        cause += f" Most of the rest is live data{_writers.named(facts.largest, 'in')}."
+    elif most == LEASES:
         cause += f" etcd holds {facts.leases} leases."
     elif most == SURPLUS and (leaner := _snapshots.leanest(facts, member)):
         size = format_size(leaner.db_size_in_use or 0)
@@ -289,13 +299,8 @@ def _explain(
         )
     if member.role == "learner":
         cause += f" {member.name} is a learner, whose file only etcdutl can shrink."
-    # What is largest may have been written long ago, by a client that has stopped.
-    is_flooded = most == LIVE and not (armed or facts.rewriting) and facts.full_in is not None
-    writers = facts.growing if is_flooded and facts.growing else evidence
-    if most == LIVE and not armed and facts.pace and left == math.inf:
-        writers = ()  # Nothing grows, so nobody has to be stopped.
-    role = Role.CURE if most == LIVE and not armed else Role.FOLLOW_UP
-    steps = [_writers.stop(writers, role)] if writers and not facts.next_fill else []
+    writers, role = _to_stop(facts, evidence) if most == LIVE else (evidence, Role.FOLLOW_UP)
+    steps = [_writers.stop(facts, writers, role)] if writers and not facts.next_fill else []
     if most == LIVE and writers and not armed:
         steps += brake_now(facts, writers[0])
     if most in _ADVICE and not removing:
@@ -311,7 +316,7 @@ def _explain(
         cause += " Dropping history may not suffice: the rescue shows it."
     if excess := _to_delete(facts, member, parts):
         cause += f" {why_undeletable(facts.undeletable)}" if facts.undeletable else ""
-        role = Role.FOLLOW_UP if writers and not armed else Role.CURE
+        role = Role.FOLLOW_UP if writers and role is Role.CURE else Role.CURE
         fits = live.most + beside_keys < HEADROOM_LIMIT * quota
         steps += room_for_live_data(facts, excess, role, rescue_suffices=fits)
     elif most not in (OLD, FREE, SLACK, SURPLUS, UNEXPLAINED):
@@ -321,6 +326,21 @@ def _explain(
         steps.append(_cures.quota(facts, "If all of it is needed", role))
         steps += [_RESCUE_AGAIN] if may_not_fit and role is Role.FOLLOW_UP else []
     return cause, evidence, steps
+
+
+def _to_stop(facts: Facts, largest: tuple[Evidence, ...]) -> tuple[tuple[Evidence, ...], Role]:
+    """Who has to be stopped beside much live data. Its own writer may have stopped long ago."""
+    if (
+        AlarmKind.NOSPACE in facts.alarms
+    ):  # No writes can be seen. Helm's history grows over months.
+        return () if largest and largest[0].is_of_helm else largest, Role.FOLLOW_UP
+    if not (facts.pace or facts.growing):
+        return largest, Role.CURE
+    grows = facts.pace.live_rate > 0 if facts.pace else not facts.rewriting
+    if grows and _earliest(facts) < math.inf and not _history_fills(facts):
+        return facts.growing, Role.CURE
+    is_soon = facts.full_in is not None and facts.full_in < HISTORY_SECONDS
+    return facts.growing if is_soon else (), Role.FOLLOW_UP
 
 
 def _is_compacting(facts: Facts, member: MemberReport) -> bool:
@@ -334,21 +354,21 @@ def _to_delete(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Evi
     # A rescue that finds no history to drop leaves etcd as full as it is.
     helps = AlarmKind.NOSPACE in facts.alarms and 20 * parts[OLD] > quota
     limit = (HEADROOM_LIMIT if helps else NEARLY_FULL) * quota
-    too_much = 0 < limit < _live_range(facts, member).least or _is_packed(facts, member)
+    too_much = _is_too_much(facts, member, _live_range(facts, member).least, limit)
     return facts.largest[0] if too_much and facts.largest else None
 
 
-def _is_packed(facts: Facts, member: MemberReport) -> bool:
-    """Whether a nearly full file is live data to within a twentieth, so that no command gives back enough."""
-    file, live = member.db_size or 0, _live_range(facts, member).least
-    quota = max(_quota(each) for each in facts.measured)
+def _is_too_much(facts: Facts, member: MemberReport, live: int, limit: float = 0.0) -> bool:
+    """Whether so much `live` data keeps etcd nearly full, or above a `limit`, whatever is given back.
+
+    So it does in a nearly full file that is live data to within a twentieth.
+    """
+    file, quota = member.db_size or 0, max(_quota(each) for each in facts.measured)
     stays = (member.db_size_in_use or 0) - (facts.old or 0)
-    return 0 < NEARLY_FULL * quota <= stays and 20 * (file - live) < file
-
-
-def _is_live_too_large(facts: Facts, member: MemberReport) -> bool:
-    """Whether a writer that goes on would fill etcd again soon after a rescue."""
-    return 0 < NEARLY_FULL * _quota(member) < _live_range(facts, member).likely
+    is_packed = 20 * (file - _live_range(facts, member).least) < file
+    return 0 < (limit or NEARLY_FULL * _quota(member)) < live or (
+        is_packed and 0 < NEARLY_FULL * quota <= stays
+    )
 
 
 def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Iterator[Step]:
@@ -359,8 +379,7 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     history |= pressing or in_use - parts[OLD] < NEARLY_FULL * _quota(member) < in_use
     compacting = _is_compacting(facts, member)
     under_way = compacting and not pressing and 10 * parts[OLD] <= (member.db_size or 0)
-    deleted = parts[LIVE] + sum(facts.other.values()) > NEARLY_FULL * _quota(member) > 0
-    deleted |= _is_packed(facts, member)
+    deleted = _is_too_much(facts, member, parts[LIVE] + sum(facts.other.values()))
     after = "Only after a deletion: " if deleted and not history else ""
     role = Role.FOLLOW_UP if deleted else Role.CURE
     if (history and not under_way) or deleted:

@@ -102,6 +102,7 @@ STEPS = {
     "file_findings._ways_out": [Followed("test_a_member_with_a_damaged_log_is_replaced", "member remove")],
     "file_findings.of_directory": [removed("If it is needed")],
     "fragmentation._UNSAFE": [unsafe("accept that")],
+    "fragmentation.unsafe_warning": ["To upgrade is the step of KnownDefects, which is followed."],
     "fragmentation.fragmented": [Followed("test_free_pages")],
     "_defrag_steps.shrink_learners": [
         learner("etcdutl defrag"),
@@ -111,6 +112,7 @@ STEPS = {
     "gateways._make_readable": [NO_READER, NO_READER],
     "gateways.in_use": [FRAMES],
     "gateways.in_file": [FRAMES],
+    "majority._API_SERVERS": ["The scenes that lose a majority have no API server."],
     "majority.WAYS_OUT": [
         majority("stop all members"), UNSTARTED, majority("Or restore"), majority("again empty"),
     ],
@@ -157,7 +159,7 @@ STEPS = {
     "space._reclaim": [learner("etcdmaint defrag"), HISTORY, leak("etcdmaint top")],
     "space._compaction": [AGAIN, HISTORY],
     "_snapshots.ending": [backup("stop the backup"), AGAIN],
-    "conclusions._before_restart": ["It only changes the order of two steps."],
+    "members.before_restart": ["It says why the step before it comes first."],
     "conclusions._with_caveats": [backup("cannot begin now"), "It says where a flag is set."],
     "findings.Facts": ["Its callers are listed."],
     "_writers.stop_before_rescue": ["It is the next step, before the rescue."],
@@ -165,9 +167,11 @@ STEPS = {
     "_deletion.deletion": [
         leak("Have the application"),
         Followed("test_pods_that_fill_etcd_are_deleted_after_the_rescue"),
+        Followed("test_helms_history_is_deleted_and_its_release_stays", "superseded"),
         flood("Delete the configmaps"),
         Followed("test_the_advice_of_diagnose_leads_from_a_full_etcd_to_one_that_works"),
     ],
+    "_deletion._HISTORY_MAX": [CLIENT],
     "_deletion._release": [
         *[Followed("test_objects_whose_definition_is_gone_are_deleted")] * 2,
         CLIENT,

@@ -12,11 +12,12 @@ import pytest
 from etcdmaint.cli import console
 from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.cli.reports.html_report import render
+from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis._growth import MemberGrowth
-from etcdmaint.diagnosis._pace import Kept, Pace
+from etcdmaint.diagnosis._pace import Kept, Pace, Watch
 from etcdmaint.diagnosis._plan import plan_of
 from etcdmaint.diagnosis._writers import next_fill
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, Role, State, Step
@@ -24,8 +25,11 @@ from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.types import AlarmKind, KeyValue, Member
+from etcdmaint.health.availability import ArmedAlarm
+from etcdmaint.health.consistency import Difference
 from etcdmaint.health.load import Load, LoadKind
 from etcdmaint.health.result import CheckName
+from etcdmaint.health.versions import find_hazards
 from etcdmaint.storage._undeletable import Undeletable
 from tests.unit.health.surveys import survey
 from tests.unit.health.volumes import volume
@@ -45,7 +49,7 @@ def three(size, in_use):
 
 
 def stopped(name):
-    error = f"{name} gives no status: connection refused"
+    error = f"{name} gives no status: member {name} cannot be reached: https://{name}:2379: connection refused"
     return replace(down(name), member_id=3, error=error, unreachable=Unreachable.REFUSED)
 
 
@@ -81,8 +85,18 @@ NEARLY = kubeadm(three(1800, 1790), 1780, largest=(REPORTS,), pace=Pace(258 * MI
 ABSORBED = kubeadm(
     three(1500, 900), 500, 400, protected=True, compacted_early_ago=40, **writes(8, new=False)
 )
+HELD = replace(NEARLY, undeletable=Undeletable(98, ("example.com/seal",)))
+RELEASES = Evidence("secrets", "shop", "", "helm", 4000, 1700 * MIB, 94)
 SCENES = {
-    "healthy": kubeadm(three(300, 260), 200, 60),
+    "healthy": kubeadm(
+        three(300, 260), 200, 60, writes_per_second=1.2, largest=(replace(REPORTS, bytes=188 * MIB),)
+    ),
+    "free-pages-in-an-old-release": kubeadm(
+        tuple(replace(each, version="3.5.21") for each in three(900, 260)), 200, 60,
+        checks=(CheckName.KNOWN_DEFECTS.failed(find_hazards("3.5.21")[0][1], urgent=False),),
+    ),
+    "full-of-live-data-and-a-member-is-down": replace(LIVE, members=(*LIVE.members[:2], stopped("etcd-2"))),
+    "helm-history": replace(NEARLY, largest=(RELEASES,)),
     "free-pages": kubeadm(three(900, 260), 200, 60),
     "full-of-history": replace(HISTORY, checks=(SLOW_DISK,), strays=("https://10.0.0.9:2379",)),
     "full-and-a-member-is-down": replace(HISTORY, members=(*HISTORY.members[:2], stopped("etcd-2"))),
@@ -101,13 +115,16 @@ SCENES = {
         run_flags=("--quota-backend-bytes=2147483648",),
     ),
     "no-majority": replace(
-        HISTORY, members=(HISTORY.members[0], stopped("etcd-1"), stopped("etcd-2")), majority=False
+        HISTORY, members=(HISTORY.members[0], stopped("etcd-1"), stopped("etcd-2")), majority=False,
+        unknown=("Who writes: no leader.",),
     ),
-    "damaged": replace(HISTORY, alarms=frozenset(AlarmKind)),
+    "damaged": replace(
+        HISTORY, alarms=frozenset(AlarmKind), armed_alarms=(ArmedAlarm(AlarmKind.CORRUPT, 3, "etcd-2"),)
+    ),
     "flood": kubeadm(three(560, 548), 540, brake_policy=True, **writes(3, new=True)),
     "first-sync": kubeadm(three(22, 21), 20, brake_policy=True, **writes(0.4, new=True)),
     "absorbed-writer": ABSORBED,
-    "held-by-a-finalizer": replace(NEARLY, undeletable=Undeletable(98, ("example.com/seal",))),
+    "held-by-a-finalizer": HELD,
     "definition-is-gone": replace(
         NEARLY, undeletable=Undeletable(orphaned=True, prefix="/registry/example.com/reports/")
     ),
@@ -124,6 +141,8 @@ FIRST = {
     "full-with-a-long-log": ("Stop price-syncer first", "etcdmaint rescue"),
     "full-of-live-data": ("raise --quota-backend-bytes", "etcdmaint rescue"),
     "full-and-stopped": ("to 4294967296", "etcd --data-dir=DIR --quota-backend-bytes=4294967296"),
+    "full-of-live-data-and-a-member-is-down": ("Start the member", "etcdmaint storage purge"),
+    "helm-history": ("raise --quota-backend-bytes", "etcdmaint storage purge secrets"),
     "no-majority": ("Start the member", ""),
     "damaged": ("Save a snapshot", ""),
     "flood": ("Stop scanner", "etcdmaint brake"),
@@ -226,7 +245,12 @@ def test_where_flags_are_set_is_said_once_and_only_where_it_applies(screen, prof
 
 @pytest.mark.parametrize(
     ("size", "rate", "state"),
-    [(21, 0.4, State.BUSY), (21, 3, State.AT_RISK), (400, 0.4, State.AT_RISK)],
+    [
+        (21, 0.4, State.BUSY),
+        (150, 0.4, State.BUSY),
+        (21, 3, State.AT_RISK),
+        (400, 0.4, State.AT_RISK),
+    ],
 )
 def test_a_few_seconds_are_a_risk_only_in_a_flood_or_with_much_stored(size, rate, state):
     assert conclude(kubeadm(three(size, size), size, **writes(rate, new=True)), 1.0).state is state
@@ -240,13 +264,74 @@ def test_protection_is_said_to_absorb_only_while_it_does(screen, change):
     assert "absorbs" not in screen(replace(ABSORBED, **change))
 
 
-@pytest.mark.parametrize(("second", "writer"), [(1, "blue or red"), (2, "red")])
-def test_of_two_writers_within_one_second_neither_is_known_to_be_the_last(second, writer):
-    times = {"blue": "2026-01-01T00:00:01Z", "red": f"2026-01-01T00:00:0{second}Z"}
-    managers = [{"manager": name, "time": time} for name, time in times.items()]
-    value = json.dumps({"metadata": {"managedFields": managers}}).encode()
-    old = [(KeyValue(b"/registry/example.com/mills/shop/a", value, 2, 1, 2), 9)]
-    assert evidence.of_old(old, MIB, Keyspace(), lambda *_: None)[0].writer == writer
+@pytest.mark.parametrize("source", ["old revisions", "a watch or a file"])
+@pytest.mark.parametrize(("second", "others"), [(1, ("blue",)), (2, ())])
+def test_of_two_writers_within_one_second_neither_is_known_to_be_the_last(source, second, others):
+    def revision(second):
+        times = {"blue": "2026-01-01T00:00:01Z", "red": f"2026-01-01T00:00:0{second}Z"}
+        managers = [{"manager": name, "time": time} for name, time in times.items()]
+        value = json.dumps({"metadata": {"managedFields": managers}}).encode()
+        return KeyValue(b"/registry/example.com/mills/shop/a", value, 2, 1, 2)
+
+    old = [(revision(1), 10), (revision(second), 990)]
+    found = evidence.of_old(old, MIB, Keyspace(), lambda *_: None)
+    if source != "old revisions":
+        now = Watch(SystemClock(), Keyspace(), lambda *_: None)
+        for entry, number in old:
+            now.add([entry] * number)
+        found = evidence.of_writes(now)
+    assert (found[0].writer, found[0].other_writers) == ("red", others)
+
+
+def test_both_writers_of_one_second_are_named_and_json_has_real_names(screen):
+    facts = replace(HISTORY, rewritten=(replace(PRICES, writer="red", other_writers=("blue",)),))
+    assert re.findall("(by|Stop) blue or red", screen(facts)) == ["by", "Stop"]
+    told = conclude(facts, 1.0).document()["findings"][0]["evidence"][0]
+    assert (told["writer"], told["otherWriters"]) == ("red", ["blue"])
+
+
+@pytest.mark.parametrize("rewriting", [True, False])
+def test_the_history_of_other_writers_does_not_displace_the_cure_for_live_data(rewriting):
+    pace = Pace(258 * MIB, 0, MIB, 0, Kept(0, 600, "nothing has compacted it yet"))
+    steps = conclude(
+        replace(HELD, pace=pace, growing=(PRICES,), rewriting=rewriting), 1.0
+    ).plan.steps
+    assert "example.com/seal" in steps[0].text
+    assert not re.search("Skip|Stop", str(steps))
+
+
+@pytest.mark.parametrize(("new", "place"), [(True, 0), (False, 3)])
+def test_beside_much_live_data_only_a_present_writer_is_stopped(new, place):
+    pace = Pace(258 * MIB, MIB * new, MIB * (not new), 0, USUAL)
+    facts = replace(HELD, pace=pace, full_in=258.0, growing=(PRICES,), rewriting=not new)
+    steps = conclude(facts, 1.0).plan.steps
+    assert [each.text for each in steps if "Stop" in each.text] == [steps[place].text]
+    assert steps[place].text == "Stop price-syncer, or etcd fills up."
+
+
+@pytest.mark.parametrize(("rate", "shown"), [(3, False), (0.4, True)])
+def test_a_larger_quota_is_a_main_step_only_if_it_gains_an_hour(screen, rate, shown):
+    facts = kubeadm(three(560, 548), 540, **writes(rate, new=True))
+    assert ("--quota-backend-bytes" in screen(facts)) is shown
+    assert "--quota-backend-bytes" in screen(facts, wide=True)
+
+
+@pytest.mark.parametrize(("live", "told"), [(None, True), (MIB, False)])
+def test_api_servers_are_restarted_only_where_there_may_be_some(screen, live, told):
+    facts = replace(SCENES["no-majority"], kubernetes=False, live=live)
+    assert ("restart the API servers" in screen(facts)) is told
+
+
+@pytest.mark.parametrize("size", [900, 1900])
+def test_a_defect_of_the_release_is_told_once_and_before_the_command(screen, size):
+    members = tuple(replace(each, version="3.5.21") for each in three(size, 260))
+    text = screen(replace(SCENES["free-pages-in-an-old-release"], members=members))
+    assert re.findall("etcd#20271|etcdmaint defrag", text) == ["etcd#20271", "etcdmaint defrag"]
+
+
+def test_a_comparison_says_better_than_the_alarm_which_member_differs(screen):
+    facts = replace(SCENES["damaged"], differences=(Difference("MembersDiffer", "so", (1,)),))
+    assert "confirms that etcd-0 differs" in " ".join(screen(facts).split())
 
 
 @pytest.mark.parametrize(
@@ -269,12 +354,17 @@ def test_nobody_restarts_a_member_while_a_rescue_may_be_running():
     assert ("Look again" in steps[0].text, "restart the members" in steps[1].text) == (True, True)
 
 
-@pytest.mark.parametrize(("others", "warned"), [(2, True), (4, False)])
-def test_a_restart_that_would_end_the_majority_has_a_warning(others, warned):
+@pytest.mark.parametrize(("others", "needed"), [(2, True), (4, False)])
+@pytest.mark.parametrize("live", [1990, 1750], ids=["the cure", "a follow-up"])
+def test_a_member_is_started_before_a_restart_that_would_end_the_majority(others, needed, live):
     members = [replace(LIVE.members[0], name=f"m{n}", member_id=10 + n) for n in range(others)]
-    step = conclude(replace(LIVE, members=(*members, stopped("etcd-2"))), 1.0).plan.steps[0]
-    assert "restart the members" in step.text
-    assert any("etcd-2" in each for each in step.warnings) is warned
+    facts = replace(LIVE, members=(*members, stopped("etcd-2")), live=live * MIB, old=0)
+    steps = conclude(facts, 1.0).plan.steps
+    start, restart = (
+        next(each for each in steps if words in each.text)
+        for words in ("Start the member", "restart the members")
+    )
+    assert (start.number < restart.number, "etcd-2" in str(restart.warnings)) == (needed, needed)
 
 
 def test_a_full_member_is_not_started_without_its_log():
@@ -302,7 +392,7 @@ def test_the_alternative_that_loses_nothing_comes_first(name):
 
 @pytest.mark.parametrize("why", ["", "member etcd-0 could fill its volume"])
 def test_nobody_is_told_to_stop_kubernetes_because_it_wrote_in_the_same_second(screen, why):
-    tied = replace(PRICES, writer="argo or kube-controller-manager")
+    tied = replace(PRICES, writer="argo", other_writers=("kube-controller-manager",))
     assert "Stop argo or" not in screen(replace(HISTORY, rewritten=(tied,), next_fill=why))
 
 

@@ -88,7 +88,7 @@ def test_the_client_that_creates_objects_now_is_blamed_and_not_the_one_with_most
         "brake_policy": True,
     }
     steps = diagnosed(FILLED, live=93 * MIB, largest=(stored,), **flooded).findings[0].steps
-    assert (steps[0].text, steps[1].command) == ("Stop trivy, or etcd fills again.", BRAKE)
+    assert (steps[0].text, steps[1].command) == ("Stop trivy, or etcd fills up.", BRAKE)
 
 
 def texts(diagnosis):
@@ -126,6 +126,27 @@ def test_live_data_that_fits_is_not_the_cause(quota, alarms, old, cause):
     diagnosis = diagnosed(half, alarms=alarms, live=53 * MIB, old=old * MIB, largest=(REPORTS,))
     assert diagnosis.findings[0].cause.startswith(cause)
     assert "If all of it is needed" not in texts(diagnosis)
+
+
+def test_free_pages_do_not_hide_who_has_written_most_of_a_full_file():
+    pods = replace(REPORTS, resource="pods")
+    filled = member(size=100, in_use=76, quota=100)
+    diagnosis = diagnosed(filled, alarms=FULL, live=76 * MIB, old=0, largest=(pods,))
+    assert diagnosis.findings[0].cause.endswith(
+        "live data in pods/default/pod.*, written by trivy."
+    )
+    assert "rescue" in diagnosis.plan.steps[0].command
+
+
+@pytest.mark.parametrize("alarms", [FULL, frozenset()])
+@pytest.mark.parametrize("writer", ["helm", "", "vault"])
+def test_no_advice_on_secrets_deletes_a_deployed_release(alarms, writer):
+    secrets = replace(REPORTS, resource="secrets", writer=writer)
+    diagnosis = diagnosed(FILLED, alarms=alarms, live=95 * MIB, largest=(secrets,))
+    (step,) = (each for each in diagnosis.plan.steps if each.text.startswith("Delete"))
+    assert "status=superseded" in step.text + step.command
+    assert ("--history-max" in texts(diagnosis)) is (writer == "helm")
+    assert "Stop helm" not in texts(diagnosis)
 
 
 @pytest.mark.parametrize(

@@ -58,12 +58,17 @@ class Diagnosis(console.CommandResult):
             _tell_finding(part, wide=wide)
             if part is with_bar and self.space:
                 self._tell_bar()
+            if part.finding and _only_lists_contents(part.finding):
+                for each in part.finding.evidence:
+                    console.print_detail(f"Live data in {each}")
             _tell_steps(part)
         if plan.also and not wide:
             console.print_line()
             for text in plan.also:
                 console.print_line(text)
-        if self.unknown:
+        # Without a majority next to nothing can be known, and nothing else matters.
+        is_left_out = self.state is State.NO_MAJORITY and not wide
+        if self.unknown and not is_left_out:
             console.print_line()
             console.print_line("Not known:")
             for text in self.unknown:
@@ -80,7 +85,7 @@ class Diagnosis(console.CommandResult):
                 results = [check.result for check in self.checks]
                 counts = ", ".join(f"{results.count(each)} {each}" for each in CheckResult)
                 console.print_line(f"Checks: {counts}. -o wide has the details.")
-        elif plan.details and not wide:
+        elif (plan.details and not wide) or (self.unknown and is_left_out):
             console.print_line()
             console.print_line("-o wide has the details.")
 
@@ -98,13 +103,19 @@ class Diagnosis(console.CommandResult):
         console.print_detail(", ".join(legend))
 
 
+def _only_lists_contents(finding: Finding) -> bool:
+    """Whether its evidence is what etcd holds, and proves no fault."""
+    return finding.of_space and finding.state in (State.WORKS, State.CHECKED)
+
+
 def _tell_finding(part: Part, *, wide: bool) -> None:
     if (finding := part.finding) is None:
         return
     console.print_line(f"{part.label}: {finding.summary}")
     if finding.cause:
         console.print_line(f"Cause: {finding.cause}")
-    if wide or not (finding.evidence and f" {finding.evidence[0].place}" in finding.cause):
+    is_named = finding.evidence and f" {finding.evidence[0].place}" in finding.cause
+    if (wide or not is_named) and not _only_lists_contents(finding):
         for each in finding.evidence:
             console.print_detail(str(each))
 

@@ -1,0 +1,65 @@
+"""Finds the writers that cannot be told apart. An object tells only the second in which each manager wrote."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable
+
+from etcdmaint.clock import Clock
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.stored_value import Decrypt, examine
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.activity import Activity
+from etcdmaint.storage.attribution import escaped
+from etcdmaint.storage.groups import Group, metadata_of
+
+# The gaps between the values that are parsed grow, so that a few hundred stand for a million.
+_DENSITY = 32
+
+
+class ActivityWithTies(Activity):
+    """An Activity that also samples who else wrote in the same second as the writer of a group."""
+
+    def __init__(
+        self, clock: Clock, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
+    ) -> None:
+        super().__init__(clock, keyspace, decrypt_for)
+        self._decrypt_for = decrypt_for
+        self._managers: dict[tuple[str, str], Counter[str]] = {}
+        self._passed = self._next = 0
+
+    def add(self, entries: Iterable[KeyValue]) -> None:
+        """Count these changes."""
+        super().add(entries := list(entries))
+        while self._next < self._passed + len(entries):
+            gap = 1 + self._next // _DENSITY
+            self.sample(entries[self._next - self._passed], gap)
+            self._next += gap
+        self._passed += len(entries)
+
+    def sample(self, entry: KeyValue, number: float) -> Group:
+        """Note the latest managers of a value that stands for a `number` of them, and return its group."""
+        group = self._grouper.group(entry)
+        if group.by and (at := self.keyspace.locate(entry.key)):
+            plaintext = examine(entry.value, entry.key, self._decrypt_for(at.group, at.resource))[1]
+            latest = _latest_managers(plaintext)
+            names = latest if group.by in latest else {group.by}
+            counts = self._managers.setdefault((group.resource, group.by), Counter())
+            counts.update(dict.fromkeys(names, max(round(number), 1)))
+        return group
+
+    def tied_with(self, group: Group) -> tuple[str, ...]:
+        """Return those who may have made over a quarter of the group's writes."""
+        counts = self._managers.get((group.resource, group.by), Counter())
+        often = {name for name, number in counts.items() if 4 * number > counts[group.by]}
+        return tuple(sorted(often - {group.by}))
+
+
+def _latest_managers(plaintext: bytes | None) -> set[str]:
+    try:
+        managers = (metadata_of(plaintext) or {})["managedFields"]
+        times = [(each.get("time"), escaped(str(each["manager"]))) for each in managers]
+        latest = max(time for time, _ in times if time)
+    except (KeyError, TypeError, ValueError, AttributeError):
+        return set()
+    return {name for time, name in times if time == latest}
