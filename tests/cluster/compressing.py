@@ -101,7 +101,7 @@ class Compressing:
         def listed():
             # A cache that is being filled answers 429.
             with suppress(ApiError):
-                return self.request("GET", PATHS[resource])
+                return self.request("GET", PATHS[resource], patient=False)
 
         items = until(listed, f"the list of {resource}")["items"]
         return [o | {"metadata": o["metadata"] | {"resourceVersion": ""}} for o in items]

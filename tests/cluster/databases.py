@@ -66,7 +66,7 @@ class Databases:
     def _table(self, name):
         accept = "application/json;as=Table;g=meta.k8s.io;v=v1"
         try:
-            table = self.plane.api.request("GET", self.path(name), accept=accept)
+            table = self.plane.api.request("GET", self.path(name), accept=accept, patient=False)
         except ApiError:
             return []
         return [column["name"] for column in table.get("columnDefinitions") or ()]

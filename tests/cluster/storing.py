@@ -196,7 +196,7 @@ class Stored:
         deadline = time.monotonic() + patience
         while True:
             try:
-                return len(self.plane.api.request("GET", f"{path}?{query}")["items"])
+                return len(self.plane.api.request("GET", f"{path}?{query}", patient=False)["items"])
             except ApiError as error:
                 # It has a cache, which may not have come so far, or be made anew.
                 if error.status not in (429, 503, 504) or time.monotonic() > deadline:

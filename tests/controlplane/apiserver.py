@@ -196,7 +196,7 @@ class ControlPlane(Startable):
     def wait_established(self, crd: str, timeout: float = 60.0) -> None:
         """Wait until a CRD (``plural.group``) is served, its list answers and clients find it.
 
-        Established alone is too early: for a moment a list still answers 429.
+        Its cache may still be filling. Until then a watch, or a list without a limit, is answered with 429.
         """
         wait_until(partial(self.api.established, crd), f"{crd} is served", timeout)
 

@@ -32,8 +32,8 @@ class KeptConnections:
 
     def exchange(
         self, method: str, path: str, body: bytes | None, headers: Mapping[str, str], timeout: float
-    ) -> tuple[int, bytes]:
-        """Send one request; the status and the content of the answer."""
+    ) -> tuple[int, bytes, http.client.HTTPMessage]:
+        """Send one request; the status, the content and the headers of the answer."""
         while True:
             connection, used = self._take(timeout)
             try:
@@ -50,7 +50,7 @@ class KeptConnections:
                 raise
             else:
                 self._idle.append(connection)
-                return status, content
+                return status, content, answer.headers
 
     def close(self) -> None:
         """Drop the idle connections."""

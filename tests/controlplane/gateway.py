@@ -159,7 +159,7 @@ class Gateway:
     def _exchange(
         self, method: str, path: str, body: bytes | None, timeout: float
     ) -> tuple[int, bytes]:
-        return self._connections.exchange(method, path, body, self.headers(), timeout)
+        return self._connections.exchange(method, path, body, self.headers(), timeout)[:2]
 
 
 def text(raw: bytes) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import http.client
 import json
 import ssl
+import time
 from collections.abc import Mapping
 from typing import Any
 
@@ -15,6 +16,8 @@ from .connections import KeptConnections
 
 # While a resource's storage is made ready, or made anew, its requests are answered with these.
 _NOT_YET = {404, 429, 503}
+# So often client-go sends a request again that was answered with a Retry-After.
+_REPEATS = 10
 # What kubectl and other clients of today learn the resources from.
 _DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 
@@ -49,10 +52,15 @@ class KubeApi:
         *,
         accept: str = "application/json",
         timeout: float = 60.0,
+        patient: bool = True,
     ) -> dict[str, Any]:
-        """One call; the answer's JSON object. PATCH sends a merge patch."""
+        """One call; the answer's JSON object. PATCH sends a merge patch.
+
+        A 429 is followed as kubectl does, within the ``timeout``. A caller that polls, or that expects
+        the refusal, is not ``patient``.
+        """
         content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
-        found = json.loads(self._fetch(method, path, body, content_type, timeout, accept))
+        found = json.loads(self._fetch(method, path, body, content_type, timeout, accept, patient))
         assert isinstance(found, dict)
         return found
 
@@ -89,7 +97,7 @@ class KubeApi:
             )
             served = {each["name"] for each in definition["spec"]["versions"] if each["served"]}
             for version in served:
-                self.request("GET", f"/apis/{group}/{version}/{plural}?limit=1")
+                self.request("GET", f"/apis/{group}/{version}/{plural}?limit=1", patient=False)
             discovered = self._discovered(group, plural)
         except ApiError as error:
             if error.status in _NOT_YET:
@@ -155,6 +163,7 @@ class KubeApi:
         content_type: str,
         timeout: float,
         accept: str = "*/*",
+        patient: bool = False,
     ) -> bytes:
         headers = {
             "Authorization": f"Bearer {self._token}",
@@ -162,7 +171,13 @@ class KubeApi:
             "Accept": accept,
         }
         data = None if body is None else json.dumps(body).encode()
-        status, content = self._connections.exchange(method, path, data, headers, timeout)
+        deadline = time.monotonic() + timeout
+        for left in range(_REPEATS * patient, -1, -1):
+            status, content, said = self._connections.exchange(method, path, data, headers, timeout)
+            pause = said.get("Retry-After", "") if status == 429 and left else ""
+            if not pause.isdigit() or time.monotonic() + int(pause) >= deadline:
+                break
+            time.sleep(int(pause))
         if status >= 300:
             raise ApiError(status, content.decode(errors="replace"))
         return content
