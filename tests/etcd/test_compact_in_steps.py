@@ -2,8 +2,10 @@
 
 import asyncio
 import json
+import os
 import signal
 import subprocess
+import sys
 import time
 
 import pytest
@@ -18,12 +20,30 @@ from tests.etcd.planting import client_of
 
 pytestmark = pytest.mark.etcd
 
+# The real command with one hook. A signal from outside could come after the last step.
+FREEZING = """
+import signal, sys
+from etcdmaint.cli.start import main
+from etcdmaint.compaction._steps import SteppedCompaction
+
+steps, take = int(sys.argv.pop(1)), SteppedCompaction._take
+
+async def take_and_freeze(self, *arguments):
+    await take(self, *arguments)
+    if self.steps == steps:
+        signal.raise_signal(signal.SIGSTOP)
+
+SteppedCompaction._take = take_and_freeze
+main()
+"""
+
 
 @pytest.fixture
 def start(etcd_cluster_factory):
     def start(version="3.7", size=1):
         cluster = etcd_cluster_factory(
             size=size,
+            election_ms=2500,
             quota_backend_bytes=QUOTA,
             extra_arguments=scale.unscaled(version),
             version=version,
@@ -34,15 +54,19 @@ def start(etcd_cluster_factory):
     return start
 
 
-def begin(cluster, interval):
+def begin(cluster, interval, frozen_after=0):
     arguments = command(cluster, "compact", "--interval", interval, "-o", "json")
+    if frozen_after:
+        arguments[:1] = sys.executable, "-c", FREEZING, str(frozen_after)
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
     return subprocess.Popen(arguments, text=True, env=patient(), **pipes)
 
 
-def freeze_after_a_step(begun, member, goal):
+def wait_frozen(begun, member, goal):
+    changes = os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT
+    found = wait_until(lambda: os.waitid(os.P_PID, begun.pid, changes), "the steps", 120)
+    assert found.si_code == os.CLD_STOPPED, begun.communicate()
     wait_until(lambda: compacted_to(member) > 1, "a step", 60)
-    begun.send_signal(signal.SIGSTOP)
     assert compacted_to(member) < goal - 50, "the steps had almost ended"
 
 
@@ -94,27 +118,25 @@ def test_no_step_is_taken_if_another_compactor_wins_during_the_wait(start):
 
 def test_the_steps_end_when_another_compactor_wins(start):
     cluster, member = start()
-    goal, begun = read_key(member).head, begin(cluster, "10ms")
+    goal, begun = read_key(member).head, begin(cluster, "10ms", frozen_after=1)
     try:
-        freeze_after_a_step(begun, member, goal)
+        wait_frozen(begun, member, goal)
         assert read_key(member).version == 0
-        steps = len(compactions(member))
         member.gateway.put(KEY, b"2")
     finally:
         begun.send_signal(signal.SIGCONT)
     out, _ = begun.communicate(timeout=60)
     assert (begun.returncode, json.loads(out)["reason"]) == (0, "lost")
-    assert len(compactions(member)) <= steps + 1, "one may have been planned already"
+    assert len(compactions(member)) == 1
     assert json.loads(out)["revision"] == compacted_to(member) < goal
     assert read_key(member).version == 1
 
 
 def test_an_interruption_leaves_the_key_alone_and_the_next_run_goes_on(start):
     cluster, member = start()
-    goal, begun = read_key(member).head, begin(cluster, "10ms")
+    goal, begun = read_key(member).head, begin(cluster, "10ms", frozen_after=2)
     try:
-        wait_until(lambda: len(compactions(member)) > 1, "two steps", 60)
-        freeze_after_a_step(begun, member, goal)
+        wait_frozen(begun, member, goal)
         begun.terminate()
     finally:
         begun.send_signal(signal.SIGCONT)
@@ -128,11 +150,11 @@ def test_an_interruption_leaves_the_key_alone_and_the_next_run_goes_on(start):
 
 def test_the_steps_go_on_without_the_member_that_took_them(start):
     cluster, member = start(size=3)
-    goal, begun = read_key(member).head, begin(cluster, "10ms")
+    goal, begun = read_key(member).head, begin(cluster, "10ms", frozen_after=1)
     # etcd lists its members by their IDs.
     first, *others = sorted(cluster.members, key=lambda each: int(each.id_hex, 16))
     try:
-        freeze_after_a_step(begun, first, goal)
+        wait_frozen(begun, first, goal)
         first.kill()
     finally:
         begun.send_signal(signal.SIGCONT)
