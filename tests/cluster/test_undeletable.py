@@ -29,7 +29,21 @@ DEFINITION = {
 
 def define(plane):
     plane.apply(json.dumps(DEFINITION))
-    wait_until(lambda: not plane.kubectl("get", "sacks", check=False).returncode, "served", 60)
+    plane.wait_established("sacks.mill.example")
+
+
+def diagnosis(scene, plane):
+    """Without the API server's own writes: one renewal of its Lease would pass for a steady rate."""
+    plane.pause()
+    try:
+        return scene.diagnose()
+    finally:
+        plane.resume()
+
+
+def assert_works(scene, plane):
+    plane.server.kill()
+    scene.assert_works()
 
 
 def names(plane):
@@ -51,7 +65,7 @@ def held(start, tmp_path, monkeypatch):
                 plane.api.request("DELETE", f"{SACKS}/{name}")
         scene.first.gateway.compact(scene.first.status().revision)
         scene.etcdctl("defrag")
-        quota = int(scene.first.status().db_size / 0.9)
+        quota = int(scene.first.status().db_size / 0.86)
         scene.restart(scene.first, f"--quota-backend-bytes={quota}")
         wait_until(lambda: not plane.kubectl("get", "sacks", check=False).returncode, "served", 60)
         yield scene, plane
@@ -59,14 +73,14 @@ def held(start, tmp_path, monkeypatch):
 
 def test_objects_that_wait_for_a_finalizer_are_released(held):
     scene, plane = held
-    assert (scene.diagnose(), "purge" in scene.text) == ("AT RISK", False)
+    assert (diagnosis(scene, plane), "purge" in scene.text) == ("AT RISK", False)
     assert "wait for the finalizer mill.example/seal" in scene.findings[0]["cause"]
     patch = scene.step("`kubectl (patch .*)`")[1]
     plane.kubectl(*shlex.split(patch.replace("NAME", " ".join(set(names(plane)) - {"used"}))))
     scene.step("Drop all history")
     scene.step("Give free space back")
     assert names(plane) == ["used"]
-    scene.assert_works()
+    assert_works(scene, plane)
 
 
 def test_objects_whose_definition_is_gone_are_deleted(held):
@@ -81,16 +95,16 @@ def test_objects_whose_definition_is_gone_are_deleted(held):
             "--type=merge",
             '--patch={"metadata":{"finalizers":null}}',
         )
-        assert (scene.diagnose(), "purge" in scene.text) == ("AT RISK", False)
+        assert (diagnosis(scene, plane), "purge" in scene.text) == ("AT RISK", False)
         assert "Their CustomResourceDefinition is gone" in scene.findings[0]["cause"]
 
     force_away()
     scene.step("Install the CustomResourceDefinition sacks.mill.example again")
     define(plane)
-    scene.diagnose()
+    diagnosis(scene, plane)
     assert (len(names(plane)), "Definition is gone" in scene.text) == (201, False)
     force_away()
     scene.etcdctl(scene.step("`etcdctl (del .*)`")[1])
     scene.step("Drop all history")
     scene.step("Give free space back")
-    scene.assert_works()
+    assert_works(scene, plane)
