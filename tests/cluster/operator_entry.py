@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from etcdmaint.defrag.run import Timing
+from etcdmaint.diagnosis import latest_writer
 from etcdmaint.handlers.clusters.cluster import ClusterController
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.compression.controller import CompressionIntervals
@@ -30,6 +31,7 @@ def main() -> int:
     given: dict[str, Any] = json.loads(Path(sys.argv[1]).read_text())
     if fault := given.pop("fault", None):
         _fail_once_there(Path(fault))
+    latest_writer._SECONDS = given.pop("cause_seconds", latest_writer._SECONDS)
     if given.get("etcd_address_map"):
         given["etcd_address_map"] = Path(given["etcd_address_map"])
     given["namespaces"] = tuple(given.get("namespaces", ()))

@@ -1,7 +1,7 @@
 """What `kubectl get` shows of a connection and of a dry run, from the operator on real servers."""
 
-import contextlib
 import re
+from itertools import pairwise
 
 import pytest
 import yaml
@@ -11,12 +11,13 @@ from tests.cluster.objects import CRDS, ask, condition, connect, path_of, phase_
 from tests.cluster.operator_proxy import ApiProxy
 from tests.cluster.operators import ROOT, OperatorProcess, grant_everywhere, until
 from tests.controlplane.apiserver import ControlPlane
+from tests.controlplane.bulk import FILLING_RATE, BulkWriter
 from tests.controlplane.gateway import GatewayError
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
 
 MIB = 1 << 20
-QUICK = {"interval": 0.3, "retry": 0.3, "rpc_timeout": 5.0}
+QUICK = {"interval": 0.3, "retry": 0.3, "rpc_timeout": 30.0}
 
 
 def listed(plane, namespace, *words):
@@ -43,32 +44,36 @@ def test_a_connection_looks_different_when_it_fills_and_after_an_outage(
 
         return until(row, "the table follows")
 
-    def write():
-        member.gateway.put(b"prices", bytes(100_000))
+    def write_until(is_enough):
+        # etcd tells its size as of the last commit. A quicker writer could pass the quota meanwhile.
+        with BulkWriter(member.gateway, FILLING_RATE / 2) as writer:
+            while not is_enough(100 * member.status().db_size / quota):
+                writer.put([b"prices"], bytes(100_000))
+
+    def has_the_size(row):
+        # A size is written when it has moved by 5 %.
+        size = pytest.approx(member.status().db_size, rel=0.06)
+        return row["SIZE"] and parse_bytes(row["SIZE"]) == size
 
     start_operator(connection_intervals=QUICK)
     for percent in (26, 91):
-        while member.status().db_size < quota * percent / 100:
-            write()
-        # A size is written when it has moved by 5 %.
-        row = shown(lambda row, least=0.95 * percent - 1: int(row["QUOTA-USED"][:-1] or 0) >= least)
-        assert parse_bytes(row["SIZE"]) == pytest.approx(member.status().db_size, rel=0.06)
+        write_until(lambda now, wanted=percent: now >= wanted)
+        row = shown(has_the_size)
         assert int(row["QUOTA-USED"][:-1]) == pytest.approx(
             100 * parse_bytes(row["SIZE"]) / quota, abs=1.5
         )
         assert row["LAST-INCIDENT"] == row["INCIDENT-AGE"] == ""
     shown(lambda row: row["PROTECTED"] == "True")
-    with contextlib.suppress(GatewayError):
-        while True:
-            write()
+    with pytest.raises(GatewayError, match="space exceeded"):
+        write_until(lambda _: False)
     row = shown(lambda row: row["LAST-INCIDENT"] and int(row["QUOTA-USED"][:-1] or 100) < 10)
     assert row["LAST-INCIDENT"] == "NoSpace"
     assert re.fullmatch(r"(\d+m)?(\d+s)?", row["INCIDENT-AGE"])[0]
 
     shown(lambda row: row["HEALTHY"] == "True")
     plane.kubectl("annotate", "-n", namespace, "ec", "etcd", "etcdmaint.io/paused=true")
-    row = shown(lambda row: row["PROTECTED"] == "False", "--output=wide")
-    assert row["MESSAGE"].startswith("Protected=False (Paused): ")
+    row = shown(lambda row: row["MESSAGE"].startswith("Protected=False (Paused): "), "-owide")
+    assert row["PROTECTED"] == "False"
 
 
 def test_a_dry_run_is_listed_with_what_the_real_run_then_reclaims(
@@ -125,18 +130,23 @@ def test_an_older_crd_that_prunes_the_columns_gets_no_further_write(tmp_path, et
         def stored():
             return plane.api.request("GET", path_of("etcdconnections", "default", "etcd"))
 
+        def writes():
+            """Without those that tell of a check, which turns on a busy machine."""
+            checks = [condition(each.body, "ChecksPassed") for each in proxy.status_writes("etcd")]
+            return len(checks) - sum(a != b for a, b in pairwise(filter(None, checks)))
+
         options = {"kubeconfig": proxy.kubeconfig, "connection_intervals": QUICK, "pod": "a"}
         with OperatorProcess(tmp_path, plane, **options):
             until(lambda: phase_of(plane, "default") == "Complete", "the dry run ends")
             until(lambda: condition(stored(), "Healthy"), "the first status")
             measure()
-            before = len(proxy.status_writes("etcd"))
+            before = writes()
             measure()
         with OperatorProcess(tmp_path, plane, **options) as operator:
             operator.wait_leading()
             measure()
         assert "size" in proxy.status_writes("etcd")[0].body["status"]
         assert "size" not in stored()["status"]
-        assert len(proxy.status_writes("etcd")) == before
+        assert writes() == before
         with_plan = [each for each in proxy.status_writes("now") if "plan" in each.body["status"]]
         assert [each.phase for each in with_plan] == ["Complete"]

@@ -6,6 +6,7 @@ Argo CD itself is not run: its Lua interpreter is.
 import functools
 import json
 import subprocess
+from datetime import UTC, datetime, timedelta
 
 import pytest
 import yaml
@@ -26,7 +27,8 @@ RUN, POLICY, CONNECTION = "etcddefrags", "etcddefragpolicies", "etcdconnections"
 COMPRESSION = "storagecompressionconfigurations"
 READY, WAITING, FAILED = "Current Healthy", "InProgress Progressing", "Failed Degraded"
 ETCD = {"kind": "EtcdConnection", "name": "etcd"}
-YEARLY = {"cron": "@yearly"}
+YEARLY = {"cron": f"0 0 1 {(datetime.now(UTC) + timedelta(days=180)).month} *"}
+"""Its tick is months away."""
 
 
 @functools.cache

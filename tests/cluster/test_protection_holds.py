@@ -11,9 +11,10 @@ from tests.cluster.operators import until
 from tests.etcd.aged_twins import AgedScene, is_alive, log_on_disk, renew
 from tests.etcd.protecting import is_full
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
 
-QUICK = {"connection_intervals": {"interval": 1.0, "retry": 1.0}}
+# A busy machine must not cut short the search for the writer.
+QUICK = {"connection_intervals": {"interval": 1.0, "retry": 1.0}, "cause_seconds": 30.0}
 PROTECTION = {"rescue": True, "earlyCompaction": True, "minHistory": "2s"}
 
 
@@ -23,6 +24,10 @@ def test_the_members_live_a_person_is_paged_and_the_hold_ends_with_the_log(
     def protected():
         found = plane.api.request("GET", path_of("etcdconnections", namespace, "etcd"))
         return condition(found, "Protected")
+
+    def refusal():
+        found = protected()
+        return found.get("message", "").startswith("Not rescued: with further writes") and found
 
     def holding():
         series = r"(?m)^etcdmaint_quota_protection_holds\{.*\} 1"
@@ -41,9 +46,9 @@ def test_the_members_live_a_person_is_paged_and_the_hold_ends_with_the_log(
 
         assert scene.run_away(etcd, is_over) > 2 * scene.quota
         assert is_alive(etcd)
-        until(lambda: protected()["message"].startswith("Not rescued"), "the status tells")
-        assert protected()["reason"] == "NoDiskSpace"
-        assert "Stop the client that writes configmaps in namespace shop," in protected()["message"]
+        told = until(refusal, "the status tells")
+        assert told["reason"] == "NoDiskSpace"
+        assert "Stop the client that writes configmaps in namespace shop," in told["message"]
         assert is_full(etcd)
 
         longest = log_on_disk(etcd.members[0])

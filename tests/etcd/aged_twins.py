@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.gateway import UNANSWERED, GatewayError
+from tests.controlplane.processes import wait_until
 from tests.etcd.twins import MIB, on_volume
 
 HOT = b"/registry/configmaps/shop/prices"
@@ -56,12 +57,14 @@ class AgedScene:
             quota_backend_bytes=self.quota,
             data_dirs={n: each[0] for n, each in enumerate(volumes) if each},
             extra_arguments=[f"--snapshot-count={self.count}"] if self.count else [],
+            # An election would cost the ageing some of its writes.
+            election_ms=2500,
             extra_env={"GOGC": "30"},
         )
         door = stack.enter_context(cluster).leader().gateway
         renew(cluster, int(self.age * self.interval))
         door.compact(door.status().revision)
-        assert all(raft_snapshots(member) for member in cluster.members)
+        wait_until(lambda: all(map(raft_snapshots, cluster.members)), "raft snapshots", 60)
         return cluster
 
     def run_away(self, cluster, is_over):

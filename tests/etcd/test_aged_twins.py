@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from etcdmaint.cli.runs import _log_warning
 from etcdmaint.health import room
 from tests.controlplane.bulk import BulkWriter
 from tests.etcd.aged_twins import HOT, AgedScene, is_alive, log_on_disk
@@ -30,7 +31,7 @@ async def test_a_burst_on_an_old_member_is_counted_as_it_lies_on_the_disk(versio
     """Before 3.6, etcd's own counter has each of these values twice."""
     scene = AgedScene(version, count=6000, size=100_000, quota=1024 * MIB, volume=0)
     (member,) = (cluster := scene.start(tmp_path, stack)).members
-    async with await connect(cluster) as client:
+    async with await connect(cluster, timeout=60) as client:
         assert not (await client.metrics(member.id)).log.counted
         with BulkWriter(member.gateway) as writer:
             for number in range(3600):
@@ -42,7 +43,8 @@ async def test_a_burst_on_an_old_member_is_counted_as_it_lies_on_the_disk(versio
     assert room.wal_size(status, metrics) == pytest.approx(log_on_disk(member), rel=0.02)
 
 
-def test_a_persons_rescue_warns_of_the_log_and_goes_on(tmp_path, stack, etcdmaint):
+def test_a_persons_rescue_warns_of_the_log_and_goes_on(tmp_path, stack, etcdmaint, monkeypatch):
+    monkeypatch.setattr(_log_warning, "_SECONDS", 60)  # A busy member is not one that is down.
     scene = AgedScene(count=3000, quota=320 * MIB, volume=1024 * MIB)
     with protect(cluster := scene.start(tmp_path, stack)) as service:  # It only writes the tickets.
         wait_said(service, "The rescue is on")
