@@ -78,6 +78,7 @@ nav:
       - how-to/uninstall.md
   - Investigate and recover:
       - how-to/what-fills-my-etcd.md
+      - how-to/keep-controllers-running.md
       - how-to/raise-the-quota.md
       - how-to/purge.md
       - how-to/restore-objects.md
@@ -119,6 +120,7 @@ nav:
       - glossary.md
   - Benchmarks:
       - Summary: benchmarks.md
+      - benchmarks/clients.md
       - benchmarks/protection.md
       - benchmarks/diagnose.md
       - benchmarks/scan.md

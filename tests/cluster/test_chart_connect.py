@@ -146,6 +146,7 @@ def test_the_examples_never_pull_it_and_their_job_mounts_what_the_charts_does():
         for file in (ROOT / "examples").glob("*.yaml")
         for pod in pods(yaml.safe_load_all(file.read_text()))
     }
+    del found["haproxy"]  # Its image is published.
     assert {each["containers"][0].get("imagePullPolicy") for each in found.values()} == {"Never"}
     assert host_files(found["connect-job"]) == PROFILES["kubeadm"]["files"]
 

@@ -28,15 +28,31 @@ class Package:
         """Write the package's program of this name to this path. Raises NoPackage."""
         with tempfile.TemporaryDirectory(dir=program.parent) as scratch:
             folder = Path(scratch)
-            (folder / "lists" / "partial").mkdir(parents=True)
-            apt = ["apt-get", f"-oDir::State::Lists={folder}/lists", f"-oDir::Cache={folder}"]
-            _run(folder, *apt, "update")
-            _run(folder, *apt, "download", f"{self.name}={self.version}".rstrip("="))
-            (file,) = folder.glob("*.deb")
-            if self.version and hashlib.sha256(file.read_bytes()).hexdigest() != self.sha256:
-                raise NoPackage(f"{file.name} does not have the pinned hash")
-            _run(folder, "dpkg-deb", "--extract", file.name, "root")
+            self._fetch(folder, "download")
             (folder / "root" / "usr" / "bin" / program.name).rename(program)
+
+    def unpack(self, root: Path) -> None:
+        """Create `root` with the files of the package, and of those it needs and the machine lacks.
+
+        Raises NoPackage.
+        """
+        with tempfile.TemporaryDirectory(dir=root.parent) as scratch:
+            only = ("--download-only", "--no-install-recommends", "-oDebug::NoLocking=1")
+            self._fetch(Path(scratch), "install", "--yes", "--reinstall", *only)
+            Path(scratch, "root").rename(root)
+
+    def _fetch(self, folder: Path, *how: str) -> None:
+        for each in ("lists", "archives"):
+            (folder / each / "partial").mkdir(parents=True)
+        apt = ["apt-get", f"-oDir::State::Lists={folder}/lists", f"-oDir::Cache={folder}"]
+        _run(folder, *apt, "update")
+        _run(folder, *apt, *how, f"{self.name}={self.version}".rstrip("="))
+        files = [*folder.glob("*.deb"), *folder.glob("archives/*.deb")]
+        hashes = {hashlib.sha256(file.read_bytes()).hexdigest() for file in files}
+        if self.version and self.sha256 not in hashes:
+            raise NoPackage(f"{self} does not have the pinned hash")
+        for file in files:
+            _run(folder, "dpkg-deb", "--extract", str(file), "root")
 
 
 def _run(folder: Path, *command: str) -> None:

@@ -18,7 +18,7 @@ import time
 from pathlib import Path
 
 from scripts.distribution import image
-from tests.controlplane import build
+from tests.controlplane import build, haproxy
 from tests.node import machine
 from tests.node.guide import commands
 from tests.node.node import PROGRAMS, ROOT, Node
@@ -36,6 +36,7 @@ def prepare() -> int:
     for name in PROGRAMS.values():
         build.program(name)
     registry.program()
+    haproxy.program()
     image.archive()
     return 0
 

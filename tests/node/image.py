@@ -24,16 +24,22 @@ def write_image(archive: Path, name: str, program: Path) -> None:
     # conda-forge's programs need no library, but a loader to relocate them.
     libraries = subprocess.check_output(["ldd", "/bin/sh"], text=True)
     (loader,) = re.findall(r"(?m)^\s*/(\S+) \(0x", libraries)
-    layer = _tar(
-        {"pause": program.read_bytes(), loader: Path("/", loader).read_bytes()}, mode=0o755
-    )
+    files = {"pause": program, loader: Path("/", loader)}
+    write_archive(archive, name, files, {"Entrypoint": ["/pause"], "Env": ["PATH=/usr/local/bin"]})
+
+
+def write_archive(
+    archive: Path, name: str, files: dict[str, Path], settings: dict[str, Any]
+) -> None:
+    """Write an OCI archive with these files, by their paths in the image."""
+    layer = _tar({path: file.read_bytes() for path, file in files.items()}, mode=0o755)
     blobs: dict[str, bytes] = {}
     blob = partial(_blob, blobs)
     packed = blob(layer, ".layer.v1.tar")
     config = {
         "architecture": "amd64",
         "os": "linux",
-        "config": {"Entrypoint": ["/pause"], "Env": ["PATH=/usr/local/bin"]},
+        "config": settings,
         "rootfs": {"type": "layers", "diff_ids": [packed["digest"]]},
     }
     manifest = blob(

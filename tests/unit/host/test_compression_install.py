@@ -14,6 +14,7 @@ import pytest
 from etcdmaint.errors import InvalidInput, LockHeld
 from etcdmaint.host.api_server_manifest import ApiServerManifest, dump, flags_of
 from etcdmaint.host.compression_install import Installation, exclusively, file_beside
+from tests.controlplane import haproxy
 from tests.node import kubeadm
 
 GATEWAY = Path(__file__).parents[3] / "examples" / "gateway.yaml"
@@ -167,6 +168,12 @@ def test_only_a_gateway_is_passed_and_only_by_an_api_server_that_compresses(path
     assert flags_of(old.with_compression(file_beside(path))).items() > old.flags.items()
     shutil.copy(GATEWAY, path.parent)
     assert old.with_compression(None) == old.pod
+
+
+def test_an_api_server_stays_behind_its_proxy(path):
+    path.with_name("haproxy.yaml").write_text(haproxy.manifest(["192.0.2.2", "192.0.2.3"]))
+    old = manifest(path, f"--etcd-servers={haproxy.URL}")
+    assert flags_of(old.with_compression(file_beside(path)))["--etcd-servers"] == haproxy.URL
 
 
 def test_the_way_back_removes_the_file_flag_and_keeps_the_compatibility_version(path):

@@ -5,10 +5,12 @@ from __future__ import annotations
 import math
 
 import pytest
+import yaml
 
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.errors import InvalidInput
 from etcdmaint.host.known_places import known_place, only_place
+from tests.controlplane import haproxy
 from tests.etcd.hosts import MANIFESTS, Host, static_pod
 
 LOCAL = "https://127.0.0.1:2379"
@@ -82,6 +84,19 @@ def test_a_gateway_is_neither_etcd_nor_a_second_one(host, mounted):
         runs(host, "etcdmaint", "gateway", "run", f"--listen={gateway}", f"--endpoints={LOCAL}")
     place = known_place("kubeadm", host.root)
     assert urls(place.cluster) == [LOCAL]
+    with pytest.raises(InvalidInput, match="no separate etcd for Events"):
+        place.for_events()
+
+
+def test_the_shipped_proxy_changes_nothing_that_the_profile_finds(host):
+    runs(host, "etcd", f"--listen-client-urls=https://192.0.2.1:2379,{LOCAL}")
+    runs(host, "kube-apiserver", f"--etcd-servers={LOCAL}")
+    direct = known_place("kubeadm", host.root).cluster
+    runs(host, "kube-apiserver", f"--etcd-servers={haproxy.URL}")
+    pod = yaml.safe_load(haproxy.manifest(["192.0.2.2", "192.0.2.3"]))
+    host.write(f"{MANIFESTS}/haproxy.yaml", pod)
+    place = known_place("kubeadm", host.root)
+    assert (urls(place.cluster), place.cluster) == ([LOCAL], direct)
     with pytest.raises(InvalidInput, match="no separate etcd for Events"):
         place.for_events()
 
