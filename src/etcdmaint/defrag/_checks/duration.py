@@ -22,6 +22,8 @@ from etcdmaint.errors import EtcdError, PermissionDenied
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.quantities import rough_duration
 
+_GUIDE = "docs/how-to/keep-controllers-running.md"
+
 
 async def within_time_limit(it: Candidate) -> Result:
     """The turn is expected to end before anything restarts the member."""
@@ -92,7 +94,7 @@ async def _warn_of_controllers(it: Candidate, probes: Probes, prediction: Predic
     else:
         return
     what = "Controllers may lose their leader election and exit"
-    it.record.warn("ControllersMayRestart", what, why)
+    it.record.warn("ControllersMayRestart", what, f"{why}. See {_GUIDE}")
 
 
 async def _note_assumption(it: Candidate, deadline: float, *, known: bool) -> None:
