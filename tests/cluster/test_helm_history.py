@@ -7,6 +7,7 @@ import pytest
 
 from etcdmaint.cli.commands import diagnose
 from tests.controlplane.apiserver import ControlPlane
+from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
 from tests.etcd.advised import start as start
 
@@ -31,8 +32,10 @@ def test_helms_history_is_deleted_and_its_release_stays(start, tmp_path, monkeyp
             run("upgrade", "--install", "till", str(chart), "--history-max=0")
         scene.first.gateway.compact(scene.first.status().revision)
         scene.etcdctl("defrag")
-        # The releases alone exceed this quota, whether or not a write arms NOSPACE.
+        # The releases alone exceed this quota. The API server would arm NOSPACE at any moment.
         scene.restart(scene.first, "--quota-backend-bytes=4000000")
+        with pytest.raises(GatewayError, match="space exceeded"):
+            scene.first.gateway.put(b"/mill/probe", b"")
         wait_until(
             lambda: not plane.kubectl("get", "secrets", check=False).returncode, "served", 60
         )
