@@ -4,13 +4,12 @@ from contextlib import nullcontext
 
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.cli.commands import gateway_enable
-from etcdmaint.cli.compression import migration, plan
-from etcdmaint.cli.compression.object_writer import ObjectWriter
+from etcdmaint.cli.compression import plan
 from etcdmaint.cli.options import Kubernetes
 from etcdmaint.compression.frame import decode, encode
-from etcdmaint.rollout import fleet
-from tests.unit.cli.fake_plane import SERVED, FakePlane
+from etcdmaint.kube.client import Forbidden
+from tests.unit.cli.fake_plane import SERVED, FakePlane, key_of
+from tests.unit.cli.fake_servers import servers
 from tests.unit.handlers.compression.world import V1_38, Api
 from tests.unit.kube.fakes import merged
 
@@ -23,34 +22,28 @@ def deflate(*resources, **more):
     return {"resources": list(resources), "algorithm": "Deflate", **more}
 
 
-def servers(file="", version=V1_38, framed=(), missing=""):
-    loaded = fleet.LoadedPolicy(file, framed=frozenset(framed))
-    return fleet.Fleet((fleet.FleetServer("a.invalid:6443", version, loaded),), missing)
+def report(reason, message="", **status):
+    condition = {"type": "Converged", "status": str(reason == "Converged"), "reason": reason}
+    return {"status": {"conditions": [condition | {"message": message}], **status}}
 
 
 class FakeOperator(Api):
     """Each read of the object takes the next of `reports`: a status.migration, or a patch of the object.
 
     `story` has the reported phases, and what the command has done between them. Admission denies the keys
-    in `denied`.
+    in `denied`, and adds a label to those in `mutated`. A write turns a bare value into a frame, and back.
     """
 
     def __init__(self, etcdmaint, monkeypatch):
         super().__init__()
         self.plane = FakePlane(etcdmaint, monkeypatch)
         self.etcd, self.run, self.document = self.plane.etcd, self.plane.run, self.plane.document
-        self.fleet, self.version, self.defrag_phase = servers(), V1_38, "Complete"
-        self.reports, self.story, self.denied = [COMPLETE], [], set()
+        self.at, self.server_now = self.plane.at, self.plane.server_now
+        self.version, self.defrag_phase = V1_38, "Complete"
+        self.reports, self.story, self.denied, self.mutated = [COMPLETE], [], set(), set()
+        self.on_report = lambda: None
+        self.etcd.on_compaction = lambda: self.story.append("compact")
         monkeypatch.setattr(Kubernetes, "api", lambda *_: nullcontext(self))
-        monkeypatch.setattr(ObjectWriter, "write", lambda writer, each: self._rewrite(writer, each))
-        monkeypatch.setattr(plan, "_keys_of_host", lambda _: None)
-        monkeypatch.setattr(gateway_enable, "print_flags", lambda *_: None)
-        monkeypatch.setattr(migration, "COMMIT_SECONDS", 0)
-        monkeypatch.setattr("etcdmaint.cli.compression.object._POLL_SECONDS", 0)
-        for module in (plan, fleet):
-            monkeypatch.setattr(module, "read_fleet", self._read_fleet)
-        for module in (migration, gateway_enable):
-            monkeypatch.setattr(module, "compact_until_now", self._compact)
 
     def configure(self, *entries, name="kube-etcd", created="2026-01-01T00:00:00Z", **spec):
         metadata = {"namespace": "kube-system", "name": name, "creationTimestamp": created}
@@ -63,13 +56,19 @@ class FakeOperator(Api):
 
     async def get(self, resource, namespace, name):
         if resource.plural in SERVED:
+            if entry := self._stored(resource, namespace, name):
+                return {"metadata": {"name": name, "resourceVersion": str(entry.mod_revision)}}
             return await self.plane.get(resource, namespace, name)
         if resource == ETCD_DEFRAGS:
             return {"status": {"phase": self.defrag_phase}}
         assert self.reports, "the command waits for ever"
         report = self.reports.pop(0)
         self.story.append(report.get("phase", "report"))
-        status = {"observedGeneration": 1, "migration": {"hash": plan.file_of(self.spec).hash}}
+        self.on_report()
+        file = plan.file_of(self.spec).hash
+        if report == COMPLETE:
+            self.plane.fleet = servers(file)
+        status = {"observedGeneration": 1, "migration": {"hash": file}}
         patch = {"status": {"migration": report}} if "phase" in report else report
         return merged(await super().get(resource, namespace, name) | {"status": status}, patch)
 
@@ -80,22 +79,25 @@ class FakeOperator(Api):
         self.writes.append(("create", body["metadata"]["name"], body))
         return self.configure(**body["spec"])
 
-    async def merge(self, ref, change):
+    async def list(self, resource, namespace="", **options):
+        shared = await self.plane.list(resource)
+        return shared or await super().list(resource, namespace, **options)
+
+    async def merge(self, ref, change, *, dry_run=False):
+        if ref.resource.plural in SERVED:
+            return await self._write(ref, dry_run)
         self.story += change["metadata"]["annotations"].values()
-        self.put(COMPRESSIONS, merged(self.objects[_KEY], change))
+        return self.put(COMPRESSIONS, merged(self.objects[_KEY], change))
 
-    async def _read_fleet(self, _api):
-        return self.fleet
+    def _stored(self, resource, namespace, name):
+        return namespace and self.etcd.entries.get(key_of(f"{resource.plural}/{namespace}/{name}"))
 
-    async def _compact(self, connection, seconds):
-        self.story.append("compact")
-        await self.etcd.compact_until_now(connection, seconds)
-
-    async def _rewrite(self, writer, values):
-        self.story.append("write")
-        for key in (each.key for each in values):
-            if key in self.denied:
-                writer.left.reasons[key] = "denied"
-            else:
-                value = self.etcd.value(key)
-                self.etcd.write(key, encode(value) if value[0] else decode(value))
+    async def _write(self, ref, dry_run):
+        key, value, *_ = self._stored(ref.resource, ref.namespace, ref.name)
+        if key in self.denied:
+            raise Forbidden("denied")
+        if not dry_run:
+            self.story.append("write")
+            self.etcd.write(key, encode(value) if value[0] else decode(value))
+        obj = await self.get(ref.resource, ref.namespace, ref.name)
+        return merged(obj, {"metadata": {"labels": {"a": "b"}}}) if key in self.mutated else obj

@@ -6,16 +6,23 @@ the same commands against real servers.
 
 import json
 from contextlib import nullcontext
+from datetime import timedelta
+from pathlib import Path
+from unittest.mock import AsyncMock
+
+import click
 
 from etcdmaint.api.names import Resource
-from etcdmaint.cli import console
+from etcdmaint.cli.compression import gateway_flags
 from etcdmaint.cli.options import Kubernetes
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.kube.client import Conflict, NotFound
-from tests.unit.clock import FakeClock
+from etcdmaint.rollout import api_server
+from tests.unit.cli.fake_servers import FakeServer, objects_of, servers
+from tests.unit.cli.virtual_time import virtual_loop
+from tests.unit.clock import START
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 SERVED = {
@@ -30,6 +37,7 @@ SERVED = {
         Resource("batch", "v1", "jobs", "Job"),
     )
 }
+_NOWHERE = Path("/nonexistent")
 ENCRYPTED = b"k8s:enc:aesgcm:v1:k:"
 
 
@@ -39,11 +47,20 @@ def key_of(path):
     return Keyspace().key(Location(SERVED[plural].group, plural, namespace, name))
 
 
+class _Access:
+    def __init__(self, server=""):
+        self.server, self.address, self.at = server, server.removeprefix("https://"), _Access
+
+
 class FakePlane:
-    """The API server, its `etcd`, and the person who answers questions. Finalizers are removed at once."""
+    """The API server, its `etcd`, and the person who answers questions. Finalizers are removed at once.
+
+    The API servers say of themselves what `fleet` has.
+    """
 
     def __init__(self, etcdmaint, monkeypatch):
-        self.etcd, self.clock, self._etcdmaint = FakeEtcd(), FakeClock(), etcdmaint
+        self.loop, self._etcdmaint = virtual_loop(monkeypatch), etcdmaint
+        self.etcd, self.fleet = FakeEtcd(self.loop.time), servers()
         self.objects, self.deleted = {}, []
         self.agrees, self.questions = True, 0
         self.while_asking = lambda: None
@@ -51,10 +68,13 @@ class FakePlane:
         self.create("namespaces//kube-system")
         monkeypatch.setattr(ConnectionOptions, "open", self._open)
         monkeypatch.setattr(Kubernetes, "api", lambda *_: nullcontext(self))
+        monkeypatch.setattr(Kubernetes, "access", AsyncMock(return_value=_Access()))
+        monkeypatch.setattr(api_server, "KubeApi", lambda access, **_: self.at(access.address))
         monkeypatch.setattr(MemberClient, "put", FakeEtcd.put)
-        monkeypatch.setattr(console, "confirm", self._confirm)
-        for name in ("sleep", "monotonic"):
-            monkeypatch.setattr(SystemClock, name, getattr(self.clock, name))
+        monkeypatch.setattr(click, "confirm", self._confirm)
+        # The host has no static Pods.
+        monkeypatch.setenv("ETCDMAINT_APISERVER_MANIFEST", str(_NOWHERE / "kube-apiserver.yaml"))
+        monkeypatch.setattr(gateway_flags, "MANIFESTS", _NOWHERE)
 
     def run(self, *arguments):
         return self._etcdmaint(*arguments, "--endpoints=http://etcd.invalid:2379")
@@ -81,15 +101,19 @@ class FakePlane:
     async def _open(self):
         return self.etcd
 
-    def _confirm(self, *_):
+    def _confirm(self, *_, **__):
         self.questions += 1
         self.while_asking()
         return self.agrees
 
     def server_now(self):
-        return self.clock.now()
+        return START + timedelta(seconds=self.loop.now)
 
     async def document(self, path, _accept=""):
+        if "?" in path:
+            resource = SERVED[path.partition("?")[0].rpartition("/")[2]]
+            prefix = Keyspace().prefix(resource.group, resource.plural)
+            return {"metadata": {}, "items": [k for k in self.etcd.entries if k.startswith(prefix)]}
         if "/namespaces/" in path:
             *_, namespace, plural, name = path.split("/")
             return await self.get(SERVED[plural], namespace, name)
@@ -108,6 +132,13 @@ class FakePlane:
         if (obj := self.objects.get(f"{resource.plural}/{namespace}/{name}")) is None:
             raise NotFound(name)
         return obj
+
+    async def list(self, resource, _namespace="", **_):
+        return objects_of(self.fleet, self.server_now()).get(resource.plural, [])
+
+    def at(self, address):
+        (server,) = (each for each in self.fleet.servers if each.address == address)
+        return FakeServer(server, self)
 
     async def delete(self, ref, *, resource_version="", **_):
         path = f"{ref.resource.plural}/{ref.namespace}/{ref.name}"

@@ -4,11 +4,11 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.compression import downgrade
 from etcdmaint.rollout.fleet import Fleet
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
-from tests.unit.cli.fake_operator import CLUSTER, COMPLETE, FakeOperator, deflate, servers
+from tests.unit.cli.fake_operator import CLUSTER, COMPLETE, FakeOperator, deflate
 from tests.unit.cli.fake_plane import ENCRYPTED
+from tests.unit.cli.fake_servers import servers
 from tests.unit.rollout.policies import V1_37
 
 ENABLE, DISABLE = ("compression", "enable", "pods"), ("compression", "disable", "configmaps")
@@ -18,10 +18,10 @@ each_command = pytest.mark.parametrize("command", [ENABLE, DISABLE, MIGRATE], id
 
 @pytest.fixture
 def operator(etcdmaint, monkeypatch):
-    verified = downgrade.Verification((), verified=True)
-    monkeypatch.setattr(downgrade, "verify_cluster", AsyncMock(return_value=verified))
     operator = FakeOperator(etcdmaint, monkeypatch)
     operator.configure(deflate("configmaps"))
+    for plural in ("configmaps", "pods"):
+        operator.plane.create(f"{plural}/shop/small")
     return operator
 
 
@@ -42,11 +42,11 @@ def test_a_migration_begins_only_with_consent(operator, command):
 
 @each_command
 def test_every_api_server_must_be_up_and_new_and_use_this_etcd(operator, command):
-    operator.fleet = servers(version=V1_37)
+    operator.plane.fleet = servers(version=V1_37)
     assert "needs Kubernetes 1.38" in refusal(operator, *command)
-    operator.fleet = servers(missing="one is down")
+    operator.plane.fleet = servers(missing="one is down")
     assert "one is down" in refusal(operator, *command)
-    operator.fleet = servers()
+    operator.plane.fleet = servers()
     operator.plane.become_another_cluster()
     assert "another API server's etcd" in refusal(operator, *command)
 
@@ -60,7 +60,7 @@ def test_an_edit_during_the_question_stays(operator, command):
 @each_command
 def test_a_file_that_no_object_describes_is_not_replaced(operator, command):
     operator.objects.clear()
-    operator.fleet = servers("sha256:by-hand")
+    operator.plane.fleet = servers("sha256:by-hand")
     assert "no StorageCompressionConfiguration" in refusal(operator, *command)
 
 
@@ -96,6 +96,12 @@ EXCEPTED = {"resources": ["configmaps"], "algorithm": "None"}
     ("before", "command", "after"),
     [
         (deflate("configmaps"), ENABLE, [deflate("pods"), deflate("configmaps")]),
+        (
+            deflate("configmaps"),
+            (*ENABLE, "jobs"),
+            [deflate("jobs.batch"), deflate("pods"), deflate("configmaps")],
+        ),
+        (deflate("configmaps", "pods", "events"), (*DISABLE, "pods"), [deflate("events")]),
         (deflate("*.*", minSize="4Ki"), ENABLE, [deflate("*.*", minSize="4Ki")]),
         (deflate("pods"), (*ENABLE, "--min-size=2Ki"), [deflate("pods", minSize="2Ki")]),
         (deflate("configmaps", "pods"), DISABLE, [deflate("pods")]),
@@ -107,8 +113,9 @@ EXCEPTED = {"resources": ["configmaps"], "algorithm": "None"}
 )
 def test_only_the_named_resources_change(operator, before, command, after):
     operator.configure(before)
-    operator.fleet = servers("sha256:earlier")
-    assert (operator.run(*command).code, operator.spec["resources"]) == (0, after)
+    operator.plane.fleet = servers("sha256:earlier")
+    code = 15 if "gone.example.com" in command else 0  # An empty scan proves nothing.
+    assert (operator.run(*command).code, operator.spec["resources"]) == (code, after)
 
 
 @pytest.mark.parametrize("command", [ENABLE, DISABLE])
@@ -125,7 +132,10 @@ def test_values_may_grow_only_where_they_are_shown_to_fit(operator, command, val
     operator.configure()
     operator.etcd.write(KEY, value)
     operator.etcd.fill(0.895)
-    operator.etcd.down, operator.fleet = down, servers("sha256:earlier", framed=["configmaps"])
+    operator.etcd.down, operator.plane.fleet = (
+        down,
+        servers("sha256:earlier", framed=["configmaps"]),
+    )
     operator.plane.agrees = False
     assert why in refusal(operator, *command)
     assert (operator.run(*command, "--accept-growth").code, operator.plane.questions) == (0, 1)
@@ -134,7 +144,7 @@ def test_values_may_grow_only_where_they_are_shown_to_fit(operator, command, val
 def test_disable_leaves_gateways_alone_until_api_servers_have_taken_over(operator):
     operator.configure(deflate("configmaps"), gateway={"compress": ["configmaps"]})
     assert "use `etcdmaint gateway disable`" in refusal(operator, *DISABLE)
-    operator.fleet = servers("sha256:earlier")
+    operator.plane.fleet = servers("sha256:earlier")
     assert (operator.run(*DISABLE).code, "gateway" in operator.spec) == (0, False)
 
 
@@ -146,20 +156,19 @@ def test_gateways_are_switched_off_only_after_a_whole_migration(operator, denied
     assert (operator.run(*ENABLE).code, "gateway" in operator.spec) == (code, bool(denied))
 
 
-@pytest.mark.parametrize(
-    ("verified", "denied", "code"), [(True, (), 0), (False, (), 15), (True, {KEY}, 1)]
-)
-def test_the_way_back_succeeds_only_if_it_is_whole_and_verified(operator, verified, denied, code):
-    downgrade.verify_cluster.return_value = downgrade.Verification((), verified)
+@pytest.mark.parametrize(("denied", "code"), [((), 0), ({KEY}, 15), ({POD}, 1)])
+def test_the_way_back_succeeds_only_if_it_is_whole_and_verified(operator, denied, code):
+    operator.configure(deflate("configmaps", "pods"))
     operator.etcd.write(KEY, FRAME)
-    operator.denied, operator.reports = denied, [COMPLETE] * 2
+    operator.etcd.write(POD, BARE)
+    operator.denied, operator.reports = denied, [COMPLETE] * 3
     assert operator.run(*DISABLE).code == code
-    assert operator.etcd.value(KEY) == (FRAME if denied else BARE)
+    assert operator.etcd.value(KEY) == (FRAME if KEY in denied else BARE)
 
 
 def test_the_file_of_one_api_server_is_enough_to_keep_enable_from_replacing_it(operator):
     operator.objects.clear()
-    operator.fleet = Fleet(servers().servers + servers("sha256:by-hand").servers)
+    operator.plane.fleet = Fleet(servers().servers + servers("sha256:by-hand", host="b").servers)
     assert "no StorageCompressionConfiguration" in refusal(operator, *ENABLE)
 
 

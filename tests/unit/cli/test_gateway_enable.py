@@ -6,14 +6,9 @@ import pytest
 
 from etcdmaint.cli import console
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD, compress
-from tests.unit.cli.fake_operator import FakeOperator, deflate
+from tests.unit.cli.fake_operator import FakeOperator, deflate, report
 
 ENABLE = "gateway", "enable", "configmaps"
-
-
-def report(reason, message="", **status):
-    condition = {"type": "Converged", "status": str(reason == "Converged"), "reason": reason}
-    return {"status": {"conditions": [condition | {"message": message}], **status}}
 
 
 def gateways(*revisions, proven="configmaps"):

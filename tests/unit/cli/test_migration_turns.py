@@ -1,11 +1,8 @@
 """When `compression migrate` writes and compacts, and what it tells the operator. The servers are fakes."""
 
-from unittest.mock import AsyncMock
-
 import pytest
 
-from etcdmaint.cli.compression import migration
-from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue
 from etcdmaint.storage.scan import Scanner
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, OTHER, POD, REWRITTEN
 from tests.unit.cli.fake_operator import COMPLETE, FakeOperator, deflate
@@ -62,7 +59,7 @@ def test_a_report_about_an_earlier_spec_gives_no_turn(operator):
 def test_a_denied_object_does_not_count_as_migrated(operator):
     operator.denied = {KEY}
     assert "were not rewritten: configmaps (1)" in migrate(operator, BLOCKED, BLOCKED, LEFT).err
-    assert operator.story[2:] == ["write", "10/configmaps/incomplete", "Failed"]
+    assert operator.story[2:] == ["10/configmaps/incomplete", "Failed"]
 
 
 def test_objects_that_an_earlier_run_has_left_are_tried_again(operator):
@@ -91,10 +88,10 @@ def test_a_resource_that_is_not_served_fails_the_command_if_frames_stay(operator
     assert ("were not rewritten" in said.err) is bool(code)
 
 
-def test_a_compaction_without_room_is_not_repeated(operator, monkeypatch):
-    refusal = AsyncMock(side_effect=ClusterNotHealthy("NoRoom", "no room for copies"))
-    monkeypatch.setattr(migration, "compact_until_now", refusal)
-    assert "no room for copies" in migrate(operator, COMPACTING).err
+def test_a_compaction_without_room_is_not_repeated(operator):
+    operator.etcd.write(KEY, BARE)
+    operator.etcd.fill(0.999)
+    assert "no room for the pages that a compaction copies" in migrate(operator, COMPACTING).err
 
 
 def test_nothing_is_written_after_a_failed_defragmentation(operator):
@@ -104,12 +101,23 @@ def test_nothing_is_written_after_a_failed_defragmentation(operator):
     assert [each for each in operator.story if each != "Blocked"] == ["compact", "defragment"]
 
 
-def test_a_portion_waits_for_the_maintenance_lock_and_for_the_rate(operator, monkeypatch):
-    for name in ("wait_for_lock", "spend"):
-        note = AsyncMock(side_effect=lambda *_, name=name: operator.story.append(name))
-        monkeypatch.setattr(Scanner, name, note)
+def test_a_portion_waits_for_the_maintenance_lock(operator):
+    etcd, loop = operator.etcd, operator.plane.loop
+
+    def lock():
+        etcd.write(LOCK_KEY, LockValue(holder="another", epoch="1").encode())
+        loop.call_later(60, lambda: (operator.story.append("unlock"), etcd.write(LOCK_KEY, None)))
+
+    operator.on_report = lambda: operator.story == ["Blocked"] * 2 and lock()
+    assert migrate(operator, BLOCKED, BLOCKED, COMPLETE).code == 0
+    assert operator.story[2:4] == ["unlock", "write"]
+
+
+def test_written_bytes_count_toward_the_rate(operator, monkeypatch):
+    spent, spend = [], Scanner.spend
+    monkeypatch.setattr(Scanner, "spend", lambda it, size: spent.append(size) or spend(it, size))
     migrate(operator, BLOCKED, BLOCKED, COMPLETE)
-    assert "Blocked wait_for_lock spend write" in " ".join(operator.story)
+    assert spent[-1] >= len(BARE)
 
 
 def test_the_command_outlasts_a_restart_of_the_api_server(operator):

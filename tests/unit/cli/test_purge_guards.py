@@ -1,12 +1,9 @@
 """What `etcdmaint storage purge` leaves alone. The servers are fakes."""
 
-import asyncio
 import json
-from types import SimpleNamespace
 
 import pytest
 
-from etcdmaint.cli.runs import purging
 from tests.unit.cli.fake_plane import FakePlane, key_of
 from tests.unit.compression.objects import DAMAGED_CHECKSUM
 from tests.unit.storage.fake_etcd import QUOTA
@@ -17,9 +14,6 @@ PERCENT = QUOTA // 100
 @pytest.fixture
 def plane(etcdmaint, monkeypatch):
     plane = FakePlane(etcdmaint, monkeypatch)
-    timeless = SimpleNamespace(sleep=plane.clock.sleep, to_thread=asyncio.to_thread)
-    monkeypatch.setattr(purging, "asyncio", timeless)
-    monkeypatch.setattr(purging, "compact_until_now", plane.etcd.compact_until_now)
     plane.create("configmaps/shop/a")
     return plane
 
@@ -28,12 +22,16 @@ def purge(plane, words="cm"):
     return plane.run("storage", "purge", *words.split())
 
 
-def create_jobs(plane, number, **pod):
-    """Each owns a Pod of 1 % of the quota."""
+def create_jobs(plane, number, size=PERCENT, **pod):
+    """Each owns a Pod."""
     for name in map(str, range(number)):
         plane.create(f"jobs/shop/{name}")
         owners = [{"kind": "Job", "name": name, "uid": name}]
-        plane.create(f"pods/shop/pod-{name}", size=PERCENT, ownerReferences=owners, **pod)
+        plane.create(f"pods/shop/pod-{name}", size=size, ownerReferences=owners, **pod)
+
+
+def seconds_beside_compactions(plane):
+    return plane.loop.now - 75 * len(plane.etcd.compactions)
 
 
 @pytest.mark.parametrize(("words", "deleted"), [("cm -n shop", "a"), ("cm", "abc"), ("pv", "e")])
@@ -83,7 +81,7 @@ def test_deletions_keep_to_the_rate(plane):
     for name in "bcdefgh":
         plane.create(f"configmaps/shop/{name}")
     purge(plane, "cm --rate=2")
-    assert plane.clock.time >= 3.5
+    assert plane.loop.now >= 3.5
 
 
 @pytest.mark.parametrize(
@@ -191,10 +189,10 @@ def test_the_oldest_objects_go_first_where_a_compaction_may_lack_room(plane):
 
 
 def test_with_history_pods_are_deleted_between_compactions(plane):
-    create_jobs(plane, 20)
+    create_jobs(plane, 30, PERCENT // 2)
     plane.etcd.fill(0.85)
-    assert (purge(plane, "pods --history=75s").code, len(plane.deleted)) == (0, 20)
-    assert plane.clock.time < 45, "it waited for Pods that were removed"
+    assert (purge(plane, "pods --history=75s").code, len(plane.deleted)) == (0, 30)
+    assert seconds_beside_compactions(plane) < 45, "it waited for Pods that were removed"
     assert {seconds for _, seconds in plane.etcd.compactions} == {75}
     assert plane.etcd.file <= 95 * PERCENT
 
@@ -226,7 +224,7 @@ def test_owners_are_deleted_as_the_garbage_collector_follows(plane):
     said = purge(plane, "jobs --history=75s")
     assert (said.code, len(plane.deleted)) == (0, 20)
     assert "waiting for the garbage collector" not in said.err
-    assert plane.clock.time < 30
+    assert seconds_beside_compactions(plane) < 30
 
 
 @pytest.mark.parametrize(

@@ -1,18 +1,15 @@
 """What `etcdmaint storage rewrite` and `gateway disable` check before they write. The servers are fakes."""
 
-from unittest.mock import AsyncMock, Mock
+from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.cli.commands import gateway_disable
-from etcdmaint.cli.compression import rewriting
-from etcdmaint.cli.compression.gateway_object import GatewayObject
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayPolicy
 from etcdmaint.errors import MemberUnreachable
-from etcdmaint.kube import _known_servers
-from etcdmaint.rollout import fleet
+from etcdmaint.kube._known_servers import ServerPod
 from tests.unit.cli.compressed_pods import (
     BARE,
     FRAME,
@@ -24,7 +21,9 @@ from tests.unit.cli.compressed_pods import (
     REWRITTEN,
     compress,
 )
+from tests.unit.cli.fake_operator import FakeOperator, deflate
 from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane
+from tests.unit.cli.fake_servers import servers
 from tests.unit.compression.encryption import files
 from tests.unit.compression.objects import DAMAGED_CHECKSUM, protobuf
 from tests.unit.storage.fake_etcd import QUOTA
@@ -36,12 +35,7 @@ MAY_REMOVE = "remove the gateways"
 
 @pytest.fixture
 def plane(etcdmaint, monkeypatch):
-    plane = FakePlane(etcdmaint, monkeypatch)
-    for module in (rewriting, gateway_disable):
-        monkeypatch.setattr(module, "compact_until_now", plane.etcd.compact_until_now)
-    monkeypatch.setattr(GatewayObject, "find", AsyncMock(return_value=None))
-    monkeypatch.setattr(fleet, "read_fleet", AsyncMock(return_value=fleet.Fleet()))
-    return plane
+    return FakePlane(etcdmaint, monkeypatch)
 
 
 @pytest.fixture
@@ -189,20 +183,19 @@ def test_a_member_that_is_behind_hides_no_frame(plane, etcd):
 
 
 def test_values_are_written_back_only_after_the_operator_has_stopped_the_gateways(
-    plane, etcd, monkeypatch
+    etcdmaint, monkeypatch
 ):
-    async def wait(_self, _obj, done):
-        assert not done(Mock(gateways=Mock(verified=["configmaps"]), conditions=()))
-        assert done(Mock(gateways=Mock(verified=["pods"])))
-        assert done(Mock(gateways=None))
-        assert etcd.value(KEY) == FRAME
-        compress(etcd)
-
-    compress(etcd, "configmaps")
-    GatewayObject.find.return_value = {"spec": {"gateway": {}}}
-    monkeypatch.setattr(GatewayObject, "deselect", AsyncMock())
-    monkeypatch.setattr(GatewayObject, "wait", wait)
-    assert (plane.run(*DISABLE).code, etcd.value(KEY)) == (0, BARE)
+    operator = FakeOperator(etcdmaint, monkeypatch)
+    operator.configure(deflate("configmaps", "pods"), gateway={"compress": ["configmaps", "pods"]})
+    operator.reports = [
+        {"status": {"gateways": {"verified": names}}}
+        for names in (["configmaps", "pods"], ["pods"])
+    ]
+    operator.etcd.write(KEY, FRAME)
+    operator.etcd.before_txn = lambda _: operator.story.append("write")
+    assert (operator.run(*DISABLE).code, operator.etcd.value(KEY)) == (0, BARE)
+    assert operator.story[:3] == ["report", "report", "write"]
+    assert operator.spec["gateway"] == {"compress": ["pods"]}
 
 
 def test_encrypted_values_are_not_said_to_be_uncompressed(plane, etcd):
@@ -223,7 +216,7 @@ def test_written_bytes_count_toward_the_rate(plane, etcd):
     for number in range(15):
         etcd.write(KEY + b"%d" % number, FRAME)
     times = []
-    etcd.before_txn = lambda _: times.append(plane.clock.time)
+    etcd.before_txn = lambda _: times.append(plane.loop.now)
     plane.run(*TO_BARE, "--limit-rate=10Ki")
     assert times[-1] - times[0] > 60
 
@@ -271,12 +264,12 @@ def test_gateways_stay_if_a_frame_is_left(plane, etcd, value):
         (lambda etcd: compress(etcd, "pods"), 0),
     ],
 )
-def test_gateways_stay_if_compression_goes_on_meanwhile(plane, etcd, monkeypatch, change, code):
-    async def compact(*_):
+def test_gateways_stay_if_compression_goes_on_meanwhile(plane, etcd, change, code):
+    def meanwhile():
         etcd.lagging = dict(etcd.entries)
         change(etcd)
 
-    monkeypatch.setattr(gateway_disable, "compact_until_now", compact)
+    etcd.on_compaction = meanwhile
     said = plane.run(*DISABLE)
     assert (said.code, MARKER in etcd.entries) == (code, bool(code))
     assert MAY_REMOVE not in said.out
@@ -284,13 +277,9 @@ def test_gateways_stay_if_compression_goes_on_meanwhile(plane, etcd, monkeypatch
 
 @pytest.mark.parametrize("is_up", [True, False])
 @pytest.mark.parametrize("verb", ["enable", "disable"])
-def test_gateway_commands_refuse_once_an_api_server_has_a_file(
-    plane, etcd, monkeypatch, verb, is_up
-):
-    up = fleet.Fleet((fleet.FleetServer("a", loaded=fleet.LoadedPolicy("sha256:a")),))
-    fleet.read_fleet.return_value = up if is_up else fleet.Fleet(missing="one is down")
-    pod = _known_servers.ServerPod("a", {"--storage-compression-config": "file"})
-    monkeypatch.setattr(_known_servers, "server_pods", AsyncMock(return_value=[pod]))
+def test_gateway_commands_refuse_once_an_api_server_has_a_file(plane, etcd, verb, is_up):
+    pods = (ServerPod("a", {"--storage-compression-config": "file"}),)
+    plane.fleet = servers("sha256:a") if is_up else replace(servers(missing="down"), pods=pods)
     said = plane.run("gateway", verb, "configmaps")
     assert f"use `etcdmaint compression {verb} configmaps`" in said.err
     assert (said.code, etcd.value(KEY)) == (1, FRAME)

@@ -13,7 +13,7 @@ from etcdmaint.rollout._selected import is_selected
 from etcdmaint.rollout.decision import Action, hold_reason
 from etcdmaint.rollout.policy import read_version
 from tests.unit.api.compression_cases import entry
-from tests.unit.cli.fake_operator import servers
+from tests.unit.cli.fake_servers import servers
 from tests.unit.clock import FakeClock
 from tests.unit.rollout.audits import audit
 from tests.unit.rollout.decisions import COMPLETE, back_at, decided, with_frame

@@ -4,14 +4,17 @@ It is both the cluster's client and each member's. tests/etcd shows what a real 
 """
 
 from contextlib import AbstractAsyncContextManager
+from typing import NamedTuple
 
-from etcdmaint.errors import MemberUnreachable
+from etcdmaint.compaction.election import KEY
+from etcdmaint.errors import MemberUnreachable, RevisionCompacted
 from etcdmaint.etcd.types import (
     Alarm,
     AlarmKind,
     Header,
     KeyValue,
     Member,
+    MemberList,
     MemberStatus,
     PutOp,
     RangeResult,
@@ -21,17 +24,27 @@ from etcdmaint.etcd.types import (
 QUOTA = 10_000_000
 
 
+class _Write(NamedTuple):
+    revision: int
+    at: float
+    key: bytes
+    old: KeyValue | None
+
+
 class FakeEtcd(AbstractAsyncContextManager):
     """Each write adds to `in_use` and `file`. Only a compaction lowers `in_use`."""
 
     cluster_id = 1
     members = tuple(Member(number, f"etcd-{number}") for number in (1, 2, 3))
 
-    def __init__(self):
+    def __init__(self, time=lambda: 0.0):
+        self._time, self._writes, self.compacted = time, [], 0
         self.entries, self.revision, self.quota = {}, 1, QUOTA
-        self.in_use = self.file = self.peak = self._history = 0
+        self.in_use = self.file = self.peak = 0
         self.nospace, self.down = False, set()
-        self.compactions, self.leases = [], set()
+        self.leases, self.compactions = set(), []
+        """The revision of each compaction, and the age of that revision in whole seconds."""
+        self.on_compaction = lambda: None
         self.lagging = None
         """The entries that a serializable read sees, if the member is behind."""
         self.before_txn = lambda operation: None
@@ -47,16 +60,25 @@ class FakeEtcd(AbstractAsyncContextManager):
         if value is not None:
             version, created = (old.version, old.create_revision) if old else (0, self.revision)
             self.entries[key] = KeyValue(key, value, version + 1, created, self.revision, lease)
-        self._history += len(old.value) if old else 0
+        self._writes.append(_Write(self.revision, self._time(), key, old))
         self.in_use += len(value or b"")
         self.file, self.peak = max(self.file, self.in_use), max(self.peak, self.in_use)
 
     def value(self, key):
         return self.entries[key].value if key in self.entries else None
 
-    async def compact_until_now(self, _connection, seconds):
-        self.compactions.append((self.revision, seconds))
-        self.in_use, self._history = self.in_use - self._history, 0
+    async def compact(self, revision, **_):
+        if revision <= self.compacted:
+            raise RevisionCompacted("compacted")
+        dropped = [each for each in self._writes if self.compacted < each.revision <= revision]
+        self.in_use -= sum(len(each.old.value) for each in dropped if each.old)
+        self.compacted = revision
+        self.compactions.append((revision, int(self._time() - dropped[-1].at)))
+        self.on_compaction()
+
+    def watch(self, *_, **__):
+        """Only a watch that comes too late."""
+        raise RevisionCompacted("compacted", compact_revision=self.compacted)
 
     async def __aexit__(self, *_):
         pass
@@ -66,6 +88,12 @@ class FakeEtcd(AbstractAsyncContextManager):
 
     async def refresh(self):
         pass
+
+    def other_endpoints(self, _skip):
+        return []
+
+    async def member_list(self, **_):
+        return MemberList(self._header, self.members)
 
     async def metrics(self, *_, **__):
         return None
@@ -81,10 +109,16 @@ class FakeEtcd(AbstractAsyncContextManager):
             m.id: MemberUnreachable("down") if m.id in self.down else status for m in self.members
         }
 
-    async def range(self, key, end=b"", *, limit=0, keys_only=False, serializable=False, **_):
+    async def range(
+        self, key, end=b"", *, limit=0, revision=0, keys_only=False, serializable=False, **_
+    ):
+        if 0 < revision < self.compacted:
+            raise RevisionCompacted("compacted")
         entries = self.lagging if serializable and self.lagging else self.entries
+        for write in reversed(self._writes[revision - 1 :]) if revision else ():
+            entries = entries | {write.key: write.old}
         end = b"\xff" if end == b"\0" else end or key + b"\0"
-        found = [kv for kv in sorted(entries.values()) if key <= kv.key < end]
+        found = [kv for kv in sorted(filter(None, entries.values())) if key <= kv.key < end]
         kvs = tuple(kv._replace(value=b"") if keys_only else kv for kv in found[: limit or None])
         return RangeResult(self._header, kvs, len(kvs) < len(found), len(found))
 
@@ -95,9 +129,10 @@ class FakeEtcd(AbstractAsyncContextManager):
     async def put(self, key, value):
         self.write(key, value)
 
-    async def txn(self, compare, success):
+    async def txn(self, compare, success, _failure=(), **_):
         (change,) = success
-        self.before_txn(change)
+        if change.key != KEY:
+            self.before_txn(change)
         holds = all(getattr(self.entries.get(c.key), c.target, 0) == c.operand for c in compare)
         if holds and isinstance(change, PutOp):
             self.write(change.key, change.value, change.lease)

@@ -3,73 +3,26 @@
 The files are real. The API servers, the kubelet, the Lease and etcd are fakes.
 """
 
+import asyncio
 import shutil
-from dataclasses import replace
 from pathlib import Path
-from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from etcdmaint.cli.compression import installer, plan
-from etcdmaint.cli.compression.object import CompressionObject
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.policy import file_hash
-from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG, dump
-from etcdmaint.host.compression_install import Installation, exclusively, file_beside
-from etcdmaint.kube.client import KubeError
+from etcdmaint.host.api_server_manifest import FILE_FLAG, VERSION_FLAG
+from etcdmaint.host.compression_install import Installation, exclusively
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
-from tests.unit.cli.fake_plane import FakePlane, key_of
+from tests.unit.cli.fake_host import ADDRESS, COMMAND, MANIFEST, Host
+from tests.unit.cli.fake_plane import key_of
 from tests.unit.compression.objects import protobuf
 from tests.unit.compression.policies import FILE, SPEC
-
-ADDRESS, VERSION = "192.0.2.1:6443", {"gitVersion": "v1.38.0"}
-COMMAND = ["kube-apiserver", "--advertise-address=192.0.2.1"]
-MANIFEST = dump({"metadata": {"name": "a"}, "spec": {"containers": [{"command": COMMAND}]}})
-
-
-class Host(FakePlane):
-    """Its API server restarts with the files whenever it is asked for its state."""
-
-    def __init__(self, etcdmaint, monkeypatch, path):
-        super().__init__(etcdmaint, monkeypatch)
-        path.parent.mkdir()
-        path.write_text(MANIFEST)
-        self.path, self.file, self.obj = path, file_beside(path), {"spec": SPEC}
-        self.server = FleetServer(ADDRESS, VERSION, LoadedPolicy("", "0"))
-        self.other = replace(self.server, address="192.0.2.2:6443")
-        self.lease, self.migrations = Mock(acquire=AsyncMock(), release=AsyncMock()), []
-        monkeypatch.setattr(installer, "Elector", lambda *_, **__: self.lease)
-        monkeypatch.setattr(installer, "read_server", self._restart)
-        monkeypatch.setattr(CompressionObject, "require", AsyncMock(return_value=self.obj))
-        for module in (installer, plan):
-            monkeypatch.setattr(module, "read_fleet", self._fleet)
-
-    def install(self, *flags):
-        return self.run(
-            "compression", "install", f"--manifest={self.path}", "--timeout=1ms", *flags
-        )
-
-    def change(self, which, **fields):
-        setattr(self, which, replace(getattr(self, which), **fields))
-
-    def is_untouched(self):
-        return self.path.read_text().startswith(MANIFEST) and not self.file.exists()
-
-    async def list(self, resource, *_, labels="", **__):
-        return self.migrations if resource.kind == "StorageVersionMigration" and not labels else []
-
-    async def _fleet(self, *_, **__):
-        return Fleet((self.other, self.server))
-
-    async def _restart(self, *_):
-        digest = file_hash(self.file.read_bytes()) if FILE_FLAG in self.path.read_text() else ""
-        self.change("server", loaded=LoadedPolicy(digest, f"{self.server.loaded.started}0"))
-        return self.server
 
 
 @pytest.fixture
 def host(etcdmaint, monkeypatch, tmp_path):
-    return Host(etcdmaint, monkeypatch, tmp_path / "manifests" / "kube-apiserver.yaml")
+    return Host(etcdmaint, monkeypatch, tmp_path)
 
 
 def test_the_files_are_saved_and_written_once(host, tmp_path):
@@ -77,7 +30,7 @@ def test_the_files_are_saved_and_written_once(host, tmp_path):
     assert (host.file.read_bytes(), host.server.loaded.hash) == (FILE, file_hash(FILE))
     assert [copy.read_text() for copy in tmp_path.glob("etcdmaint-backup/*/*")] == [MANIFEST]
     assert "has loaded this policy already" in host.install().out
-    assert (host.questions, host.lease.release.await_count) == (0, 2)
+    assert (host.questions, bool(host.holder)) == (0, False)
 
 
 @pytest.mark.parametrize(
@@ -95,10 +48,10 @@ def test_an_installation_that_is_partly_undone_is_made_again(host, scene):
 
 
 def test_a_policy_that_compresses_nothing_rules_out_no_rollback(host):
-    host.obj["spec"] = {"resources": []}
+    host.spec = {"resources": []}
     assert host.install().code == 0
     assert not any(flag in host.path.read_text() for flag in (FILE_FLAG, VERSION_FLAG))
-    host.obj["spec"] = SPEC
+    host.spec = SPEC
     assert "rules out a rollback" in host.install().out
     assert f"{VERSION_FLAG}=1.38" in host.path.read_text()
 
@@ -118,17 +71,15 @@ AT_ANY_TIME = {
     "needs Kubernetes 1.38": lambda host: host.change("other", version={"gitVersion": "v1.37.0"}),
     "is not one of this cluster's": lambda host: host.change("server", address="192.0.2.3:6443"),
     "another API server's etcd": Host.become_another_cluster,
-    "could not be acquired": lambda host: host.lease.acquire.configure_mock(
-        side_effect=TimeoutError
-    ),
+    "could not be acquired": Host.take_lease,
 }
 AT_FIRST = AT_ANY_TIME | {
     "describes the same Pod": lambda host: shutil.copy(host.path, f"{host.path}.bak"),
     "would rewrite objects": lambda host: host.migrations.append({"metadata": {"name": "m"}}),
-    "cannot be used": lambda host: host.obj.update(spec={"resources": SPEC["resources"] * 2}),
+    "cannot be used": lambda host: setattr(host, "spec", {"resources": SPEC["resources"] * 2}),
 }
 MEANWHILE = AT_ANY_TIME | {
-    "the policy or": lambda host: host.obj.update(spec={"resources": []}),
+    "the policy or": lambda host: setattr(host, "spec", {"resources": []}),
     "manifest has just changed": lambda host: host.path.write_text(MANIFEST + "# edited\n"),
     "cannot write": lambda host: Path(host.path.parents[1], "etcdmaint-backup").touch(),
 }
@@ -201,19 +152,26 @@ def test_the_manifest_of_another_program_is_refused(host):
         pytest.param(
             FleetServer(ADDRESS, loaded=LoadedPolicy(file_hash(FILE), "0")), id="no restart"
         ),
-        pytest.param(KubeError("interrupted"), id="interrupted"),
     ],
 )
-def test_a_failed_restart_puts_the_old_files_back(host, monkeypatch, tmp_path, answer):
+def test_a_failed_restart_puts_the_old_files_back(host, tmp_path, answer):
     host.file.parent.mkdir()
     host.file.write_text("old")
-    monkeypatch.setattr(installer, "read_server", AsyncMock(side_effect=[answer] * 9))
+    host.broken = answer
     said = host.install()
     assert said.code == 1
-    assert ("interrupted" if isinstance(answer, KubeError) else "With the old manifest") in said.err
+    assert "With the old manifest it is ready again" in said.err
     assert (host.path.read_text(), host.file.read_text()) == (MANIFEST, "old")
     assert {copy.read_text() for copy in tmp_path.glob("etcdmaint-backup/*/*")} == {MANIFEST, "old"}
-    host.lease.release.assert_awaited_once()
+    assert not host.holder
+
+
+def test_an_interruption_puts_the_old_manifest_back(host):
+    host.broken = FleetServer(ADDRESS, fault="is not ready")
+    host.while_asking = lambda: host.loop.call_later(2, asyncio.current_task().cancel)
+    said = host.install()
+    assert (said.code, "the old manifest is back" in said.err) == (130, True)
+    assert (host.path.read_text(), bool(host.holder)) == (MANIFEST, False)
 
 
 def test_a_failed_write_puts_the_old_manifest_back(host, monkeypatch):
@@ -226,8 +184,19 @@ def test_a_failed_write_puts_the_old_manifest_back(host, monkeypatch):
     assert (host.path.read_text(), host.file.read_bytes()) == (MANIFEST, FILE)
 
 
-def test_the_lease_is_held_until_the_api_server_is_listed_again(host, monkeypatch):
-    fleets = AsyncMock(side_effect=[Fleet(missing="1 of 2 is up"), Fleet()])
-    monkeypatch.setattr(installer, "read_fleet", fleets)
-    monkeypatch.setattr(installer, "_POLL_SECONDS", 0)
-    assert (host.install().code, fleets.await_count) == (0, 2)
+def test_the_lease_is_held_until_the_api_server_is_listed_again(host):
+    holders = []
+
+    def missing(name):
+        host.fleet = Fleet(missing=name)
+        holders.append(host.holder)
+
+    def restart_slowly():
+        host.broken = FleetServer(ADDRESS, fault="is not ready")
+        host.loop.call_later(0.5, missing, "a")
+        host.loop.call_later(1.5, lambda: host.change("server", loaded=ready, fault=""))
+        host.loop.call_later(20, missing, "")
+
+    ready, host.while_asking = LoadedPolicy(file_hash(FILE), "1"), restart_slowly
+    assert host.install().code == 0
+    assert [bool(each) for each in (*holders, host.holder)] == [True, True, False]

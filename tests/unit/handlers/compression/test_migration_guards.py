@@ -12,8 +12,9 @@ from etcdmaint.handlers.compression import migration
 from etcdmaint.rollout import fleet
 from etcdmaint.rollout.decision import Action
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
-from tests.unit.cli.fake_operator import deflate, servers
+from tests.unit.cli.fake_operator import deflate
 from tests.unit.cli.fake_plane import ENCRYPTED, key_of
+from tests.unit.cli.fake_servers import servers
 from tests.unit.handlers.compression.migrating import STATUS, WIDGETS, Scene
 from tests.unit.rollout.states import FILE, an_object, with_spec
 

@@ -1,0 +1,56 @@
+"""Fake API servers. A test describes them as a Fleet, and they answer so that the product finds just that."""
+
+from etcdmaint.kube.client import Unavailable
+from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
+from tests.unit.handlers.compression.world import V1_38
+
+_METRIC = "apiserver_storage_compression_"
+
+
+def servers(file="", version=V1_38, framed=(), missing="", host="a.invalid"):
+    """One API server. With `missing`, one more has an identity Lease and no address."""
+    loaded = LoadedPolicy(file, framed=frozenset(framed))
+    return Fleet((FleetServer(f"{host}:6443", version, loaded),), missing)
+
+
+def objects_of(fleet, now):
+    """The objects that tell which API servers exist, by plural."""
+    addresses = [each.address.split(":") for each in fleet.servers]
+    hosts = [host for host, _ in addresses] + [fleet.missing] * bool(fleet.missing)
+    renewed = {"renewTime": now.isoformat()}
+    return {
+        "leases": [{"metadata": {"name": host}, "spec": renewed} for host in hosts],
+        "endpointslices": [
+            {"metadata": {}, "ports": [{"port": int(port)}], "endpoints": [{"addresses": [host]}]}
+            for host, port in addresses
+        ],
+        "pods": [_pod(each) for each in fleet.pods],
+    }
+
+
+def _pod(pod):
+    command = ["kube-apiserver", *map("=".join, pod.flags.items())]
+    return {"metadata": {"name": pod.name}, "spec": {"containers": [{"command": command}]}}
+
+
+class FakeServer:
+    """Stands for the client of one API server. All have the objects of `api`."""
+
+    def __init__(self, server, api):
+        self._server, self.get, self.list, self.document = server, api.get, api.list, api.document
+        self.server_now = api.server_now
+
+    async def server_version(self):
+        return self._server.version
+
+    async def text(self, _path):
+        if (loaded := self._server.loaded) is None:
+            raise Unavailable(self._server.fault)
+        lines = [f"process_start_time_seconds {loaded.started}"] * bool(loaded.started)
+        lines += [f'{_METRIC}last_config_info{{hash="{loaded.hash}"}} 1'] * bool(loaded.hash)
+        for name in loaded.framed:
+            lines.append(f'{_METRIC}operations_total{{outcome="deflate",resource="{name}"}} 1')
+        return "\n".join(lines)
+
+    async def close(self):
+        pass
