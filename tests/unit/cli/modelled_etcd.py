@@ -1,0 +1,80 @@
+"""Runs `defrag` and `rescue` with the real client, against the model of etcd in tests/life/virtual."""
+
+import contextvars
+
+import click
+
+from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue
+from etcdmaint.errors import MemberUnreachable
+from etcdmaint.etcd import metrics_finder
+from etcdmaint.etcd.calls import Caller
+from tests.life.virtual import rpc
+from tests.life.virtual.etcd import QUOTA, Etcd
+from tests.life.virtual.store import Block, Store, in_file
+from tests.unit.cli.virtual_time import virtual_loop
+from tests.unit.clock import START
+
+_VALUE = b"k8s:enc:aesgcm:v1:key:".ljust(1 << 20, b"x")
+
+
+class ModelledEtcd:
+    """Three members with little live data, and the person who answers questions."""
+
+    def __init__(self, etcdmaint, monkeypatch):
+        self.loop, self._etcdmaint = virtual_loop(monkeypatch), etcdmaint
+        self.agrees, self.questions, self._monkeypatch = True, 0, monkeypatch
+        network = rpc.Network(START.timestamp())
+        self.etcd = self.loop.run_until_complete(self._found())
+        self.members = self.etcd.members
+        network.hosts = {f"{each.name}.invalid": each for each in self.members}
+        monkeypatch.setattr(Caller, "open", lambda *a, **k: network.open(*a, **k))
+        monkeypatch.setattr(Caller, "send_prepared", lambda *a: network.send_prepared(*a))
+        monkeypatch.setattr(metrics_finder, "read_metrics", network.read_metrics)
+        monkeypatch.setattr(click, "confirm", self._confirm)
+
+    def run(self, *arguments):
+        return self._etcdmaint(*arguments, f"--endpoints={self.members[0].url}")
+
+    def fill(self, share, *, is_live=False):
+        """Clients write this share of the quota."""
+        count = int(share * QUOTA / in_file(len(_VALUE)))
+        self.etcd.rewrite(b"/registry/leases/a/b", _VALUE, count, 0 if is_live else None)
+
+    def compact(self):
+        self.etcd.compact(self.etcd.store.revision)
+
+    def hold_lock(self):
+        value = LockValue(holder="another", epoch="1").encode()
+        self.etcd.change([(LOCK_KEY, (value, self.etcd.grant(3600)))])
+
+    def run_release(self, version):
+        self._monkeypatch.setitem(rpc._RELEASES, self.etcd.version, version)
+
+    def hide_metrics(self):
+        async def refuse(*_, **__):
+            raise MemberUnreachable("no /metrics")
+
+        self._monkeypatch.setattr(metrics_finder, "read_metrics", refuse)
+
+    def lose_writes(self, member):
+        """The member answers with an older revision than the others."""
+        header = rpc._Call.header
+
+        def older(call):
+            found = header(call)
+            found.revision -= call.member is member
+            return found
+
+        self._monkeypatch.setattr(rpc._Call, "header", older)
+
+    async def _found(self):
+        store = Store([Block(b"/registry/configmaps/a/", 0, 3, _VALUE)])
+        etcd = Etcd(store, 0xC1, "3.7", 100 << 20, 1e-6, contextvars.copy_context())
+        for number in (1, 2, 3):
+            etcd.add(number, f"m{number}").start()
+        etcd.lead(etcd.members[0])
+        return etcd
+
+    def _confirm(self, *_, **__):
+        self.questions += 1
+        return self.agrees
