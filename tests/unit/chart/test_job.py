@@ -1,26 +1,33 @@
 """What the chart's Job checks before it writes. The API server is a fake that only records the writes."""
 
+from contextlib import nullcontext
+
 import pytest
 
 from etcdmaint._chart.fields import nest, owners
 from etcdmaint._chart.model import AppliedValues
 from etcdmaint._chart.writes import KINDS
+from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.errors import ClusterNotReady, InvalidInput
 from etcdmaint.kube.client import Forbidden, Rejected
 from tests.unit.chart.fake_cluster import CONNECTION, POLICY, REVISION, Cluster
 from tests.unit.chart.history import (
     CRON,
+    EARLY,
     HOST,
     INTERVAL,
     NIGHTLY,
     ON,
+    RESCUE,
     Connection,
     Policy,
     job,
     patch,
 )
 
-FOR_EVENTS = {(Connection.kind, "events"), (Policy.kind, "events")}
+EVENTS = Connection.kind, "events"
+FOR_EVENTS = {EVENTS, (Policy.kind, "events")}
 
 
 @pytest.mark.parametrize(
@@ -57,6 +64,59 @@ async def test_the_etcd_for_events_does_not_get_the_address_of_the_main_one():
         8, connection=nest({"endpoints": ["https://main.example:2379"], INTERVAL: "9m"})
     )
     assert cluster.applied[Connection.kind, "events"] == HOST | ON | {INTERVAL: "9m"}
+
+
+@pytest.mark.parametrize(
+    ("path", "main", "own"),
+    [
+        (INTERVAL, "9m", "1m"),
+        (RESCUE, False, True),
+        (EARLY, True, False),
+        ("maxTurn", "9m", "1m"),
+        ("controlPlane.renewDeadline", "9s", "20s"),
+    ],
+)
+async def test_the_etcd_for_events_shares_a_setting_unless_it_has_its_own(path, main, own):
+    for of_events, expected in ({}, main), ({path: own}, own):
+        cluster = Cluster()
+        await cluster.run(8, connection=nest({path: main}), eventsConnection=nest(of_events))
+        assert (cluster.applied[CONNECTION][path], cluster.applied[EVENTS][path]) == (
+            main,
+            expected,
+        )
+
+
+@pytest.mark.parametrize("path", ["quotaBackendBytes", "volumeSize", "metricsPort"])
+async def test_what_describes_the_main_etcd_is_not_shared(path):
+    cluster = Cluster()
+    await cluster.run(8, connection={path: 1234})
+    assert (path in cluster.applied[CONNECTION], path in cluster.applied[EVENTS]) == (True, False)
+
+
+async def test_both_policies_get_the_values():
+    cluster = Cluster()
+    await cluster.run(8, defragPolicy=nest({CRON: "0 4 * * *"}))
+    assert [cluster.applied[Policy.kind, n][CRON] for n in ("main", "events")] == ["0 4 * * *"] * 2
+
+
+async def test_a_conflict_at_the_etcd_for_events_keeps_the_main_one_as_it_is():
+    cluster = Cluster(Connection(job()))
+    cluster.add(Connection(job(), patch({INTERVAL: "1h"})), "events")
+    with pytest.raises(InvalidInput, match="person"):
+        await cluster.run(8, connection=nest({INTERVAL: "9m"}))
+    assert cluster.writes == []
+
+
+@pytest.mark.parametrize(("cluster_id", "prevents"), [(7, True), (8, True), (9, False)])
+async def test_a_trial_needs_both_etcds_free_of_other_objects(cluster_id, prevents):
+    cluster = Cluster()
+    cluster.add(Connection(job()), "by-hand")
+    other = cluster.objects["etcdconnections", "ns", "by-hand"]
+    other["spec"]["endpoints"] = ["https://another.example:2379"]
+    other["status"] = {"clusterID": f"{cluster_id:016x}"}
+    with pytest.raises(InvalidInput, match="by-hand") if prevents else nullcontext():
+        await cluster.run(8, mode="observe")
+    assert bool(cluster.writes) is not prevents
 
 
 @pytest.mark.parametrize(
@@ -204,3 +264,41 @@ async def test_after_off_a_field_goes_back_to_its_owner():
     cluster = Cluster(Policy(job(), patch({"suspend": False}), job("off")))
     await cluster.run(mode="protect")
     assert owners(await cluster.get(KINDS[Policy.kind], "ns", "main"), "suspend") == {"person"}
+
+
+async def test_off_stops_the_objects_of_both_etcds():
+    cluster = Cluster(Connection(job()), Policy(job()))
+    cluster.add(Policy(job()), "events")
+    await cluster.turn_off()
+    assert [cluster.applied[Policy.kind, name]["suspend"] for name in ("main", "events")] == [
+        True
+    ] * 2
+
+
+@pytest.mark.parametrize(
+    ("resource", "spec", "prevents"),
+    [
+        (DEFRAG_POLICIES, {}, True),
+        (DEFRAG_POLICIES, {"dryRun": True}, False),
+        (DEFRAG_POLICIES, {"suspend": True}, False),
+        (COMPRESSIONS, {}, False),
+        (COMPRESSIONS, {"migration": {"enabled": True}}, True),
+        (COMPRESSIONS, {"gateway": {}}, True),
+    ],
+)
+@pytest.mark.parametrize("etcd", ["main", "events", "alias", "another"])
+async def test_a_trial_is_prevented_by_what_acts_through_any_connection_to_its_etcds(
+    resource, spec, prevents, etcd
+):
+    cluster = Cluster()
+    for name, found in ("another", {"endpoints": ["https://another:2379"]}), ("alias", HOST):
+        metadata = {"metadata": {"name": name}, "kind": Connection.kind}
+        cluster.put(KINDS[Connection.kind], metadata | {"spec": found})
+    for name, connection in ("elsewhere", "another"), ("by-hand", etcd):
+        reference = {"clusterRef": {"name": connection, "kind": Connection.kind}}
+        obj = {"kind": resource.kind, "metadata": {"name": name}, "spec": spec | reference}
+        cluster.put(resource, obj)
+    prevents &= etcd != "another"
+    with pytest.raises(InvalidInput, match="by-hand") if prevents else nullcontext():
+        await cluster.run(8, mode="observe")
+    assert bool(cluster.writes) is not prevents

@@ -32,6 +32,7 @@ class FakeOperator(Api):
 
     `story` has the reported phases, and what the command has done between them. Admission denies the keys
     in `denied`, and adds a label to those in `mutated`. A write turns a bare value into a frame, and back.
+    With `restarts`, the API server has loaded the policy by the time that the migration is complete.
     """
 
     def __init__(self, etcdmaint, monkeypatch):
@@ -39,7 +40,7 @@ class FakeOperator(Api):
         self.plane = FakePlane(etcdmaint, monkeypatch)
         self.etcd, self.run, self.document = self.plane.etcd, self.plane.run, self.plane.document
         self.at, self.server_now = self.plane.at, self.plane.server_now
-        self.version, self.defrag_phase = V1_38, "Complete"
+        self.version, self.defrag_phase, self.restarts = V1_38, "Complete", True
         self.reports, self.story, self.denied, self.mutated = [COMPLETE], [], set(), set()
         self.on_report = lambda: None
         self.etcd.on_compaction = lambda: self.story.append("compact")
@@ -66,7 +67,7 @@ class FakeOperator(Api):
         self.story.append(report.get("phase", "report"))
         self.on_report()
         file = plan.file_of(self.spec).hash
-        if report == COMPLETE:
+        if report == COMPLETE and self.restarts:
             self.plane.fleet = servers(file)
         status = {"observedGeneration": 1, "migration": {"hash": file}}
         patch = {"status": {"migration": report}} if "phase" in report else report

@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.rollout.fleet import Fleet
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
 from tests.unit.cli.fake_operator import CLUSTER, COMPLETE, FakeOperator, deflate
-from tests.unit.cli.fake_plane import ENCRYPTED
+from tests.unit.cli.fake_plane import ENCRYPTED, key_of
 from tests.unit.cli.fake_servers import servers
 from tests.unit.rollout.policies import V1_37
 
@@ -184,3 +184,43 @@ def test_the_status_remembers_encrypted_frames_that_restarted_api_servers_have_n
 def test_an_old_crd_that_drops_the_migration_is_not_waited_for(operator):
     operator.replace = AsyncMock(return_value=operator.configure())
     assert "upgrade the chart" in refusal(operator, *ENABLE)
+
+
+@each_command
+@pytest.mark.parametrize("host", ["0.invalid", "z.invalid"], ids=["first", "last"])
+def test_one_old_api_server_among_new_ones_is_enough(operator, command, host):
+    operator.plane.fleet = Fleet(servers().servers + servers(version=V1_37, host=host).servers)
+    assert f"{host}:6443 runs" in refusal(operator, *command)
+
+
+@pytest.mark.parametrize("command", [ENABLE, DISABLE], ids=lambda c: c[1])
+def test_a_mistyped_resource_before_a_good_one_changes_nothing(operator, command):
+    assert "wigdets" in refusal(operator, *command[:2], "wigdets.example.com", command[2])
+
+
+@pytest.mark.parametrize(("denied", "code"), [((), 0), ({KEY}, 15), ({POD}, 15)])
+@pytest.mark.parametrize("names", [(), ("configmaps", "pods")], ids=["all", "both"])
+def test_the_way_back_is_verified_for_every_resource(operator, names, denied, code):
+    operator.configure(deflate("configmaps", "pods"))
+    for key in (KEY, POD):
+        operator.etcd.write(key, FRAME)
+    operator.denied, operator.reports = denied, [COMPLETE] * 3
+    assert operator.run("compression", "disable", *names).code == code
+    assert [operator.etcd.value(key) == FRAME for key in (KEY, POD)] == [
+        KEY in denied,
+        POD in denied,
+    ]
+
+
+def test_values_of_one_resource_must_fit_although_those_of_another_shrink(operator):
+    operator.etcd.write(POD, BARE)
+    operator.etcd.write(key_of("jobs/shop/a"), FRAME)
+    operator.etcd.fill(0.895)
+    assert "has no room" in refusal(operator, *ENABLE)
+
+
+def test_the_way_back_asks_every_api_server_for_its_file(operator):
+    operator.plane.fleet = Fleet(servers().servers + servers("sha256:old", host="b").servers)
+    operator.restarts = False
+    said = operator.run(*DISABLE)
+    assert (said.code, "https://b:6443 works with the policy sha256:old" in said.out) == (15, True)

@@ -78,3 +78,16 @@ def test_a_refused_resource_leaves_the_policy_as_it_was(operator, reason):
 def test_a_mistyped_resource_is_not_selected(operator):
     assert "serves no wigdets" in operator.run("gateway", "enable", "wigdets.example.com").err
     assert operator.writes == []
+
+
+@pytest.mark.parametrize(
+    ("words", "compressed"), [("configmaps", ["pods", "configmaps"]), ("pods --verify", [])]
+)
+def test_the_other_resources_keep_their_settings(operator, words, compressed):
+    others = deflate("jobs.batch", minSize="4Ki")
+    operator.configure(deflate("pods"), others, gateway={"compress": ["pods"]})
+    assert operator.run("gateway", "enable", *words.split()).code == 0
+    assert (operator.spec["gateway"]["compress"], others in operator.spec["resources"]) == (
+        compressed,
+        True,
+    )

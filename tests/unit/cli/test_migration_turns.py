@@ -114,10 +114,10 @@ def test_a_portion_waits_for_the_maintenance_lock(operator):
 
 
 def test_written_bytes_count_toward_the_rate(operator, monkeypatch):
-    spent, spend = [], Scanner.spend
-    monkeypatch.setattr(Scanner, "spend", lambda it, size: spent.append(size) or spend(it, size))
+    story, spend = operator.story, Scanner.spend
+    monkeypatch.setattr(Scanner, "spend", lambda it, size: story.append(size) or spend(it, size))
     migrate(operator, BLOCKED, BLOCKED, COMPLETE)
-    assert spent[-1] >= len(BARE)
+    assert story[story.index("write") - 1] in range(len(FRAME), 2 * len(FRAME))
 
 
 def test_the_command_outlasts_a_restart_of_the_api_server(operator):
@@ -133,3 +133,23 @@ def test_only_a_rewrite_after_the_end_of_the_migration_asks_for_another_audit(op
     request = entries[REWRITTEN]
     assert request.mod_revision > entries[KEY].mod_revision
     assert (migrate(operator, COMPLETE).code, entries[REWRITTEN]) == (0, request)
+
+
+@pytest.mark.parametrize("obstacle", ["denied", "mutated"])
+@pytest.mark.parametrize("key", [KEY, OTHER, POD])
+def test_one_object_that_is_left_holds_up_no_other_and_fails_the_command(operator, obstacle, key):
+    operator.configure(deflate("configmaps", "pods"))
+    for each in (OTHER, POD):
+        operator.etcd.write(each, BARE)
+    getattr(operator, obstacle).add(key)
+    said = migrate(operator, *[COMPLETE] * 3)
+    assert [each for each in (KEY, OTHER, POD) if operator.etcd.value(each) == BARE] == [key]
+    assert (said.code, key.decode() in said.out) == (1, True)
+
+
+def test_a_turn_is_for_one_resource(operator):
+    operator.configure(deflate("configmaps", "pods"))
+    operator.etcd.write(POD, BARE)
+    both = BLOCKED | {"pending": ["configmaps", "pods"]}
+    migrate(operator, both, both, {"phase": "Failed"})
+    assert (operator.etcd.value(KEY), operator.etcd.value(POD)) == (FRAME, BARE)

@@ -263,3 +263,10 @@ def test_a_pod_stays_if_its_compaction_would_copy_too_much_beside_it(plane):
     plane.etcd.fill(0.94)
     assert "A compaction was not enough" in purge(plane, "pods --history=75s").out
     assert not plane.deleted
+
+
+def test_one_object_in_its_version_proves_the_etcd_although_an_earlier_one_is_gone(plane):
+    plane.etcd.write(key_of("namespaces//kube-system"), None)
+    plane.create("configmaps/shop/b")
+    del plane.objects["configmaps/shop/a"]
+    assert (purge(plane).code, plane.deleted) == (0, ["b"])

@@ -10,6 +10,7 @@ from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayPolicy
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.kube._known_servers import ServerPod
+from etcdmaint.rollout.fleet import Fleet
 from tests.unit.cli.compressed_pods import (
     BARE,
     FRAME,
@@ -22,7 +23,7 @@ from tests.unit.cli.compressed_pods import (
     compress,
 )
 from tests.unit.cli.fake_operator import FakeOperator, deflate
-from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane
+from tests.unit.cli.fake_plane import ENCRYPTED, FakePlane, key_of
 from tests.unit.cli.fake_servers import servers
 from tests.unit.compression.encryption import files
 from tests.unit.compression.objects import DAMAGED_CHECKSUM, protobuf
@@ -278,8 +279,9 @@ def test_gateways_stay_if_compression_goes_on_meanwhile(plane, etcd, change, cod
 @pytest.mark.parametrize("is_up", [True, False])
 @pytest.mark.parametrize("verb", ["enable", "disable"])
 def test_gateway_commands_refuse_once_an_api_server_has_a_file(plane, etcd, verb, is_up):
-    pods = (ServerPod("a", {"--storage-compression-config": "file"}),)
-    plane.fleet = servers("sha256:a") if is_up else replace(servers(missing="down"), pods=pods)
+    pods = ServerPod("a", {}), ServerPod("b", {"--storage-compression-config": "file"})
+    up = Fleet(servers().servers + servers("sha256:a", host="b").servers)
+    plane.fleet = up if is_up else replace(servers(missing="b"), pods=pods)
     said = plane.run("gateway", verb, "configmaps")
     assert f"use `etcdmaint compression {verb} configmaps`" in said.err
     assert (said.code, etcd.value(KEY)) == (1, FRAME)
@@ -299,3 +301,23 @@ def test_a_rewrite_of_nothing_asks_for_an_audit_only_where_gateways_have_a_polic
         compress(etcd, "pods")
     assert "0 values were written" in plane.run(*TO_BARE, "--resource=configmaps").out
     assert (REWRITTEN in etcd.entries) is has_policy
+
+
+def test_the_way_back_of_one_resource_leaves_the_frames_and_the_marker_of_another(plane, etcd):
+    marker = MARKER.replace(b"configmaps", b"pods")
+    etcd.write(POD, FRAME)
+    etcd.write(marker, b"")
+    assert "Keep the API servers' flags" in plane.run(*DISABLE).out
+    assert [etcd.value(each) for each in (KEY, MARKER, POD, marker)] == [BARE, None, FRAME, b""]
+
+
+def test_every_resource_of_the_policy_is_compressed_and_every_named_one_is_written_back(
+    plane, etcd
+):
+    for key in (KEY, POD):
+        etcd.write(key, BARE)
+    compress(etcd, "configmaps", "pods")
+    assert "2 values were compressed" in plane.run(*TO_FRAMED).out
+    etcd.write(job := key_of("jobs/shop/a"), FRAME)
+    plane.run(*TO_BARE, "--resource=pods", "--resource=configmaps")
+    assert [etcd.value(key) for key in (KEY, POD, job, POLICY)] == [BARE, BARE, FRAME, None]

@@ -27,7 +27,8 @@ class _Loop(VirtualLoop):
         pass
 
     async def shutdown_asyncgens(self):
-        pass
+        await super().shutdown_asyncgens()
+        self._asyncgens_shutdown_called = False
 
     async def shutdown_default_executor(self, *_):
         pass

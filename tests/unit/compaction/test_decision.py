@@ -56,3 +56,13 @@ def test_the_decision(changes, revisions, limit):
 def test_history_that_is_not_counted_is_not_divided():
     assert decide_room(TIGHT, ANY_HISTORY).revisions == 0
     assert decide_room(replace(TIGHT, values=SMALL), ANY_HISTORY).is_all
+
+
+@pytest.mark.parametrize(
+    ("metrics", "fits"),
+    [(MemberMetrics(), True), (MemberMetrics(snapshot_streams=1), False), (None, False)],
+)
+def test_a_disk_without_metrics_needs_room_for_the_copies_beside_a_snapshot(metrics, fits):
+    disk = MemberDisk(Member(1, "m"), Disk(STATUS, metrics, 500 * MIB, 0))
+    room = Room(is_full=True, disks=[disk], values=ValueSizes.of([(MIB // 16, 14_400)]))
+    assert decide_room(room, HISTORY).is_all is fits

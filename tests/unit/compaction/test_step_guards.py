@@ -24,7 +24,7 @@ def scene():
     return scene
 
 
-def compact(scene, spare=300 * MIB, values=LARGE, beside_one=LARGE):
+def compact(scene, spare=300 * MIB, values=LARGE, beside_one=LARGE, goal=GOAL):
     """Compact to the goal, beside values so large that it takes several steps."""
 
     async def snapshot_ends():
@@ -37,7 +37,7 @@ def compact(scene, spare=300 * MIB, values=LARGE, beside_one=LARGE):
         store.read_beside.side_effect = lambda first, last, _: (
             beside_one if last == first + 1 else values
         )
-        await SteppedCompaction(await scene.connect(), GOAL, store, 5.0).run()
+        await SteppedCompaction(await scene.connect(), goal, store, 5.0).run()
 
     timeless(main())
 
@@ -62,11 +62,21 @@ def test_a_restored_etcd_keeps_its_history(scene):
     assert (refused.value.reason, scene.compactions) == ("Restored", [])
 
 
-def test_no_step_is_taken_while_a_snapshot_is_read(scene):
-    scene.shown["snapshot_streams"] = 1
+@pytest.mark.parametrize("member", [1, 3])
+@pytest.mark.parametrize("reader", ["snapshot_streams", "raft_snapshots_in_flight"])
+def test_no_step_is_taken_while_a_snapshot_of_any_member_is_read(scene, member, reader):
+    scene.shown, scene.shown_by = {reader: 1}, (member,)
     compact(scene)
     assert (scene.shown, scene.compacted) == ({}, GOAL)
     assert 10 not in scene.compactions
+
+
+@pytest.mark.parametrize("tells", [True, False])
+def test_without_metrics_the_steps_leave_room_for_a_snapshot_that_is_not_seen(scene, tells):
+    """Beside a snapshot, no copy takes the place of an earlier one."""
+    scene.world.tells, values = tells, ValueSizes.of([(MIB // 16, 27_000)])
+    compact(scene, values=values, goal=2000)
+    assert (scene.compacted, len(scene.compactions) == 1) == (2000, tells)
 
 
 def test_without_room_for_a_step_only_an_etcd_that_is_full_anyway_is_compacted(scene):

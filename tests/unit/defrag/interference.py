@@ -20,7 +20,8 @@ class Scene(Process):
     planned: list = field(default_factory=list)
     since: int = 0
     shown: dict = field(default_factory=dict)
-    """What /metrics shows besides."""
+    """What /metrics shows besides, at the members in `shown_by` if it names any."""
+    shown_by: tuple = ()
 
     def before(self, call, change=lambda: None, *, when=lambda: True, takes=0.0):
         """Make a change just before the first such call for which `when` holds, and delay that call.
@@ -95,4 +96,6 @@ class SceneCluster(PretendedCluster):
 
     async def metrics(self, member_id, timeout):
         found = await super().metrics(member_id, timeout)
+        if member_id not in (self._process.shown_by or self._world.members):
+            return found
         return found and replace(found, **self._process.shown)

@@ -9,10 +9,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdmaint.defrag.members import gone, judge_member, next_member, transferee
+from etcdmaint.defrag.members import (
+    gone,
+    judge_member,
+    next_member,
+    transferee,
+    why_leadership_stays,
+)
 from etcdmaint.defrag.record import MemberRow, Outcome, Role
 from etcdmaint.defrag.rule import MIB, Rule
-from etcdmaint.defrag.run import DesiredMember
+from etcdmaint.defrag.run import DesiredMember, LeaderTransfer
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.observation import Observation
 from etcdmaint.target import Target
 from tests.unit.health.observations import member, observation, status, with_status
@@ -136,3 +143,10 @@ def test_a_member_that_is_not_listed_any_more_is_gone() -> None:
     """D39."""
     seen = replace(observation(), members=(member(1), member(2), member(7)))
     assert gone({1, 2, 3}, seen) == (3,)
+
+
+@pytest.mark.parametrize(("unseen", "stays"), [(None, True), (2, True), (1, False)])
+def test_a_leader_without_metrics_is_moved_also_for_a_short_turn(unseen, stays):
+    """D31: a client may be reading its snapshot."""
+    seen = observation(metrics={n: None if n == unseen else MemberMetrics() for n in (1, 2, 3)})
+    assert bool(why_leadership_stays(LeaderTransfer.AUTO, seen, 0.1)) is stays

@@ -11,9 +11,9 @@ TEXT = b'{"kind":"ConfigMap","data":"' + b"all work and no play " * 200 + b'"}'
 KEY = b"/registry/configmaps/default/a"
 
 
-def policy(*compress: str) -> GatewayPolicy:
-    file = render([PolicyEntry(("configmaps",), "Deflate")])
-    return GatewayPolicy.parse(GatewayPolicy(file, compress).render())
+def policy(*compress: str, verify: tuple[str, ...] = ("configmaps",), **more: int) -> GatewayPolicy:
+    file = render([PolicyEntry((each,), "Deflate") for each in verify])
+    return GatewayPolicy.parse(GatewayPolicy(file, compress, **more).render())
 
 
 def kv(value: bytes, key: bytes = KEY) -> pb.KeyValue:

@@ -1,5 +1,7 @@
 """Which values a gateway replaces, and which requests it keeps from etcd. Both peers are in memory."""
 
+import itertools
+
 import h2.events
 import pytest
 
@@ -117,3 +119,48 @@ async def test_a_call_without_values_passes_unread(wire):
         message(b"\xff"),
         message(encode(TEXT)),
     )
+
+
+BOTH, POD = ("configmaps", "pods"), b"/registry/pods/default/a"
+
+
+def framed_keys(values, *keys):
+    """The keys whose values are replaced, if one transaction writes them all."""
+    puts = [pb.RequestOp(request_put=pb.PutRequest(key=key, value=TEXT)) for key in keys]
+    sent, _ = values.request(
+        b"/etcdserverpb.KV/Txn", message(pb.TxnRequest(success=puts).SerializeToString())
+    )
+    is_framed = [pb.PutRequest(key=key, value=TEXT).SerializeToString() not in sent for key in keys]
+    return list(itertools.compress(keys, is_framed))
+
+
+@pytest.mark.parametrize(
+    ("compress", "framed"),
+    [((), []), (["pods"], [POD]), (["configmaps"], [KEY]), (BOTH, [KEY, POD])],
+)
+async def test_a_verified_resource_stays_bare_beside_a_compressed_one(wire, compress, framed):
+    wire.values.adopt(policy(*compress, verify=BOTH), 8)
+    assert framed_keys(wire.values, KEY, POD) == framed
+    assert wire.seen.proofs == [("configmaps", True), ("pods", True)]
+
+
+async def test_a_new_policy_ends_the_compression_of_what_it_does_not_name(wire):
+    wire.values.adopt(policy("pods", verify=BOTH), 8)
+    assert framed_keys(wire.values, KEY, POD) == [POD]
+
+
+async def test_the_largest_value_holds_for_every_resource(wire):
+    wire.values.adopt(policy(*BOTH, verify=BOTH, largest_value=len(TEXT) - 1), 8)
+    assert framed_keys(wire.values, KEY, POD) == []
+
+
+async def test_damage_is_recorded_for_each_resource_that_has_had_it(wire, monkeypatch):
+    wire.values.adopt(policy("pods", verify=(*BOTH, "nodes")), 8)
+    monkeypatch.setattr("etcdmaint.compression.gateway_policy.decode", lambda _: b"another")
+    assert framed_keys(wire.values, KEY, POD) == []
+    assert tuple(wire.values.damaged_at) == BOTH
+
+
+async def test_a_comparison_of_values_is_refused_also_after_another_one(wire):
+    by_value = pb.Compare(key=KEY, target=pb.Compare.VALUE, value=b"a")
+    assert not await passes_unchanged(wire, pb.TxnRequest(compare=[*PUT.compare, by_value]))

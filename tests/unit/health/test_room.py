@@ -87,3 +87,8 @@ def test_a_restart_resets_the_counters_and_not_the_wal(raft_index, segments):
     one = status(1, db_size=160 * MIB, db_size_in_use=160 * MIB)
     one = replace(one, raft_index=raft_index, header=replace(one.header, revision=670))
     assert room.wal_size(one, MemberMetrics(wal_bytes=500, puts=0)) == segments * 64_000_000
+
+
+@pytest.mark.parametrize(("more", "segments"), [(0, 2), (100 * MB, 3), (GIB, 6)])
+def test_without_metrics_only_further_writes_count_toward_the_wal(more, segments):
+    assert room.wal_size(status(1), None, more) == segments * 64 * MB

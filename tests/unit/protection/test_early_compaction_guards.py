@@ -62,10 +62,17 @@ def test_what_changes_after_the_decision_holds_the_compaction_back(scene, change
     assert (scene.writes, scene.compactions) == ([], [])
 
 
-def test_history_stays_while_a_snapshot_keeps_its_pages(scene):
-    scene.shown["snapshot_streams"] = 1
+@pytest.mark.parametrize("member", [1, 3])
+def test_history_stays_while_a_snapshot_keeps_the_pages_of_any_member(scene, member):
+    scene.shown, scene.shown_by = {"snapshot_streams": 1}, (member,)
     grow(scene)
     assert scene.compactions == []
+
+
+def test_it_compacts_without_metrics_too(scene):
+    scene.world.tells = False
+    assert grow(scene) == "Protected"
+    assert scene.compactions == [scene.announced]
 
 
 def test_a_step_ends_before_a_deletion_whose_copies_do_not_fit(scene):

@@ -63,3 +63,13 @@ async def test_small_writes_after_a_flood_allow_no_risk_until_they_are_worth_it(
         await prevention._read_new_share(Mock(), Mock())
         little.append(prevention._gains_little)
     assert little == [True, True, False]
+
+
+@pytest.mark.parametrize(
+    ("left", "age", "holds"), [(0.005, 60, False), (0.02, 60, True), (0.02, 700, False)]
+)
+def test_without_metrics_pages_that_a_compaction_has_not_freed_count_as_held(left, age, holds):
+    in_use = int((0.5 + left) * QUOTA)
+    prevention = Prevention(dependencies(), Mock(sizes={1: MemberSizes(QUOTA, in_use, QUOTA)}))
+    prevention._began_at, prevention._baseline = -age, 0.5 * QUOTA
+    assert prevention._holds_pages(1) is holds

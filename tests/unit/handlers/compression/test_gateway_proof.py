@@ -16,7 +16,7 @@ from etcdmaint.kube._kubeadm_flags import KubeadmSettings
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout import routes
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, POLICY
-from tests.unit.cli.fake_plane import ENCRYPTED
+from tests.unit.cli.fake_plane import ENCRYPTED, key_of
 from tests.unit.clock import FakeClock
 from tests.unit.compression.policies import gateway_policy
 from tests.unit.handlers.compression.gateways import WITHOUT
@@ -158,3 +158,60 @@ async def test_the_probe_of_the_limit_needs_no_room_and_changes_nothing(scene):
     scene.clock.time += 700
     await scene.compresses(PROVEN)
     assert (operations, scene.etcd.revision) == ({DeleteOp}, revision)
+
+
+async def converge(scene, probes, compress=("configmaps", "pods")):
+    """Reconcile a spec with an entry for ConfigMaps, one for Pods, and one that excepts Nodes."""
+    routes.check_routes.side_effect = lambda _api, _group, plural, *_: probes.get(plural, PROVEN)
+    entries = [
+        {"resources": ["nodes"], "algorithm": "None"},
+        {"resources": ["configmaps"], "algorithm": "Deflate"},
+        {"resources": ["pods"], "algorithm": "Deflate", "minSize": "4Ki"},
+    ]
+    spec = WITHOUT | {"resources": entries, "gateway": {"compress": [*compress]}}
+    await scene.publisher.converge(scene.etcd, StorageCompressionSpec.model_validate(spec))
+    return GatewayPolicy.parse(scene.etcd.value(POLICY))
+
+
+EACH_AND_OTHER = [("configmaps", "pods"), ("pods", "configmaps")]
+
+
+async def test_gateways_get_every_entry_and_compress_only_what_is_named(scene):
+    policy = await converge(scene, {}, compress=["pods", "nodes"])
+    assert (policy.compress, [*policy.policy.selected]) == (
+        ("pods",),
+        [("", "configmaps"), ("", "pods")],
+    )
+
+
+@pytest.mark.parametrize(("one", "other"), EACH_AND_OTHER)
+async def test_each_resource_needs_a_proof_of_its_own(scene, one, other):
+    assert (await converge(scene, {one: BYPASSED})).compress == (other,)
+
+
+@pytest.mark.parametrize(("one", "other"), EACH_AND_OTHER)
+async def test_a_second_resource_does_not_begin_on_an_old_proof(scene, one, other):
+    await converge(scene, {}, compress=[other])
+    assert (await converge(scene, {one: DOWN})).compress == (other,)
+
+
+@pytest.mark.parametrize(("one", "other"), EACH_AND_OTHER)
+async def test_an_encrypted_resource_holds_up_no_other(scene, one, other):
+    scene.etcd.write(key_of(f"{one}/shop/a"), ENCRYPTED + bytes(40))
+    assert (await converge(scene, {})).compress == (other,)
+
+
+@pytest.mark.parametrize(("one", "other"), EACH_AND_OTHER)
+async def test_the_frames_of_one_resource_do_not_keep_another_going(scene, one, other):
+    await converge(scene, {})
+    scene.etcd.write(key_of(f"{other}/shop/a"), FRAME)
+    scene.clock.time += 700
+    assert (await converge(scene, {one: DOWN, other: DOWN})).compress == (other,)
+
+
+@pytest.mark.parametrize(("one", "other"), EACH_AND_OTHER)
+async def test_a_bypass_pauses_only_its_resource(scene, one, other):
+    await converge(scene, {})
+    scene.clock.time += 700
+    policy = await converge(scene, {one: BYPASSED})
+    assert (policy.compress, policy.paused) == ((other,), (one,))

@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.names import Resource
 from etcdmaint.errors import ClusterNotHealthy, LeadershipLost
 from etcdmaint.handlers.compression import migration
 from etcdmaint.rollout import fleet
@@ -95,6 +96,7 @@ async def test_events_are_not_planned_and_only_harmless_resources_begin_beside_t
 )
 async def test_frames_that_the_policy_no_longer_selects_must_fit(scene, sign, in_use, fits):
     scene.etcd.write(key_of("jobs/shop/a"), FRAME)
+    scene.etcd.write(KEY, BARE)
     scene.etcd.fill(in_use)
     assert (await scene.act(Action.CHECK_FITS, **sign)).fits.status is fits
 
@@ -132,8 +134,12 @@ async def test_the_defragmentation_waits_until_every_member_has_compacted(
 async def test_admission_that_may_mutate_an_update_is_a_risk(scene, is_webhook, change, matches):
     rule = {"operations": ["UPDATE"], "apiGroups": ["example.com"], "resources": ["widgets"]}
     rules = [rule | {"resources": ["gadgets"]}, rule | change]
+    for plural in ("mutatingwebhookconfigurations", "mutatingadmissionpolicies"):
+        scene.put(Resource("", "", plural, ""), {"metadata": {"name": "harmless"}})
     if is_webhook:
-        scene.add("mutatingwebhookconfigurations", webhooks=[{"rules": rules}])
+        scene.add(
+            "mutatingwebhookconfigurations", webhooks=[{"rules": rules[:1]}, {"rules": rules}]
+        )
     else:
         scene.add("mutatingadmissionpolicies", spec={"matchConstraints": {"resourceRules": rules}})
     assert bool((await scene.act(Action.FIND_RISK)).risk) is matches
@@ -175,7 +181,9 @@ async def test_a_write_that_may_lose_a_field_is_a_risk(scene, row):
     ]
     spec = {"versions": versions, "conversion": {"strategy": strategy}}
     scene.add("customresourcedefinitions", generation, spec=spec)
-    scene.etcd.write(b"/registry/example.com/widgets/shop/a", value)
+    harmless = widget(storage, "size")
+    for name, each in (b"a", harmless), (b"b", value), (b"c", harmless):
+        scene.etcd.write(b"/registry/example.com/widgets/shop/" + name, each)
     seen = await scene.act(Action.FIND_RISK)
     assert (seen.risk and seen.risk.reason, seen.migration_error) == (reason, None)
 
@@ -201,3 +209,9 @@ async def test_only_migrations_with_the_label_of_the_operator_can_be_stale(scene
 async def test_a_skipped_frame_is_found_after_a_restart_too(scene):
     scene.etcd.write(key_of("jobs/shop/a"), FRAME)
     assert (await scene.act(Action.FIND_SKIPPED, pending=("jobs.batch",))).skipped
+
+
+async def test_the_migrations_of_all_resources_end_before_the_defragmentation(scene):
+    scene.start("a", "b", "c")
+    await scene.act(Action.START_DEFRAG, pending=(), migrated=("a", "b"), incomplete=("c",))
+    assert scene.running == []

@@ -1,0 +1,35 @@
+"""The room of a cluster whose members differ in their sizes, and in how they tell their quota."""
+
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.storage.quota_usage import usage_of
+from tests.unit.health.observations import status
+
+
+def sizes(member_id, in_use, file, quota):
+    return status(member_id, db_size_in_use=in_use, db_size=file, db_size_quota=quota)
+
+
+@pytest.mark.parametrize("order", [(1, 2, 3), (3, 1, 2), (2, 3, 1)])
+async def test_the_fullest_member_and_the_least_room_in_any_file_count(order):
+    found = {1: sizes(1, 60, 60, 100), 2: sizes(2, 10, 95, 100), 3: sizes(3, 90, 90, 200)}
+    usage = await usage_of(Mock(), {each: found[each] for each in order}, None)
+    assert (usage.in_use, usage.quota, usage.spare) == (60, 100, 5)
+
+
+@pytest.mark.parametrize(
+    ("page", "stated", "quota"),
+    [(MemberMetrics(quota=70), 80, 70), (None, 80, 80), (None, None, 0)],
+)
+async def test_a_member_without_metrics_does_not_get_the_quota_of_another(page, stated, quota):
+    cluster = Mock(metrics=AsyncMock(return_value=page))
+    measuring = usage_of(cluster, {1: sizes(1, 60, 60, 100), 2: sizes(2, 60, 60, 0)}, stated)
+    if quota:
+        assert (await measuring).quota == quota
+    else:
+        with pytest.raises(ClusterNotHealthy, match="no member tells its quota"):
+            await measuring
