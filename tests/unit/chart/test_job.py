@@ -100,7 +100,7 @@ async def test_both_policies_get_the_values():
 
 
 async def test_a_conflict_at_the_etcd_for_events_keeps_the_main_one_as_it_is():
-    cluster = Cluster(Connection(job()))
+    cluster = Cluster(Connection(job()), Policy(job()))
     cluster.add(Connection(job(), patch({INTERVAL: "1h"})), "events")
     with pytest.raises(InvalidInput, match="person"):
         await cluster.run(8, connection=nest({INTERVAL: "9m"}))

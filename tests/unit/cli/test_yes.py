@@ -299,10 +299,9 @@ def flags_by_command(group=app.etcdmaint, path=""):
     context = click.Context(group)
     for name in group.list_commands(context):
         command = group.get_command(context, name)
+        yield f"{path}{name}", {flag for each in command.params for flag in each.opts}
         if isinstance(command, click.Group):
             yield from flags_by_command(command, f"{path}{name} ")
-        else:
-            yield f"{path}{name}", {flag for each in command.params for flag in each.opts}
 
 
 def test_the_table_has_every_command_with_the_flag_and_every_flag_that_lifts_a_guard():

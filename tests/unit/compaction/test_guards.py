@@ -49,3 +49,14 @@ async def test_nothing_is_written_while_an_obstacle_lasts(obstacle):
                 store.write(5)
                 await world.clock.advance(INTERVAL)
             assert bool(store.txns) == bool(store.compactions) == (not blocked)
+
+
+@pytest.mark.parametrize("unwilling", [0, 1])
+async def test_one_of_two_participants_is_enough_to_leave_a_round_out(unwilling):
+    store = WatchedStore(revision=10)
+    async with running() as world:
+        for number in (0, 1):
+            world.join(store).is_wanted = AsyncMock(return_value=number != unwilling)
+        store.write(5)
+        await world.clock.advance(3 * INTERVAL)
+    assert (store.txns, store.compactions) == ([], [])

@@ -1,11 +1,12 @@
 """When a brake is replaced, set again, or taken to be in force. The API server is a fake."""
 
 from dataclasses import replace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from etcdmaint.api.brake import BRAKE_POLICY, Brake, BrakeScope
+from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.kube.brakes import is_in_force, read_policy, set_after_rescue, set_brake
 from etcdmaint.kube.client import Conflict, Forbidden, Unavailable
 from tests.unit.clock import START, FakeClock
@@ -61,3 +62,15 @@ async def test_a_policy_counts_only_if_its_binding_denies(action):
     api = AsyncMock()
     api.get.side_effect = [{}, {"spec": {"validationActions": [action]}}]
     assert bool(await read_policy(api)) is (action == "Deny")
+
+
+@pytest.mark.parametrize(
+    ("answers", "enforced"),
+    [((DENIED, DENIED), True), ((DENIED, EXISTS), False), ((BUSY, DENIED), False)],
+)
+async def test_a_brake_is_enforced_only_if_every_api_server_denies(answers, enforced):
+    servers = {f"{host}:6443": creating(each) for host, each in zip("ab", answers, strict=True)}
+    published = {"ports": [{"port": 6443}], "endpoints": [{"addresses": ["a", "b"]}]}
+    api = Mock(get=AsyncMock(return_value=published), at=servers.get)
+    brakes = AutomaticBrakes(Mock(api=api, clock=FakeClock()), Mock())
+    assert await brakes.is_enforced(BRAKE) is enforced
