@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 import yaml
 from aiohttp import web
-from etcdmaint.defrag.lock import process_holder
 
 from etcdmaint.cli.app import ensure_home
+from etcdmaint.defrag._locking.lock import process_holder
 from etcdmaint.file_limit import raise_file_limit
 from tests.nameless import NAMELESS, unknown
 

@@ -12,12 +12,12 @@ from types import SimpleNamespace
 from typing import Any, Self
 
 import pytest
-from etcdmaint.defrag.lock import HeldLock, LockValue
 
 from etcdmaint.cli.commands.status import ClusterReport, read_forecast, report_of, survey
 from etcdmaint.cli.console import document_of, show
 from etcdmaint.cli.options import ObjectName
 from etcdmaint.compaction.manual import History
+from etcdmaint.defrag._locking.lock import HeldLock, LockValue
 from etcdmaint.errors import EtcdError, NoLeader, PermissionDenied, RPCTimeout
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.metrics import MemberMetrics

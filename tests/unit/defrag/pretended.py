@@ -15,11 +15,10 @@ from datetime import UTC, datetime, timedelta
 from enum import Enum, auto
 from typing import Any, TypeVar
 
-from etcdmaint.defrag.lock import LOCK_KEY, LockValue
-from etcdmaint.defrag.tickets import TICKETS_KEY
-from etcdmaint.defrag.turn_limit import Probes
-
 from etcdmaint.api.vocabulary import Severity
+from etcdmaint.defrag._duration.turn_limit import Probes
+from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue
+from etcdmaint.defrag._locking.tickets import TICKETS_KEY
 from etcdmaint.defrag.record import Outcome, Role, RunGone, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import MemberTurn, RunDependencies, RunRequest

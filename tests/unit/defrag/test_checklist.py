@@ -4,10 +4,10 @@ import asyncio
 from dataclasses import replace
 
 import pytest
-from etcdmaint.defrag.cluster_view import ClusterView
-from etcdmaint.defrag.run_lock import RunLock
-from etcdmaint.defrag.turns import Turns
 
+from etcdmaint.defrag._cluster.view import ClusterView
+from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.record import MemberRow, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
 from etcdmaint.errors import ClusterNotHealthy

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from etcdmaint.defrag.cluster_view import ClusterConnection
 
+from etcdmaint.defrag._cluster.view import ClusterConnection
 from etcdmaint.errors import MemberUnreachable, WrongMember
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.types import Member

@@ -6,9 +6,9 @@ import math
 from dataclasses import replace
 
 import pytest
-from etcdmaint.defrag.turn_limit import Probes, Turn
-from etcdmaint.defrag.turns import TURNS_KEY, encode
 
+from etcdmaint.defrag._duration.turn_limit import Probes, Turn
+from etcdmaint.defrag._member.turns import TURNS_KEY, encode
 from etcdmaint.defrag.run import LeaderTransfer
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.target import Controllers

@@ -6,9 +6,9 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
-from etcdmaint.defrag.evidence import Resolution, weigh
-from etcdmaint.defrag.lock import LockValue
 
+from etcdmaint.defrag._locking.lock import LockValue
+from etcdmaint.defrag._member.evidence import Resolution, weigh
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow
 from etcdmaint.defrag.rule import MIB, MemberSizes, Rule
 from etcdmaint.etcd.metrics import MemberMetrics

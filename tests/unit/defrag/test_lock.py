@@ -8,11 +8,11 @@ import subprocess
 import sys
 
 import pytest
-from etcdmaint.defrag.lock import LockValue, is_dead, process_holder, shown
 from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdmaint.defrag import lock
+from etcdmaint.defrag._locking.lock import LockValue, is_dead, process_holder, shown
 
 
 def test_the_value_survives_a_round_trip() -> None:

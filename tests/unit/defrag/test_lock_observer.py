@@ -6,8 +6,8 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from etcdmaint.defrag.lock import LOCK_KEY, ClusterLockObserver, LockValue, process_holder
 
+from etcdmaint.defrag._locking.lock import LOCK_KEY, ClusterLockObserver, LockValue, process_holder
 from etcdmaint.errors import EtcdError, RPCTimeout
 from etcdmaint.etcd.types import Header, KeyValue, Member, RangeResult
 

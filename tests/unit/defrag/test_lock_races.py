@@ -5,10 +5,10 @@ from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from etcdmaint.defrag.lock import LOCK_KEY, LockValue, delete_if
-from etcdmaint.defrag.tickets import TicketLock, refill
-from etcdmaint.defrag.turns import TURNS_KEY
 
+from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue, delete_if
+from etcdmaint.defrag._locking.tickets import TicketLock, refill
+from etcdmaint.defrag._member.turns import TURNS_KEY
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.run import Timing

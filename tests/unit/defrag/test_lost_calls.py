@@ -1,9 +1,9 @@
 """Every write of the lock and the tickets in a run, with its request lost and with its answer lost."""
 
 import pytest
-from etcdmaint.defrag.lock import LOCK_KEY
-from etcdmaint.defrag.tickets import SUPPLY, TicketLock, refill
 
+from etcdmaint.defrag._locking.lock import LOCK_KEY
+from etcdmaint.defrag._locking.tickets import SUPPLY, TicketLock, refill
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import EtcdError, RPCTimeout

@@ -4,9 +4,9 @@ import asyncio
 from dataclasses import replace
 
 import pytest
-from etcdmaint.defrag.tickets import refill
-from etcdmaint.defrag.turn_limit import Probes
 
+from etcdmaint.defrag._duration.turn_limit import Probes
+from etcdmaint.defrag._locking.tickets import refill
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.record import Ending
 from etcdmaint.defrag.rule import Rule

@@ -5,10 +5,10 @@ import json
 from dataclasses import replace
 
 import pytest
-from etcdmaint.defrag.tickets import refill
-from etcdmaint.defrag.turn_limit import Probe, Probes
-from etcdmaint.defrag.turns import TURNS_KEY, decode
 
+from etcdmaint.defrag._duration.turn_limit import Probe, Probes
+from etcdmaint.defrag._locking.tickets import refill
+from etcdmaint.defrag._member.turns import TURNS_KEY, decode
 from etcdmaint.defrag.record import RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer

@@ -9,10 +9,10 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from etcdmaint.defrag.lock import LOCK_KEY, LockValue
-from etcdmaint.defrag.turn_limit import Probe, Probes, Turn, restart_of
-from etcdmaint.defrag.turns import TURNS_KEY, decode, encode
 
+from etcdmaint.defrag._duration.turn_limit import Probe, Probes, Turn, restart_of
+from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue
+from etcdmaint.defrag._member.turns import TURNS_KEY, decode, encode
 from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.record import (
     IN_FLIGHT,

@@ -11,10 +11,10 @@ from functools import cache
 from typing import NamedTuple
 
 import pytest
-from etcdmaint.defrag.lock import LOCK_KEY
-from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY, TicketLock, Tickets
 
+from etcdmaint.defrag._locking.lock import LOCK_KEY
 from etcdmaint.defrag._locking.retry import Retry
+from etcdmaint.defrag._locking.tickets import RESERVE, TICKETS_KEY, TicketLock, Tickets
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import ConnectionLost, LockHeld, LockLost, SpaceExceeded
 from etcdmaint.etcd.types import Header, KeyValue, RangeResult, TxnResult

@@ -8,7 +8,10 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from etcdmaint.defrag.turn_limit import (
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdmaint.defrag._duration.turn_limit import (
     Budget,
     Prediction,
     Probe,
@@ -21,10 +24,7 @@ from etcdmaint.defrag.turn_limit import (
     restart_of,
     still_valid,
 )
-from etcdmaint.defrag.turns import decode, encode, with_turn
-from hypothesis import given
-from hypothesis import strategies as st
-
+from etcdmaint.defrag._member.turns import decode, encode, with_turn
 from etcdmaint.target import Controllers
 
 MB = 10**6

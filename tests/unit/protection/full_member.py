@@ -4,8 +4,7 @@ import asyncio
 from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
-from etcdmaint.defrag.turn_limit import Probes
-
+from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.protection import protector
 from etcdmaint.protection._rescue import obstacles

@@ -3,8 +3,8 @@
 import contextlib
 
 import pytest
-from etcdmaint.defrag.tickets import TICKETS_KEY, TicketLock, refill
 
+from etcdmaint.defrag._locking.tickets import TICKETS_KEY, TicketLock, refill
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import EtcdmaintError

@@ -3,8 +3,7 @@
 from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
-from etcdmaint.defrag.turn_limit import Probe, Probes
-
+from etcdmaint.defrag._duration.turn_limit import Probe, Probes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.etcd.types import Member
 from etcdmaint.protection import protector

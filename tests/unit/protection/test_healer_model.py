@@ -11,8 +11,8 @@ import os
 from dataclasses import replace
 
 import pytest
-from etcdmaint.defrag.tickets import RESERVE, TICKETS_KEY
 
+from etcdmaint.defrag._locking.tickets import RESERVE, TICKETS_KEY
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.errors import KubeError, RPCTimeout
 from tests.unit.defrag.pretended import (

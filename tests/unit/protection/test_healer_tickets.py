@@ -4,9 +4,9 @@ import asyncio
 from dataclasses import replace
 
 import pytest
-from etcdmaint.defrag.tickets import RESERVE, TicketLock
 
 from etcdmaint.api.conditions import Condition
+from etcdmaint.defrag._locking.tickets import RESERVE, TicketLock
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import Timing
 from etcdmaint.errors import MemberUnreachable

@@ -5,10 +5,10 @@ from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from etcdmaint.defrag.tickets import Tickets
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.defrag._locking.tickets import Tickets
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.health.quota import HEADROOM_LIMIT

@@ -7,9 +7,9 @@ import random
 from dataclasses import replace
 
 import pytest
-from etcdmaint.defrag.turn_limit import Probe, Probes
 
 from etcdmaint.cli.reports.rescue_report import result_of
+from etcdmaint.defrag._duration.turn_limit import Probe, Probes
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes, Rule
 from etcdmaint.errors import ConnectionLost

@@ -12,10 +12,10 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from etcdmaint.defrag.lock import is_dead
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
+from etcdmaint.defrag._locking.lock import is_dead
 from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, Outcome, Role, RunState
 from etcdmaint.defrag.run import MemberTurn
 from etcdmaint.errors import LockHeld

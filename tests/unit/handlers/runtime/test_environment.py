@@ -8,11 +8,11 @@ from contextlib import nullcontext
 from typing import Any
 
 import pytest
-from etcdmaint.defrag.turn_limit import Probe, Probes
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.vocabulary import Severity
+from etcdmaint.defrag._duration.turn_limit import Probe, Probes
 from etcdmaint.defrag.record import Phase, RunGone, RunState
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, LeadershipLost, StopRequested
 from etcdmaint.etcd.types import Member
