@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 IMPORT = re.compile(r"^ *(?:from [\w.]+ )?import (?:\([^)]*\)|.*)", re.MULTILINE)
-NOT_YET = {"test_conclusions", "test_pace", "test_volume", "test_api_servers"}
+NOT_YET = {"test_conclusions", "test_pace", "test_volume"}
 
 
 def imported_tests(source):

@@ -3,114 +3,25 @@
 from __future__ import annotations
 
 import itertools
-from collections import Counter
 from collections.abc import Iterator, Mapping
 from datetime import timedelta
-from typing import Any, cast
+from typing import cast
 
 import pytest
 
-from etcdmaint.api.names import Resource
-from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube import api_servers
 from etcdmaint.kube._known_servers import KnownServers, ServerPod
-from etcdmaint.kube.api_servers import Routes, check_routes, dropped_by_upgrade
-from etcdmaint.kube.client import Forbidden, KubeApi, NotFound, Unavailable, format_micro_time
-from etcdmaint.kube.resources import CONFIG_MAPS, LEASES, PODS
+from etcdmaint.kube.api_servers import Routes, dropped_by_upgrade
+from etcdmaint.kube.client import KubeApi
+from etcdmaint.kube.resources import CONFIG_MAPS
+from tests.unit.kube.api_servers import (
+    GATEWAY,
+    ApiServers,
+    entry,
+    put_pod,
+)
 from tests.unit.kube.fakes import FakeApi
-
-ENDPOINT_SLICES = Resource("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
-GATEWAY = "https://127.0.0.1:2389"
-DOCUMENTS: Mapping[str, Any] = {
-    "/api/v1": {
-        "resources": [
-            {"name": "configmaps", "kind": "ConfigMap", "namespaced": True, "verbs": ["list"]},
-            {"name": "nodes", "kind": "Node", "namespaced": False, "verbs": ["list"]},
-            {"name": "bindings", "kind": "Binding", "namespaced": True, "verbs": ["create"]},
-        ]
-    },
-    "/apis/example.com": {
-        "preferredVersion": {"version": "v2"},
-        "versions": [{"version": "v2"}, {"version": "v1"}],
-    },
-    "/apis/example.com/v2": {"resources": []},
-    "/apis/example.com/v1": {
-        "resources": [{"name": "widgets", "kind": "Widget", "namespaced": True, "verbs": ["list"]}]
-    },
-}
-
-
-class ApiServers(FakeApi):
-    """API servers over the same objects, by host: whether a gateway sees the next question of each.
-
-    The one at "" is the one that the client knows. Who has no row does not answer. The Service `kubernetes`
-    leads to the hosts in `published`, and those in `leased` have an identity Lease.
-    """
-
-    def __init__(
-        self, through: Mapping[str, Iterator[bool]], published: str = "a", leased: str = "a"
-    ) -> None:
-        super().__init__()
-        self.through = {f"{host}:6443" if host else "": seen for host, seen in through.items()}
-        self.probes = Counter[str]()
-        self.may_get = True
-        obj = {
-            "metadata": {"name": "kubernetes", "namespace": "default"},
-            "ports": [{"port": 6443}],
-            "endpoints": [{"addresses": [host]} for host in published],
-        }
-        self.put(ENDPOINT_SLICES, obj)
-        self.lease(*leased)
-
-    def lease(self, *hosts: str, age: timedelta = timedelta()) -> None:
-        """Their identity Leases, renewed so long ago."""
-        for host in hosts:
-            labels = {"kubernetes.io/hostname": host}
-            metadata = {"name": f"apiserver-{host}", "namespace": "kube-system", "labels": labels}
-            renewed = format_micro_time(self.server_now() - age)
-            self.put(LEASES, {"metadata": metadata, "spec": {"renewTime": renewed}})
-
-    async def document(self, path: str) -> Any:
-        if path not in DOCUMENTS:
-            raise NotFound(path)
-        return DOCUMENTS[path]
-
-    def at(self, address: str) -> One:
-        return One(self, address)
-
-    async def count(self, key: str) -> int:
-        """What all gateways have seen."""
-        return self.probes[key]
-
-    async def check(self, plural: str = "configmaps", group: str = "") -> Routes:
-        """What is found out about a resource."""
-        prefix = Keyspace().prefix(group, plural)
-        return await check_routes(cast("KubeApi", self), group, plural, prefix, self.count)
-
-
-class One:
-    """One of them, as a client of its own."""
-
-    def __init__(self, servers: ApiServers, address: str) -> None:
-        self._servers, self._address = servers, address
-
-    async def get(self, resource: Resource, namespace: str, name: str) -> None:
-        if self._address not in self._servers.through:
-            raise Unavailable("away")
-        if not self._servers.may_get:
-            raise Forbidden("no")
-        if next(self._servers.through[self._address]):
-            where = namespace if resource.namespaced else ""
-            key = Keyspace().key(Location(resource.group, resource.plural, where, name))
-            self._servers.probes[key.decode()] += 1
-        raise NotFound(name)
-
-    async def server_version(self) -> Any:
-        return {"minor": "37"}
-
-    async def close(self) -> None:
-        pass
-
 
 ALWAYS, NEVER = itertools.repeat(True), itertools.repeat(False)
 
@@ -202,12 +113,6 @@ async def test_nobody_else_can_answer_for_an_api_server() -> None:
     assert set(servers.probes.values()) == {8}
 
 
-def put_pod(api, host, *flags):
-    container = {"command": ["kube-apiserver", f"--advertise-address={host}", *flags]}
-    metadata = {"name": f"kube-apiserver-{host}", "namespace": "kube-system"}
-    api.put(PODS, {"metadata": metadata, "spec": {"containers": [container]}})
-
-
 @pytest.mark.parametrize("up", ["a", "ac"], ids=["alone", "beside a new one without a Pod"])
 async def test_a_host_that_is_down_counts_until_what_is_named_is_deleted(up):
     servers = ApiServers(dict.fromkeys(up, ALWAYS), up, up)
@@ -276,10 +181,6 @@ apiServer:
   - {{name: etcd-servers, value: "{GATEWAY}"}}
   - {{name: etcd-servers-overrides, value: "/pods#{GATEWAY}"}}
 """
-
-
-def entry(name, value):
-    return f'  - {{name: {name}, value: "{value}"}}\n'
 
 
 DIRECT = "https://127.0.0.1:2379"

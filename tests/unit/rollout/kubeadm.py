@@ -6,8 +6,8 @@ from pathlib import Path
 from etcdmaint.kube.resources import CONFIG_MAPS
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
 from etcdmaint.rollout.kubeadm import survives_upgrade
+from tests.unit.kube.api_servers import put_pod
 from tests.unit.kube.fakes import FakeApi
-from tests.unit.kube.test_api_servers import put_pod
 from tests.unit.rollout.policies import policy
 
 GUIDE = (Path(__file__).parents[3] / "docs" / "how-to" / "compress.md").read_text()

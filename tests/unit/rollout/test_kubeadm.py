@@ -6,8 +6,8 @@ import pytest
 
 from etcdmaint.kube.resources import CONFIG_MAPS
 from etcdmaint.rollout.kubeadm import downgrade_warnings
+from tests.unit.kube.api_servers import GATEWAY, entry
 from tests.unit.kube.fakes import FakeApi
-from tests.unit.kube.test_api_servers import GATEWAY, entry
 from tests.unit.rollout.kubeadm import SETTINGS, condition
 
 NO_VERSION = SETTINGS.replace("min-compatibility-version", "v")

@@ -16,7 +16,7 @@ from etcdmaint.rollout import fleet
 from etcdmaint.rollout.kubeadm import survives_upgrade
 from etcdmaint.rollout.routes import RouteChecker
 from tests.unit.clock import FakeClock
-from tests.unit.kube.test_api_servers import ApiServers
+from tests.unit.kube.api_servers import ApiServers
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 EVERY = 600

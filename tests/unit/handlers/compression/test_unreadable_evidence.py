@@ -15,7 +15,7 @@ from etcdmaint.rollout.kubeadm import survives_upgrade
 from etcdmaint.rollout.routes import RouteChecker
 from tests.unit.clock import FakeClock
 from tests.unit.handlers.compression.world import AUDITED, World
-from tests.unit.kube.test_api_servers import ENDPOINT_SLICES, ApiServers
+from tests.unit.kube.api_servers import ENDPOINT_SLICES, ApiServers
 from tests.unit.storage.fake_etcd import FakeEtcd
 
 FRAME = MaybeUnreadable("illegal base64 data at input byte 0", status=500)
