@@ -9,7 +9,7 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.diagnosis.findings import Evidence, Facts
 from tests.controlplane.apiserver import ControlPlane
-from tests.unit.diagnosis.test_conclusions import MIB, member
+from tests.unit.diagnosis.diagnosing import MIB, member
 
 pytestmark = pytest.mark.cluster
 

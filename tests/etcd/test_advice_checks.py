@@ -14,7 +14,7 @@ from etcdmaint.cli.source.etcdctl_options import target_from
 from etcdmaint.diagnosis.findings import Facts
 from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
-from tests.unit.diagnosis.test_conclusions import FULL, member
+from tests.unit.diagnosis.diagnosing import FULL, member
 
 from .advised import MIB
 from .advised import start as start

@@ -7,7 +7,6 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 IMPORT = re.compile(r"^ *(?:from [\w.]+ )?import (?:\([^)]*\)|.*)", re.MULTILINE)
-NOT_YET = {"test_conclusions", "test_pace", "test_volume"}
 
 
 def imported_tests(source):
@@ -29,6 +28,6 @@ def test_each_form_of_an_import_is_seen(source):
 
 def test_no_file_imports_from_a_test_file():
     files = [*(ROOT / "tests").rglob("*.py"), *(ROOT / "scripts").rglob("*.py")]
-    tests = {path.stem for path in files} - NOT_YET
+    tests = {path.stem for path in files}
     found = {path: imported_tests(path.read_text("utf-8")) & tests for path in files}
     assert not {str(path.relative_to(ROOT)): names for path, names in found.items() if names}

@@ -10,7 +10,7 @@ from etcdmaint.defrag.record import RunOver
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.etcd.discovery import unreachable
 from etcdmaint.protection._rescue.rescue import Rescue
-from tests.unit.diagnosis.test_conclusions import diagnosed, down, member
+from tests.unit.diagnosis.diagnosing import diagnosed, down, member
 from tests.unit.protection.rescues import FakeHistory, full
 
 from .interference import Scene

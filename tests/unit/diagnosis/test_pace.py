@@ -5,7 +5,6 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.compaction.manual import History
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis import _cures
 from etcdmaint.diagnosis._pace import Kept, Pace, Signs, Watch, pace_of
@@ -13,57 +12,12 @@ from etcdmaint.diagnosis.examination import _by_bytes
 from etcdmaint.diagnosis.findings import Facts, State
 from etcdmaint.diagnosis.members import not_connected
 from etcdmaint.diagnosis.summary import ClusterSummary
-from etcdmaint.diagnosis.time_left import _deadline
 from etcdmaint.errors import RPCTimeout
-from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.configuration import judge_compaction
 from etcdmaint.health.result import CheckName
-
-from .test_conclusions import EVENTS, FULL, MIB, commands, diagnosed, down, member
-
-NOW, DAY = 1e9, 86400
-
-
-class Stopwatch:
-    seconds = 0.0
-
-    def monotonic(self):
-        return self.seconds
-
-
-def seen(
-    rate, old, *, every=None, ago=0, free=0, uptime=DAY, count=None, kubernetes=False,
-    put=0, rounds=1000, timed=True, **facts,
-):  # fmt: skip
-    """Diagnose 500 MiB of live data and `old` MiB, while `rate` MiB a second replace values."""
-    now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
-    value = bytes(int(rate * MIB // 10))
-    now.add(KeyValue(b"/a/b", value, 2, 1, 10**6 + n) for n in range(50))
-    clock.seconds = 5.0
-    compacted = 10**6 - int(10 * old / rate) if every else 0
-    history = History(10**6, compacted, rounds * kubernetes, compacted if kubernetes else None)
-    etcd = member(size=500 + old + free, in_use=500 + old)
-    report = ClusterSummary(
-        cluster_id=1, members=(etcd,), alarms=(), lock=None, lock_error=None, read_error=None,
-        history=history, compacted_at=None, compaction="",
-    )  # fmt: skip
-    count = (uptime // every if every else 0) if count is None else count
-    metrics = MemberMetrics(
-        process_start=NOW - uptime, last_compaction=NOW - ago if count and timed else None,
-        compactions=count, put_bytes=round(put * MIB),
-    )  # fmt: skip
-    signs = Signs(
-        before=metrics, after=metrics, at=NOW, live=500 * MIB, old=old * MIB, kubernetes=kubernetes,
-        may_be_protected=facts.get("protected", False) is not False,
-    )  # fmt: skip
-    pace = pace_of(report, now, signs)
-    full_in, full_by = _deadline(report, pace, 5)
-    found = diagnosed(
-        etcd, pace=pace, full_in=full_in, full_by=full_by, live=500 * MIB, old=old * MIB,
-        growing=(EVENTS,), rewriting=True, kubernetes=kubernetes, **facts,
-    )  # fmt: skip
-    return found, full_in, " ".join(step.text for each in found.findings for step in each.steps)
+from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, commands, diagnosed, down, member
+from tests.unit.diagnosis.paces import DAY, Stopwatch, seen
 
 
 @pytest.mark.parametrize("kubernetes", [False, True])

@@ -31,11 +31,10 @@ from etcdmaint.health.load import Load, LoadKind
 from etcdmaint.health.result import CheckName
 from etcdmaint.health.versions import find_hazards
 from etcdmaint.storage._undeletable import Undeletable
+from tests.unit.diagnosis.diagnosing import FULL, MIB, down, member
+from tests.unit.diagnosis.volumes import on
 from tests.unit.health.surveys import survey
 from tests.unit.health.volumes import volume
-
-from .test_conclusions import FULL, MIB, down, member
-from .test_volume import on
 
 SCREENS = Path(__file__).with_name("screens")
 PRICES = Evidence("configmaps", "default", "prices", "price-syncer", 1, 1300 * MIB, 100)

@@ -11,8 +11,7 @@ from itertools import accumulate
 import pytest
 
 from etcdmaint.diagnosis.findings import State
-
-from .test_pace import seen
+from tests.unit.diagnosis.paces import seen
 
 MINUTE, HOUR, ROOM = 60, 3600, 1548
 

@@ -10,9 +10,8 @@ from etcdmaint.defrag.rule import Rule
 from etcdmaint.diagnosis._calls import SPARSE, Call, Verb
 from etcdmaint.diagnosis._growth import MemberGrowth
 from etcdmaint.diagnosis.findings import State
-
-from .test_conclusions import FULL, MIB, commands, diagnosed, member
-from .test_pace import DAY, seen
+from tests.unit.diagnosis.diagnosing import FULL, MIB, commands, diagnosed, member
+from tests.unit.diagnosis.paces import DAY, seen
 
 
 def beside_backup(size, full_in=40.0, snapshot=True, *, others=500, live=450, old=20, **facts):

@@ -7,8 +7,16 @@ import pytest
 from etcdmaint.api.brake import INSTALL_POLICY
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.storage.footprint import ByteRange
-
-from .test_conclusions import EVENTS, FLAGS, FULL, MIB, commands, diagnosed, down, member
+from tests.unit.diagnosis.diagnosing import (
+    EVENTS,
+    FLAGS,
+    FULL,
+    MIB,
+    commands,
+    diagnosed,
+    down,
+    member,
+)
 
 FILLED = member(size=100, in_use=100, quota=100)
 

@@ -15,8 +15,7 @@ from etcdmaint.storage.storage_statistics import none_for
 from etcdmaint.storage.usage import Usage
 from tests.seeds import NONCES
 from tests.unit.compression import objects
-
-from .test_conclusions import FLAGS, MIB, member
+from tests.unit.diagnosis.diagnosing import FLAGS, MIB, member
 
 SECRET, POD = b"/registry/secrets/shop/a", b"/registry/pods/shop/a"
 WRITTEN = objects.protobuf(size=300, more=objects.managed("acme"))

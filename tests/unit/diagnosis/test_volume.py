@@ -12,17 +12,10 @@ from etcdmaint.diagnosis.findings import State
 from etcdmaint.etcd._local_disk import MeasuredDisk, measure_directory
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
-from etcdmaint.health._disk import disk_of
 from etcdmaint.storage.footprint import ByteRange
-from tests.unit.health.observations import status
+from tests.unit.diagnosis.diagnosing import FULL, MIB, commands, diagnosed, member
+from tests.unit.diagnosis.volumes import on
 from tests.unit.health.volumes import LEFTOVER, volume
-
-from .test_conclusions import FULL, MIB, commands, diagnosed, member
-
-
-def on(target, size, in_use, quota=2048):
-    disk = disk_of(target, status(1, db_size=size * MIB, db_size_in_use=in_use * MIB))
-    return replace(member(size=size, in_use=in_use, quota=quota), disk=disk)
 
 
 def steps(diagnosis):

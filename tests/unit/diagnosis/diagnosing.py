@@ -1,0 +1,55 @@
+"""Members and facts, and what `diagnose` makes of them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from etcdmaint.cli.reports.conclusions import Diagnosis, conclude
+from etcdmaint.diagnosis.findings import Evidence, Facts
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.types import AlarmKind
+
+MIB = 1 << 20
+FLAGS = "--profile=kubeadm"
+EVENTS = Evidence("events", "default", "pod.*", "acme-scaler", 9000, 40 * MIB, 90)
+
+
+def member(
+    name: str = "m0", size: int = 20, in_use: int = 15, *, quota: int = 2048
+) -> MemberReport:
+    """One that answers; sizes in MiB."""
+    return MemberReport(
+        name=name,
+        member_id=1,
+        endpoint=None,
+        role="follower",
+        db_size=size * MIB,
+        db_size_in_use=in_use * MIB,
+        reclaimable=(size - in_use) * MIB,
+        quota=quota * MIB,
+        alarms=(),
+        defragmenting=False,
+        error=None,
+    )
+
+
+def down(name: str) -> MemberReport:
+    """One that does not."""
+    return replace(
+        member(name), role=None, db_size=None, db_size_in_use=None, reclaimable=None, error="gone"
+    )
+
+
+def diagnosed(*members: MemberReport, **facts: Any) -> Diagnosis:
+    """With flags that lead to this etcd."""
+    return conclude(Facts(members=members or (member(),), flags=FLAGS, **facts), 1.0)
+
+
+def commands(diagnosis: Diagnosis) -> list[str]:
+    """Those of all steps, in their order."""
+    steps = (step for finding in diagnosis.findings for step in finding.steps)
+    return [step.command for step in steps if step.command]
+
+
+FULL = frozenset({AlarmKind.NOSPACE})
