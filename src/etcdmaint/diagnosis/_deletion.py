@@ -29,7 +29,8 @@ _WRITTEN_FIRST = (
 _HINTS = {
     "events": " New ones expire sooner with a shorter --event-ttl on each kube-apiserver (1h by default).",
     "pods": " kubectl selects those that have failed with --field-selector=status.phase=Failed.",
-    "secrets": " Of Helm's sh.helm.release.v1.*, delete only those with the label status=superseded.",
+    "secrets": " Of Helm's sh.helm.release.v1.*, delete only those with the label status=superseded, and "
+    "none of a release that is failed or pending.",
 }
 _HISTORY_MAX = Step(
     "Keep fewer revisions of each Helm release: give `helm upgrade` a low --history-max, or set that in the "
@@ -138,12 +139,15 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> Step:
     text = f"Delete the {most.resource} that are not needed.{_HINTS.get(resource, '')}"
     if is_refused(facts, most) or (facts.is_stopped and AlarmKind.NOSPACE in facts.alarms):
         return Step(f"Only after the rescue: {text}", role=role)
-    if most.is_of_helm:
+    which = f" in namespace {most.namespace}" if most.namespace else " in any namespace"
+    if most.is_of_helm and most.percent > 50:
+        # Helm supersedes a revision before it stores the next as deployed, and also if a rollback fails.
         superseded = "--selector=owner=helm,status=superseded"
         return Step(
-            "Delete Helm's superseded revisions. The deployed releases stay, but you can no longer roll them "
-            "back. If Secrets are encrypted, add --encryption-config. It needs the API server. It counts them "
-            "first, and asks:",
+            f"Delete Helm's superseded revisions{which}. You can then no longer roll back to them. A release "
+            "that is failed or pending may lose its last good revision: add ,name!=RELEASE to the selector for "
+            "each in `helm list -A --failed --pending`. If Secrets are encrypted, add --encryption-config. It "
+            "needs the API server. It counts them first, and asks:",
             facts.command("storage", "purge", resource, *scope, superseded, *where),
             Call(Verb.PURGE, resource=resource),
             role=role,
@@ -155,7 +159,6 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> Step:
     built_in = plural in BUILT_IN and plural != "events"
     if built_in or resource in _NEVER_PURGED or not (is_object and scope) or most.percent <= 50:
         return Step(text, role=role)
-    which = f" in namespace {most.namespace}" if most.namespace else " in any namespace"
     which += f" that {most.writer} wrote" if most.writer else ""
     return Step(
         f"{text} To keep some, add --older-than=DURATION or --selector=LABEL=VALUE. Without those, this "

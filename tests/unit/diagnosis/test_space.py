@@ -155,6 +155,23 @@ def test_no_advice_on_secrets_deletes_a_deployed_release(alarms, writer):
     assert "status=superseded" in step.text + step.command
     assert ("--history-max" in texts(diagnosis)) is (writer == "helm")
     assert "Stop helm" not in texts(diagnosis)
+    # A failed rollback leaves no deployed revision, so the last good one is superseded.
+    assert "failed or pending" in step.text
+
+
+@pytest.mark.parametrize(
+    ("namespace", "percent", "where"),
+    [("shop", 94, "in namespace shop"), ("", 94, "in any namespace"), ("", 12, None)],
+)
+def test_helms_history_is_purged_only_if_it_fills_etcd_and_the_step_says_where(
+    namespace, percent, where
+):
+    secrets = replace(
+        REPORTS, resource="secrets", writer="helm", namespace=namespace, percent=percent
+    )
+    diagnosis = diagnosed(FILLED, alarms=FULL, live=95 * MIB, largest=(secrets,))
+    (step,) = (each for each in diagnosis.plan.steps if each.text.startswith("Delete"))
+    assert where in step.text if where else not step.command
 
 
 @pytest.mark.parametrize(
