@@ -245,7 +245,8 @@ def _explain(
         rate = format_size(round(facts.bytes_per_second))
         leak = facts.pace.full_in(0) if facts.pace else math.inf  # No compaction helps against it.
         doubt = left >= HISTORY_SECONDS or (facts.pace and facts.pace.burst)
-        steps = [_IS_IT_A_BURST] if doubt and leak >= HOUR else []
+        is_a_handful = 0 < facts.writes_per_second < 1  # Too few were seen to give a rate.
+        steps = [_IS_IT_A_BURST] if is_a_handful or (doubt and leak >= HOUR) else []
         if _has_just_begun(facts, member):
             steps = [_IS_IT_A_BURST]
             steps += (

@@ -230,3 +230,15 @@ def test_the_retention_does_not_drop_to_the_shortest_beside_much_live_data():
 def test_a_new_member_does_not_vote_before_it_runs():
     found = diagnosed(member(), member(), live=MIB, checks=(CheckName.VOTERS.failed("so"),))
     assert "member add --learner" in str(found)
+
+
+@pytest.mark.parametrize(("writes", "doubted"), [(2, True), (50, False)])
+def test_a_deadline_from_a_handful_of_writes_is_doubted_first(writes, doubted):
+    """Either way, 1000 KiB of new objects in five seconds leave 45 minutes."""
+    pace = Pace(540 * MIB, 200 * 1024, 0, 5 * MIB, Kept(300, 600, "", regular=True))
+    found = diagnosed(
+        member(size=1510, in_use=1505), live=1500 * MIB, old=5 * MIB, growing=(EVENTS,),
+        pace=pace, full_in=pace.full_in(600), writes_per_second=writes / 5,
+    )  # fmt: skip
+    assert found.state is State.AT_RISK
+    assert ("short burst" in found.findings[0].steps[0].text) is doubted
