@@ -380,7 +380,11 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     history |= pressing or in_use - parts[OLD] < NEARLY_FULL * _quota(member) < in_use
     compacting = _is_compacting(facts, member)
     under_way = compacting and not pressing and 10 * parts[OLD] <= (member.db_size or 0)
-    deleted = _is_too_much(facts, member, parts[LIVE] + sum(facts.other.values()))
+    beside_keys, file = sum(facts.other.values()), member.db_size or 0
+    # By the low end, as the deletion itself is advised.
+    deleted = _is_too_much(facts, member, _live_range(facts, member).least + beside_keys)
+    likely = parts[LIVE] + beside_keys
+    may_be_packed = _is_too_much(facts, member, likely) and 20 * (file - likely) < file
     after = "Only after a deletion: " if deleted and not history else ""
     role = Role.FOLLOW_UP if deleted else Role.CURE
     if (history and not under_way) or deleted:
@@ -402,7 +406,7 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
                     facts.step(text, run_of(facts, Verb.DEFRAG, due_rule(due), accept_down=False)),
                     due,
                 )
-        elif voters:
+        elif voters and (history or deleted or not may_be_packed):
             yield from unsafe_warning(facts)
             step = facts.step(
                 text, run_of(facts, Verb.DEFRAG, Rule(all=True), accept_down=bool(down)), role

@@ -244,3 +244,25 @@ def test_nothing_is_deleted_if_a_few_percent_end_the_risk(in_use, old):
     assert not any("purge" in command for command in commands(diagnosis))
     assert any("defrag" in command for command in commands(diagnosis))
     assert any("compact" in command for command in commands(diagnosis)) is bool(old)
+
+
+@pytest.mark.parametrize(
+    ("file", "least", "advised"),
+    [(91, 76, ["defrag"]), (84, 76, []), (91, 81, ["storage", "compact", "defrag"])],
+    ids=["free pages", "no free pages", "certainly too much"],
+)
+def test_no_step_waits_for_a_deletion_that_is_not_advised(file, least, advised):
+    size = ByteRange(least * MIB, 82 * MIB, 88 * MIB)
+    diagnosis = diagnosed(
+        member(size=file, in_use=84, quota=100),
+        live=size.likely,
+        live_range=size,
+        estimated=True,
+        old=0,
+        largest=(EVENTS,),
+    )
+    verbs = [command.split()[1] for command in commands(diagnosis)]
+    assert [verb for verb in verbs if verb != "brake"] == advised
+    told = " ".join(step.text for step in diagnosis.findings[0].steps)
+    assert ("Only after a deletion" in told) is ("storage" in advised)
+    assert "raise --quota-backend-bytes" in told
