@@ -22,6 +22,7 @@ from tests.controlplane import build
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError
+from tests.controlplane.ports import Ports
 from tests.controlplane.processes import wait_until
 from tests.unit.cli.commandline import CommandLine, one_sentence
 
@@ -244,6 +245,27 @@ def test_what_is_no_regular_file_is_refused(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     with pytest.raises(InvalidInput, match="no regular file"):
         DatabaseFile.open(tmp_path / "pipe")
+
+
+@pytest.mark.parametrize("release", ["etcd", "etcd-3.5"])
+def test_the_file_of_a_member_that_could_not_join_is_said_to_be_empty(tmp_path, release):
+    with Ports() as ports:
+        peer, absent, client = (f"http://127.0.0.1:{ports.take()}" for _ in range(3))
+        flags = {
+            "name": "cedar",
+            "data-dir": tmp_path / "data",
+            "listen-peer-urls": peer,
+            "initial-advertise-peer-urls": peer,
+            "listen-client-urls": client,
+            "advertise-client-urls": client,
+            "initial-cluster": f"cedar={peer},birch={absent}",
+            "initial-cluster-state": "existing",
+        }
+        command = [build.program(release), *(f"--{name}={value}" for name, value in flags.items())]
+        done = subprocess.run(command, capture_output=True, timeout=120, check=False)
+    assert b"cannot fetch cluster info" in done.stderr
+    with pytest.raises(InvalidInput, match="has no keys: etcd leaves such a file"):
+        DatabaseFile.open(tmp_path / "data/member/snap/db")
 
 
 def test_a_file_in_use_is_refused_with_what_to_do(etcd_cluster_factory: EtcdClusterFactory) -> None:

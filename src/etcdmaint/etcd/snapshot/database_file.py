@@ -239,7 +239,10 @@ class DatabaseFile:
         self._lost_metas = {0, self._page_size} - {offset for *_, offset in metas}
         names = self._tree().buckets().keys()
         if names and not (names & {b"key", b"alarm"} or self.damaged or self.is_snapshot):
-            raise InvalidInput(FIELD, f"{self.name} is a bbolt database, but not one of etcd")
+            fault = "is a bbolt database, but not one of etcd"
+            if b"meta" in names:  # etcd makes this bucket before it joins a cluster.
+                fault = "has no keys: etcd leaves such a file if it fails to start on an empty data directory"
+            raise InvalidInput(FIELD, f"{self.name} {fault}")
 
     def _refuse_if_used(self) -> None:
         """Look whether an etcd has locked the file. The lock is not kept: it would stop an etcd that starts."""
