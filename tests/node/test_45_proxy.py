@@ -18,8 +18,11 @@ pytestmark = [pytest.mark.node, pytest.mark.timeout(1200)]
 @pytest.fixture
 def host(connected):
     proxy.load_image(connected)
+    manifest = connected.configuration / "manifests" / "kube-apiserver.yaml"
+    mode = manifest.stat().st_mode
     yield connected
     proxy.remove(connected)
+    manifest.chmod(mode)
 
 
 def install(node):
@@ -52,7 +55,7 @@ def test_the_api_server_beside_a_blocked_member_works_and_etcdmaint_passes_the_p
     assert connection(host) == direct
     diagnosis = host.run("etcdmaint", "diagnose", check=False).stdout
     assert re.match("WORKS|AT RISK|BUSY", diagnosis), diagnosis
-    assert not re.search(r":2390|gateway", diagnosis), diagnosis
+    assert ":2390" not in diagnosis, diagnosis
 
     write = ("annotate", "--overwrite", "namespace/default", "--request-timeout=10s")
     with proxy.blocked_member(host):

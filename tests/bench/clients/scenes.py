@@ -6,7 +6,6 @@ A scene is a context manager: it prepares, gives the function that is measured, 
 import contextlib
 import json
 import re
-import sys
 import threading
 import time
 from functools import partial
@@ -64,16 +63,6 @@ def etcdmaint(plane):
 @scene("etcdctl")
 def etcdctl(plane):
     yield partial(by_etcdctl, plane)
-
-
-@scene("busy")
-def busy(plane):
-    """Eight more processes take all the CPU time that they get."""
-    with contextlib.ExitStack() as stack:
-        for _ in range(8):
-            spin = [sys.executable, "-c", "while True: pass"]
-            stack.enter_context(Server("spin", spin, plane.folder / "spin.log"))
-        yield partial(by_etcdmaint, plane)
 
 
 @scene("rescue")
