@@ -13,6 +13,8 @@ metadata:
 spec:
   hostNetwork: true
   priorityClassName: system-node-critical
+  # The kubelet does not look up the class of a static Pod, and would stop it before the API server.
+  priority: 2000001000
   # Longer than the 5 s in which etcd can still answer the calls that it has.
   terminationGracePeriodSeconds: 15
   containers:

@@ -12,6 +12,8 @@ metadata:
 spec:
   hostNetwork: true
   priorityClassName: system-node-critical
+  # The kubelet does not look up the class of a static Pod, and would stop it before the API server.
+  priority: 2000001000
   # The image's stop signal waits for connections that never end, and the next Pod cannot start before.
   terminationGracePeriodSeconds: 1
   securityContext:
@@ -41,6 +43,8 @@ spec:
             timeout server 24h
             # A slow answer is no reason to leave: on a busy host, each switch makes the next one likelier.
             timeout check 10s
+            # A mistyped address must not stop the proxy.
+            default-server init-addr libc,none
 
           listen members
             bind 127.0.0.1:2390

@@ -48,6 +48,8 @@ def test_the_api_server_beside_a_blocked_member_works_and_etcdmaint_passes_the_p
     wait_until(lambda: proxy.uses(host) == "other members", "a failed check", 180.0, pause=0.5)
     with pytest.raises(CommandFailed, match="503"):
         host.follow("3. Connect the API server", PAGE)
+    (host.configuration / "manifests" / "haproxy.yaml").unlink()
+    wait_until(lambda: not proxy.uses(host), "the blind proxy has ended", 180.0, pause=0.5)
 
     install(host)
     wait_until(lambda: is_ready(asked(host, "pod", proxy.POD) or {}), "a ready Pod", 120.0, pause=1)
