@@ -46,6 +46,8 @@ def test_its_manifest_defragments_three_members_and_its_metrics_are_served(
     operator = start_operator()
     kubectl("apply")
     until(lambda: phase_of(plane, namespace, "first") in ("Complete", "Failed"), "the run is over")
+    assert phase_of(plane, namespace, "first") == "Complete"
+    assert "condition met" in kubectl("wait")
 
     header, row = map(str.split, kubectl("get").splitlines())
     shown_header, shown_row = map(str.split, README[README.index("NAME  ") :].splitlines()[:2])
