@@ -136,7 +136,9 @@ async def test_prometheus_is_silent_before_each_cause_and_fires_after_it(tmp_pat
         case = await promtool_case(alert, name) | {"rule_files": [str(rules)]}
         files[-1].write_text(yaml.safe_dump(case))
     command = [promtool(), "test", "rules", *files]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: ASYNC221
+    done = subprocess.run(  # noqa: ASYNC221 - nothing else runs on this loop
+        command, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stderr
 
 
