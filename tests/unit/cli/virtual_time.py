@@ -15,7 +15,7 @@ class _Loop(VirtualLoop):
         done = self.create_future()
         try:
             done.set_result(work(*arguments))
-        except Exception as error:
+        except Exception as error:  # an executor hands any error to the future
             done.set_exception(error)
         return done
 
