@@ -65,6 +65,16 @@ def _retention(facts: Facts) -> float:
     return max((each for each in _RETENTIONS if _INTERVALS * each <= fits), default=_RETENTIONS[0])
 
 
+def _present_retention(facts: Facts) -> float:
+    return facts.pace.kept.most / 2 if facts.pace else math.inf
+
+
+def _needed(facts: Facts) -> float:
+    """The bytes of the live data, and of the present writes' history at the retention that is advised."""
+    rate = _rate(facts) if facts.pace and facts.pace.history_rate else 0.0
+    return _live(facts) + _INTERVALS * min(_retention(facts), _present_retention(facts)) * rate
+
+
 def compaction(facts: Facts) -> Step:
     """Have history compacted at an interval that fits."""
     interval, rate = format_duration(_retention(facts)), _rate(facts)
@@ -89,17 +99,16 @@ def compaction(facts: Facts) -> Step:
 def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
     """What keeps history from filling etcd. `pressing`: it has, or it will within minutes."""
     pace, retention = facts.pace, _retention(facts)
-    present, burst = (pace.kept.most / 2, pace.burst) if pace else (math.inf, False)
+    present, burst = _present_retention(facts), bool(pace and pace.burst)
     # The present one is not worth a restart for a little less. A setting would outlast a burst.
     if 4 * retention < 3 * present and not (burst and pace and pace.kept.regular):
         yield compaction(facts)
-    needed = _live(facts) + _INTERVALS * min(retention, present) * _rate(facts)
     # Quota protection acts near the quota, which a smaller volume never reaches.
     if enlarge := instead_of_quota(facts, "If the writes must go on", Role.PREVENTION):
         yield enlarge
         return
-    if pace and pace.history_rate and needed > NEARLY_FULL * _quota(facts):
-        yield quota(facts, "If the writes must go on", Role.PREVENTION, needed)
+    if pace and pace.history_rate and _needed(facts) > NEARLY_FULL * _quota(facts):
+        yield quota(facts, "If the writes must go on", Role.PREVENTION)
     if pressing or burst:
         yield _protection(facts)
     if AlarmKind.NOSPACE in facts.alarms and not facts.file:
@@ -109,22 +118,22 @@ def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
         )
 
 
-def larger_quota(facts: Facts, needed: float = 0.0) -> int:
-    """Twice the quota, or more if the `needed` bytes would nearly fill that; 0 if no size can be advised."""
+def larger_quota(facts: Facts) -> int:
+    """Twice the quota, or more if data and history would nearly fill that; 0 if no size can be advised."""
     present, quotas = _quota(facts), [each.quota or 0 for each in facts.measured]
     # Without the real quota, any size could be below it: the file may have shrunk.
     if not all(quotas) or instead_of_quota(facts, "", Role.CURE):
         return 0
-    least = max(max(needed, _live(facts)) / NEARLY_FULL, *quotas)
+    least = max(_needed(facts) / NEARLY_FULL, *quotas)
     larger = min(2 * present, _LARGEST_QUOTA) if present < _LARGEST_QUOTA else 1.5 * present
     return math.ceil(max(larger, least) / (1 << 20)) << 20
 
 
-def quota(facts: Facts, condition: str, role: Role, needed: float = 0.0) -> Step:
+def quota(facts: Facts, condition: str, role: Role) -> Step:
     """Raise the quota to `larger_quota`."""
     if enlarge := instead_of_quota(facts, condition, role):
         return enlarge
-    if not (size := larger_quota(facts, needed)):
+    if not (size := larger_quota(facts)):
         return Step(
             f"{condition}, and {format_size(_live(facts))} is over 80% of the members' quota, double their "
             "--quota-backend-bytes (docs/how-to/raise-the-quota.md).",

@@ -179,14 +179,15 @@ def _by_contents(facts: Facts, member: MemberReport) -> Iterator[Finding]:
     if was_history or much_history or _history_fills(facts):
         pressing = was_history or (left < HISTORY_SECONDS and _history_fills(facts))
         steps += _cures.of_history(facts, pressing=pressing)
-    raised = any(each.raises_quota for each in steps)
-    if not (armed or raised) and pace and pace.full_in(0) < FAR_SECONDS:
-        is_flood = pace.live_rate * HOUR > (
-            member.limit or 0
-        )  # Twice the quota gains only minutes.
+    if not armed and pace and pace.full_in(0) < FAR_SECONDS:
+        # In a flood, twice the quota gains only minutes.
+        is_flood = pace.live_rate * HOUR > (member.limit or 0)
         role = Role.DETAIL if state is State.BUSY or is_flood else Role.FOLLOW_UP
         steps.append(_cures.quota(facts, "If the new keys are needed", role))
-    yield Finding(state, summary, cause, evidence, tuple(steps))
+    # One larger quota serves every reason for it.
+    raised = next((each for each in steps if each.raises_quota), None)
+    once = (each for each in steps if each is raised or not each.raises_quota)
+    yield Finding(state, summary, cause, evidence, tuple(once))
 
 
 def _has_just_begun(facts: Facts, member: MemberReport) -> bool:
@@ -359,14 +360,19 @@ def _to_delete(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Evi
     return facts.largest[0] if too_much and facts.largest else None
 
 
+def _is_packed(member: MemberReport, live: int) -> bool:
+    """Whether so much `live` data fills the file to within a twentieth."""
+    return 20 * live > 19 * (member.db_size or 0)
+
+
 def _is_too_much(facts: Facts, member: MemberReport, live: int, limit: float = 0.0) -> bool:
     """Whether so much `live` data keeps etcd nearly full, or above a `limit`, whatever is given back.
 
-    So it does in a nearly full file that is live data to within a twentieth.
+    So does any live data with which a nearly full file is certainly packed.
     """
-    file, quota = member.db_size or 0, max(_quota(each) for each in facts.measured)
+    quota = max(_quota(each) for each in facts.measured)
     stays = (member.db_size_in_use or 0) - (facts.old or 0)
-    is_packed = 20 * (file - _live_range(facts, member).least) < file
+    is_packed = _is_packed(member, _live_range(facts, member).least)
     return 0 < (limit or NEARLY_FULL * _quota(member)) < live or (
         is_packed and 0 < NEARLY_FULL * quota <= stays
     )
@@ -380,11 +386,11 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     history |= pressing or in_use - parts[OLD] < NEARLY_FULL * _quota(member) < in_use
     compacting = _is_compacting(facts, member)
     under_way = compacting and not pressing and 10 * parts[OLD] <= (member.db_size or 0)
-    beside_keys, file = sum(facts.other.values()), member.db_size or 0
+    beside_keys = sum(facts.other.values())
     # By the low end, as the deletion itself is advised.
     deleted = _is_too_much(facts, member, _live_range(facts, member).least + beside_keys)
     likely = parts[LIVE] + beside_keys
-    may_be_packed = _is_too_much(facts, member, likely) and 20 * (file - likely) < file
+    may_be_packed = _is_too_much(facts, member, likely) and _is_packed(member, likely)
     after = "Only after a deletion: " if deleted and not history else ""
     role = Role.FOLLOW_UP if deleted else Role.CURE
     if (history and not under_way) or deleted:

@@ -229,6 +229,14 @@ def test_a_rescue_follows_a_larger_quota_also_where_the_quota_is_not_known(scree
     )
 
 
+@pytest.mark.parametrize(("rate", "mebibytes"), [(2, 4096), (80, 5225)])
+def test_one_larger_quota_holds_both_the_live_data_and_its_history(screen, rate, mebibytes):
+    """It is twice the present one, or such that 1780Mi and 30 s of history take 80 % of it."""
+    pace = Pace(258 * MIB, 0, rate * MIB, 0, USUAL)
+    text = screen(replace(NEARLY, **writes(rate, new=False) | {"pace": pace}), wide=True)
+    assert re.findall(r"quota-backend-bytes\s+to\s+(\d+)", text) == [str(mebibytes * MIB)]
+
+
 def test_later_steps_use_the_raised_quota(screen):
     assert "=2147483648" not in screen(SCENES["full-and-stopped"], wide=True)
 
