@@ -410,7 +410,7 @@ def test_it_compacts_regularly_if_asked(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1)
     with protect(cluster, "--keep=1s", "--compaction-interval=1s"):
         wait_until(lambda: compacted_to(cluster.members[0]) > 1, "a regular compaction", 120)
-    assert read_key(cluster.members[0]).version >= 2
+        wait_until(lambda: read_key(cluster.members[0]).version >= 2, "a second round", 120)
 
 
 @pytest.mark.parametrize(

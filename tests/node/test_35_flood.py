@@ -140,7 +140,7 @@ def test_a_flood_is_braked_with_no_person_acting_and_the_runbook_makes_etcd_smal
     assert f"{count} of {count} {REPORTS} were deleted." in said
     assert file_bytes(node) < 0.4 * QUOTA
     assert node.get("etcdbrakes")["items"] == []
-    assert not is_denied(node)
+    wait_until(lambda: not is_denied(node), "the API server admits Reports again", 60.0)
     wait_protected(node, "Protected")
 
     for resource, seen in shop.items():

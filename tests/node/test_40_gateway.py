@@ -124,8 +124,9 @@ def test_gateways_compress_between_the_api_servers_and_their_etcd(installed: Nod
     (verify,) = commands("3. Connect the API servers to it, and verify", page)
     log = node.folder / "log" / "enable.log"
     with log.open("w") as output, node.begin("sh", "-c", verify, output=output) as enabling:
-        printed = re.compile("^- (--.*)$", re.MULTILINE)
-        flags = wait_until(lambda: printed.findall(log.read_text()), "the flags", 120.0)
+        wait_until(lambda: "\n3. set them" in log.read_text(), "the step after the flags", 120.0)
+        flags = re.findall("^- (--.*)$", log.read_text(), re.MULTILINE)
+        assert flags, log.read_text()
         node.connect_api_servers(flags)
         assert enabling.wait(300.0) == 0, log.read_text()
     node.apply({**WIDGET, "spec": {"text": "all work and no play " * 500}})
