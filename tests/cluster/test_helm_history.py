@@ -2,6 +2,7 @@
 
 import json
 import random
+import shlex
 
 import pytest
 
@@ -25,11 +26,16 @@ def test_helms_history_is_deleted_and_its_release_stays(start, tmp_path, monkeyp
     with ControlPlane(tmp_path / "plane", etcd=scene.cluster) as plane:
         monkeypatch.setenv("KUBECONFIG", str(plane.kubeconfig()))
 
-        def run(*words):
-            return helm(*words, folder=tmp_path, kubeconfig=plane.kubeconfig()).stdout
+        def run(*words, **how):
+            return helm(*words, folder=tmp_path, kubeconfig=plane.kubeconfig(), **how).stdout
 
         for _ in range(8):
             run("upgrade", "--install", "till", str(chart), "--history-max=0")
+        (chart / "prices").unlink()
+        (chart / "templates").mkdir()
+        invalid = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: NO_NAME}"
+        (chart / "templates" / "map.yaml").write_text(invalid)
+        run("install", "scales", str(chart), check=False)
         scene.first.gateway.compact(scene.first.status().revision)
         scene.etcdctl("defrag")
         # The releases alone exceed this quota. The API server would arm NOSPACE at any moment.
@@ -41,6 +47,8 @@ def test_helms_history_is_deleted_and_its_release_stays(start, tmp_path, monkeyp
         )
         scene.diagnose()
         assert "--history-max" in scene.text
-        scene.step("Delete Helm's superseded revisions")
+        guard = scene.step("Delete Helm's superseded revisions.*`kubectl (.*)`")[1]
+        rows = plane.kubectl(*shlex.split(guard)).stdout.splitlines()[1:]
+        assert [row.split()[-1] for row in rows] == ["scales"]
         left = json.loads(run("history", "till", "--output=json"))
         assert [(each["revision"], each["status"]) for each in left] == [(8, "deployed")]
