@@ -246,7 +246,7 @@ def _explain(
         rate = format_size(round(facts.bytes_per_second))
         leak = facts.pace.full_in(0) if facts.pace else math.inf  # No compaction helps against it.
         doubt = left >= HISTORY_SECONDS or (facts.pace and facts.pace.burst)
-        is_a_handful = 0 < facts.writes_per_second < 1  # Too few were seen to give a rate.
+        is_a_handful = facts.pace and facts.pace.handful and facts.full_by != BY_OPERATOR
         steps = [_IS_IT_A_BURST] if is_a_handful or (doubt and leak >= HOUR) else []
         if _has_just_begun(facts, member):
             steps = [_IS_IT_A_BURST]
@@ -360,9 +360,9 @@ def _to_delete(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Evi
     return facts.largest[0] if too_much and facts.largest else None
 
 
-def _is_packed(member: MemberReport, live: int) -> bool:
-    """Whether so much `live` data fills the file to within a twentieth."""
-    return 20 * live > 19 * (member.db_size or 0)
+def _is_packed(member: MemberReport, size: int) -> bool:
+    """Whether so many bytes fill the file to within a twentieth."""
+    return 20 * size > 19 * (member.db_size or 0)
 
 
 def _is_too_much(facts: Facts, member: MemberReport, live: int, limit: float = 0.0) -> bool:
@@ -386,11 +386,12 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     history |= pressing or in_use - parts[OLD] < NEARLY_FULL * _quota(member) < in_use
     compacting = _is_compacting(facts, member)
     under_way = compacting and not pressing and 10 * parts[OLD] <= (member.db_size or 0)
-    beside_keys = sum(facts.other.values())
-    # By the low end, as the deletion itself is advised.
-    deleted = _is_too_much(facts, member, _live_range(facts, member).least + beside_keys)
-    likely = parts[LIVE] + beside_keys
-    may_be_packed = _is_too_much(facts, member, likely) and _is_packed(member, likely)
+    likely = parts[LIVE] + sum(facts.other.values())
+    too_much = _is_too_much(facts, member, likely)
+    revoked = too_much and max(parts, key=parts.__getitem__) in (LEASES, USERS)
+    deleted = revoked or _to_delete(facts, member, parts) is not None
+    # Without a compaction, old revisions stay too.
+    may_be_packed = too_much and _is_packed(member, likely + parts[OLD])
     after = "Only after a deletion: " if deleted and not history else ""
     role = Role.FOLLOW_UP if deleted else Role.CURE
     if (history and not under_way) or deleted:

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.brake import INSTALL_POLICY
+from etcdmaint.diagnosis.findings import State
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.storage.footprint import ByteRange
 from tests.unit.diagnosis.diagnosing import (
@@ -266,3 +267,30 @@ def test_no_step_waits_for_a_deletion_that_is_not_advised(file, least, advised):
     told = " ".join(step.text for step in diagnosis.findings[0].steps)
     assert ("Only after a deletion" in told) is ("storage" in advised)
     assert "raise --quota-backend-bytes" in told
+
+
+@pytest.mark.parametrize(
+    ("members", "facts"),
+    [
+        ([member(size=2000, in_use=1800)], {"live": 1500 * MIB, "other": {"leases": 153 * MIB}}),
+        (
+            [member(name, 1900, 1890, quota=size) for name, size in (("a", 2048), ("b", 4096))],
+            {"live": 1880 * MIB},
+        ),
+    ],
+    ids=["leases beside the keys", "a smaller quota"],
+)
+def test_no_step_waits_for_a_deletion_if_the_keys_fit(members, facts):
+    diagnosis = diagnosed(*members, old=0, largest=(EVENTS,), **facts)
+    assert diagnosis.state is State.AT_RISK
+    assert not any("Only after a deletion" in step.text for step in diagnosis.findings[0].steps)
+
+
+def test_no_member_is_blocked_for_old_revisions_that_nothing_compacts_first():
+    size = ByteRange(1600 * MIB, 1750 * MIB, 1900 * MIB)
+    diagnosis = diagnosed(
+        member(size=1950, in_use=1945), live=size.likely, live_range=size, estimated=True,
+        old=190 * MIB, largest=(EVENTS,),
+    )  # fmt: skip
+    assert not any("defrag" in command for command in commands(diagnosis))
+    assert any(step.raises_quota for step in diagnosis.findings[0].steps)
