@@ -35,7 +35,8 @@ def test_helms_history_is_deleted_and_its_release_stays(start, tmp_path, monkeyp
         (chart / "templates").mkdir()
         invalid = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: NO_NAME}"
         (chart / "templates" / "map.yaml").write_text(invalid)
-        run("install", "scales", str(chart), check=False)
+        for name in ("scales", "till"):
+            run("upgrade", "--install", name, str(chart), "--history-max=0", check=False)
         scene.first.gateway.compact(scene.first.status().revision)
         scene.etcdctl("defrag")
         # The releases alone exceed this quota. The API server would arm NOSPACE at any moment.
@@ -49,6 +50,7 @@ def test_helms_history_is_deleted_and_its_release_stays(start, tmp_path, monkeyp
         assert "--history-max" in scene.text
         guard = scene.step("Delete Helm's superseded revisions.*`kubectl (.*)`")[1]
         rows = plane.kubectl(*shlex.split(guard)).stdout.splitlines()[1:]
-        assert [row.split()[-1] for row in rows] == ["scales"]
+        listed = [" ".join(row.split()[-2:]) for row in rows]
+        assert listed == ["scales failed", "till deployed", "till failed"]
         left = json.loads(run("history", "till", "--output=json"))
-        assert [(each["revision"], each["status"]) for each in left] == [(8, "deployed")]
+        assert {each["revision"]: each["status"] for each in left} == {8: "deployed", 9: "failed"}

@@ -38,9 +38,7 @@ _HISTORY_MAX = Step(
     role=Role.PREVENTION,
 )
 # `helm list` would fetch and unpack every revision, in one request.
-_UNSETTLED_RELEASES = (
-    "kubectl get secrets -A -L name -l 'owner=helm,status notin (deployed,superseded)'"
-)
+_LIST_RELEASES = "kubectl get secrets -A -L name,status -l 'owner=helm,status!=superseded'"
 _NO_FINALIZERS = '{"metadata":{"finalizers":null}}'
 _FINALIZERS = (
     " Those with a finalizer cannot be deleted under NOSPACE: they need a larger quota first."
@@ -150,7 +148,7 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> Step:
         return Step(
             f"Delete Helm's superseded revisions{which}. You can then no longer roll back to them. A release "
             "that is failed or pending may lose its last good revision: add ,name!=RELEASE to the selector for "
-            f"each in the last column of `{_UNSETTLED_RELEASES}`. If Secrets are encrypted, add "
+            f"each that has no deployed revision in `{_LIST_RELEASES}`. If Secrets are encrypted, add "
             "--encryption-config. It needs the API server. It counts them first, and asks:",
             facts.command("storage", "purge", resource, *scope, superseded, *where),
             Call(Verb.PURGE, resource=resource),
