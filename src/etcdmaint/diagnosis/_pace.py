@@ -103,8 +103,6 @@ class Pace:
     kept: Kept
     usual_rate: float = 0.0
     burst: bool = False
-    handful: bool = False
-    """Whether the bytes came in under one write a second, which is too few to give a rate."""
 
     def full_in(self, kept: float) -> float:
         """Return the seconds until etcd is full, if so many seconds of history are kept."""
@@ -174,15 +172,7 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
         kept = replace(kept, most=max(kept.most, held * surge))
     if not (report.history and report.history.compacted_revision):
         put = min(put, signs.old)
-    burst, handful = surge > 3 and not lasting, 0 < _weighty_writes(now) < 1
-    return Pace(room, live_rate, rate, history, kept, put / uptime, burst, handful)
-
-
-def _weighty_writes(now: Activity) -> float:
-    """Return the writes a second, as Kish's effective sample size: beside large ones, heartbeats add none."""
-    groups = now.groups.values()
-    squares = sum(each.bytes**2 / each.writes for each in groups)
-    return now.scale * sum(each.bytes for each in groups) ** 2 / squares if squares else 0.0
+    return Pace(room, live_rate, rate, history, kept, put / uptime, surge > 3 and not lasting)
 
 
 def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float) -> Kept:

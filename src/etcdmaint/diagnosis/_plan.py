@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from etcdmaint.diagnosis._calls import Verb
 from etcdmaint.diagnosis.findings import Finding, Role, State, Step
 
 _ORDER = (Role.DO_NOT, Role.PREPARATION, Role.CURE, Role.FOLLOW_UP, Role.PREVENTION, Role.DETAIL)
@@ -184,12 +185,14 @@ class _Writer:
                     sections.append(Section(heading, ()))
                 sections[-1] = Section(heading, (*sections[-1].steps, step))
         # One finding may need a command twice. Another finding's run of it is the same step.
-        self._run |= {step.command for chain in chains for step in chain.steps if step.call}
+        self._run |= {
+            name for chain in chains for step in chain.steps if step.call for name in _names(step)
+        }
         return tuple(sections)
 
     def _numbered(self, chain: _Chain) -> Iterator[PlannedStep]:
         for warnings, step, notes in _attached(chain.steps):
-            if step.command not in self._run and self._is_new(step):
+            if self._run.isdisjoint(_names(step)) and self._is_new(step):
                 self._number += 1
                 before, after = (
                     tuple(each.text for each in told if self._is_new(each))
@@ -201,6 +204,12 @@ class _Writer:
         is_new = (step.text, step.command) not in self._told
         self._told.add((step.text, step.command))
         return is_new
+
+
+def _names(step: Step) -> set[str]:
+    """What a step's run is known by. One cure by defragmentation is enough, whatever its rule."""
+    defragments = step.role is Role.CURE and step.call and step.call.verb is Verb.DEFRAG
+    return {step.command, Verb.DEFRAG} if defragments else {step.command}
 
 
 def _attached(steps: Sequence[Step]) -> list[tuple[list[Step], Step, list[Step]]]:

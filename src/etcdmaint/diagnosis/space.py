@@ -227,7 +227,7 @@ def _explain(
             return "not known: the member that raised the alarm does not answer.", (), []
         cause = "no member that answers is full now. etcd keeps an alarm until it is disarmed."
         return cause, (), []
-    if 0 < _quota(member) < quota and (member.db_size or 0) < NEARLY_FULL * quota:
+    if _fits_the_others_quota(facts, member):
         others = format_size(int(quota)) if quota < math.inf else "none"
         flag = f"--quota-backend-bytes={quota if quota < math.inf else -1}"
         cause = f"{member.name} has a smaller quota than another member, which has {others}."
@@ -246,7 +246,7 @@ def _explain(
         rate = format_size(round(facts.bytes_per_second))
         leak = facts.pace.full_in(0) if facts.pace else math.inf  # No compaction helps against it.
         doubt = left >= HISTORY_SECONDS or (facts.pace and facts.pace.burst)
-        is_a_handful = facts.pace and facts.pace.handful and facts.full_by != BY_OPERATOR
+        is_a_handful = 0 < facts.writes_per_second < 1  # Too few were seen to give a rate.
         steps = [_IS_IT_A_BURST] if is_a_handful or (doubt and leak >= HOUR) else []
         if _has_just_begun(facts, member):
             steps = [_IS_IT_A_BURST]
@@ -330,6 +330,12 @@ def _explain(
     return cause, evidence, steps
 
 
+def _fits_the_others_quota(facts: Facts, member: MemberReport) -> bool:
+    """Whether another member has a larger quota, in which this one's file would have room."""
+    quota = max(_quota(each) for each in facts.measured)
+    return 0 < _quota(member) < quota and (member.db_size or 0) < NEARLY_FULL * quota
+
+
 def _to_stop(facts: Facts, largest: tuple[Evidence, ...]) -> tuple[tuple[Evidence, ...], Role]:
     """Who has to be stopped beside much live data. Its own writer may have stopped long ago."""
     if (
@@ -390,10 +396,10 @@ def _reclaim(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Itera
     too_much = _is_too_much(facts, member, likely)
     revoked = too_much and max(parts, key=parts.__getitem__) in (LEASES, USERS)
     deleted = revoked or _to_delete(facts, member, parts) is not None
-    # Without a compaction, old revisions stay too.
-    may_be_packed = too_much and _is_packed(member, likely + parts[OLD])
+    # Without a compaction, old revisions stay too. The pages of leases may be half empty.
+    may_be_packed = too_much and _is_packed(member, max(likely, parts[LIVE] + parts[OLD]))
     after = "Only after a deletion: " if deleted and not history else ""
-    role = Role.FOLLOW_UP if deleted else Role.CURE
+    role = Role.FOLLOW_UP if deleted or _fits_the_others_quota(facts, member) else Role.CURE
     if (history and not under_way) or deleted:
         yield _compaction(facts, after, role)
     down = facts.accept_down if facts.silent else []

@@ -19,13 +19,6 @@ class Stopwatch:
         return self.seconds
 
 
-def summary_of(etcd, history=None):
-    return ClusterSummary(
-        cluster_id=1, members=(etcd,), alarms=(), lock=None, lock_error=None, read_error=None,
-        history=history, compacted_at=None, compaction="",
-    )  # fmt: skip
-
-
 def seen(
     rate, old, *, every=None, ago=0, free=0, uptime=DAY, count=None, kubernetes=False,
     put=0, rounds=1000, timed=True, **facts,
@@ -38,7 +31,10 @@ def seen(
     compacted = 10**6 - int(10 * old / rate) if every else 0
     history = History(10**6, compacted, rounds * kubernetes, compacted if kubernetes else None)
     etcd = member(size=500 + old + free, in_use=500 + old)
-    report = summary_of(etcd, history)
+    report = ClusterSummary(
+        cluster_id=1, members=(etcd,), alarms=(), lock=None, lock_error=None, read_error=None,
+        history=history, compacted_at=None, compaction="",
+    )  # fmt: skip
     count = (uptime // every if every else 0) if count is None else count
     metrics = MemberMetrics(
         process_start=NOW - uptime, last_compaction=NOW - ago if count and timed else None,

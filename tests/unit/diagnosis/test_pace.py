@@ -11,12 +11,13 @@ from etcdmaint.diagnosis._pace import Kept, Pace, Signs, Watch, pace_of
 from etcdmaint.diagnosis.examination import _by_bytes
 from etcdmaint.diagnosis.findings import Facts, State
 from etcdmaint.diagnosis.members import not_connected
+from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.configuration import judge_compaction
 from etcdmaint.health.result import CheckName
 from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, commands, diagnosed, down, member
-from tests.unit.diagnosis.paces import DAY, Stopwatch, seen, summary_of
+from tests.unit.diagnosis.paces import DAY, Stopwatch, seen
 
 
 @pytest.mark.parametrize("kubernetes", [False, True])
@@ -152,7 +153,10 @@ def test_steps_that_lose_data_need_more_than_a_timeout():
 
 
 def test_new_keys_alone_leave_no_history():
-    report = summary_of(member())
+    report = ClusterSummary(
+        cluster_id=1, members=(member(),), alarms=(), lock=None, lock_error=None, read_error=None,
+        history=None, compacted_at=None, compaction="",
+    )  # fmt: skip
     for count in range(90, 110):
         now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
         now.add(KeyValue(b"/a/%d" % n, b"x" * 900, 1, n, n) for n in range(1, count))
@@ -163,7 +167,10 @@ def test_new_keys_alone_leave_no_history():
 
 def watched(entries):
     """Return the pace of these writes, in five seconds, with 1 GiB of room."""
-    report = summary_of(member(size=1024, in_use=1024))
+    report = ClusterSummary(
+        cluster_id=1, members=(member(size=1024, in_use=1024),), alarms=(), lock=None, lock_error=None,
+        read_error=None, history=None, compacted_at=None, compaction="",
+    )  # fmt: skip
     now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
     now.add(
         KeyValue(key, bytes(size), version, n, n, lease)
@@ -225,22 +232,13 @@ def test_a_new_member_does_not_vote_before_it_runs():
     assert "member add --learner" in str(found)
 
 
-@pytest.mark.parametrize("renewals", [0, 50])
 @pytest.mark.parametrize(("writes", "doubted"), [(2, True), (50, False)])
-def test_a_deadline_from_a_handful_of_writes_is_doubted_first(writes, doubted, renewals):
-    """Either way, 1000 KiB of new objects in five seconds leave under an hour."""
-    now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
-    value = bytes((1000 << 10) // writes)
-    now.add(
-        KeyValue(b"/registry/configmaps/n%d/a" % n, value, 1, n, n) for n in range(1, writes + 1)
-    )
-    lease = b"/registry/leases/kube-system/kube-scheduler"
-    now.add(KeyValue(lease, bytes(480), 2, 1, writes + 1 + n) for n in range(renewals))
-    clock.seconds, etcd = 5.0, member(size=1510, in_use=1505)
-    pace = pace_of(summary_of(etcd), now, Signs(kubernetes=True))
+def test_a_deadline_from_a_handful_of_writes_is_doubted_first(writes, doubted):
+    """Either way, 1000 KiB of new objects in five seconds leave 45 minutes."""
+    pace = Pace(540 * MIB, 200 * 1024, 0, 5 * MIB, Kept(300, 600, "", regular=True))
     found = diagnosed(
-        etcd, live=1500 * MIB, old=5 * MIB, growing=(EVENTS,), pace=pace,
-        full_in=pace.full_in(600), writes_per_second=now.writes_per_second,
+        member(size=1510, in_use=1505), live=1500 * MIB, old=5 * MIB, growing=(EVENTS,),
+        pace=pace, full_in=pace.full_in(600), writes_per_second=writes / 5,
     )  # fmt: skip
     assert found.state is State.AT_RISK
     assert ("short burst" in found.findings[0].steps[0].text) is doubted

@@ -210,6 +210,12 @@ def test_another_findings_run_of_a_command_is_no_second_step():
     assert [each.text for each in plan.steps] == ["Shrink it:"]
 
 
+def test_free_pages_get_no_second_defragmentation_after_that_of_all_members(screen):
+    text = screen(kubeadm(three(2040, 1734), 1400, 330), wide=True)
+    assert "306Mi of etcd-0's" in text
+    assert re.findall("etcdmaint defrag.*", text) == ["etcdmaint defrag --all --profile=kubeadm"]
+
+
 def test_no_member_is_restarted_before_a_missing_one_is_back():
     facts = replace(SCENES["full-and-a-member-is-down"], kubernetes=False)
     texts = " ".join(each.text for each in conclude(facts, 1.0).plan.steps)

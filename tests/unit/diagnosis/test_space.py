@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.brake import INSTALL_POLICY
-from etcdmaint.diagnosis.findings import State
+from etcdmaint.diagnosis.findings import Role, State
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.storage.footprint import ByteRange
 from tests.unit.diagnosis.diagnosing import (
@@ -294,3 +294,16 @@ def test_no_member_is_blocked_for_old_revisions_that_nothing_compacts_first():
     )  # fmt: skip
     assert not any("defrag" in command for command in commands(diagnosis))
     assert any(step.raises_quota for step in diagnosis.findings[0].steps)
+
+
+def test_a_defragmentation_packs_the_pages_of_leases():
+    diagnosis = diagnosed(
+        member(size=1760, in_use=1755), live=1350 * MIB, old=100 * MIB, other={"leases": 305 * MIB}
+    )
+    assert any("defrag" in command for command in commands(diagnosis))
+
+
+def test_the_others_quota_is_the_only_cure_of_a_member_with_a_smaller_one():
+    members = (member(name, 2000, 1995, quota=size) for name, size in (("a", 2048), ("b", 4096)))
+    steps = diagnosed(*members, live=1700 * MIB, old=290 * MIB).findings[0].steps
+    assert [step.raises_quota for step in steps if step.role is Role.CURE] == [True]
