@@ -14,7 +14,6 @@ import json
 import math
 import os
 import shutil
-import statistics
 import sys
 import tempfile
 import time
@@ -56,7 +55,8 @@ SHAPES = (
 class Watched:
     """What the clients of the cluster saw while a tool was at it."""
 
-    puts: list[tuple[float, float, bool]] = field(default_factory=list)
+    puts: list[tuple[float, float, str]] = field(default_factory=list)
+    """The start and the end of each, and its error if it has failed."""
     lease_lost: bool = False
     transfers: list[float] = field(default_factory=list)
     overlap: bool = False
@@ -73,7 +73,7 @@ class Sample:
     longest_rpc: float
     stall: float
     apart: int
-    failed_puts: int
+    failed_puts: tuple[str, ...]
     lease_lost: bool
     counts: tuple[int, ...]
     overlap: bool
@@ -180,7 +180,7 @@ def _running(said: bytes) -> float:
     return (ended - began).total_seconds()
 
 
-def _stalls(watched: Watched) -> tuple[float, int, int]:
+def _stalls(watched: Watched) -> tuple[float, int, tuple[str, ...]]:
     """The longest stall of a writer; puts in flight around a transfer are counted apart."""
     longest, apart = 0.0, 0
     for began, ended, _ in watched.puts:
@@ -192,20 +192,20 @@ def _stalls(watched: Watched) -> tuple[float, int, int]:
             apart += 1
         elif not near:
             longest = max(longest, ended - began)
-    return longest, apart, sum(not good for _, _, good in watched.puts)
+    return longest, apart, tuple(error for _, _, error in watched.puts if error)
 
 
 async def _write(client: MemberClient, number: int, stop: asyncio.Event, watched: Watched) -> None:
     pause = 3 / WRITES_PER_SECOND
     while not stop.is_set():
         began = time.monotonic()
-        good = True
+        failure = ""
         try:
             await client.put(f"bench/{number}".encode(), b"x" * 100, timeout=60.0)
-        except EtcdError:
-            good = False
+        except EtcdError as error:
+            failure = f"after {time.monotonic() - began:.1f} s: {error}"
         ended = time.monotonic()
-        watched.puts.append((began, ended, good))
+        watched.puts.append((began, ended, failure))
         await asyncio.sleep(max(0.0, pause - (ended - began)))
 
 
@@ -243,21 +243,21 @@ async def _watch_members(cluster: EtcdCluster, stop: asyncio.Event, watched: Wat
 
 
 def _row(name: str, samples: list[Sample]) -> list[str]:
-    def median(value: Callable[[Sample], float]) -> str:
-        return f"{statistics.median(map(value, samples)):.2f}"
+    def each_run(value: Callable[[Sample], float]) -> str:
+        return ", ".join(f"{value(sample):.2f}" for sample in samples)
 
     return [
         name,
-        median(lambda s: s.wall),
-        median(lambda s: s.rpcs),
-        median(lambda s: (s.wall - s.rpcs) / 3),
-        median(lambda s: (s.running - s.rpcs) / 3),
-        median(lambda s: s.wall / s.rpcs),
-        median(lambda s: s.longest_rpc),
-        median(lambda s: s.stall),
-        median(lambda s: s.stall - s.longest_rpc),
+        each_run(lambda s: s.wall),
+        each_run(lambda s: s.rpcs),
+        each_run(lambda s: (s.wall - s.rpcs) / 3),
+        each_run(lambda s: (s.running - s.rpcs) / 3),
+        each_run(lambda s: s.wall / s.rpcs),
+        each_run(lambda s: s.longest_rpc),
+        each_run(lambda s: s.stall),
+        each_run(lambda s: s.stall - s.longest_rpc),
         str(sum(s.apart for s in samples)),
-        str(sum(s.failed_puts for s in samples)),
+        ", ".join(str(len(s.failed_puts)) for s in samples),
         f"{sum(s.lease_lost for s in samples)} of {len(samples)}",
         " ".join(sorted({"/".join(map(str, s.counts)) for s in samples})),
     ]
@@ -301,8 +301,14 @@ async def measure(shape: Shape, runs: int) -> str:
         finally:
             bench.cluster.stop()
     return (
-        f"### {shape.name}, lease of {shape.lease_ttl} s, median of {runs} runs\n\n"
+        f"### {shape.name}, lease of {shape.lease_ttl} s, {runs} runs\n\n"
         + table(HEAD, [_row(name, rows) for name, rows in samples.items()])
+        + "".join(
+            f"\n- A put beside {name} failed {failure}"
+            for name, rows in samples.items()
+            for row in rows
+            for failure in row.failed_puts
+        )
         + "\n\nTwo runs at once:\n\n"
         + table(["tool", "defragmentations a member", "two members at once"], twice)
     )
