@@ -14,6 +14,7 @@ from etcdmaint.handlers.clusters.cluster import ClusterController
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals
 from etcdmaint.handlers.compression.controller import CompressionIntervals
 from etcdmaint.operator import OperatorOptions, run_operator
+from tests.cluster import lag
 
 
 def _fail_once_there(file: Path) -> None:
@@ -28,6 +29,7 @@ def _fail_once_there(file: Path) -> None:
 
 
 def main() -> int:
+    lag.install()
     given: dict[str, Any] = json.loads(Path(sys.argv[1]).read_text())
     if fault := given.pop("fault", None):
         _fail_once_there(Path(fault))

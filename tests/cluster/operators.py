@@ -218,6 +218,10 @@ class OperatorProcess(Startable):
                 return float(line.rpartition(" ")[2])
         return None
 
+    def wait_metric(self, text: str) -> None:
+        """Wait until a scrape has this text. A metric can follow the status that tells the same."""
+        until(lambda: text in self.metrics(), f"the metrics have {text}")
+
     def leads(self) -> bool:
         """Whether this replica leads."""
         return self.metric(f'leader_election_master_status{{name="{LEASE}"}}') == 1

@@ -91,7 +91,7 @@ def test_two_connections_to_one_etcd_take_part_in_its_election_from_first_to_las
     until(lambda: compacting(plane, namespace) == "Starting", "held")
     until(lambda: "InvalidCompactionInterval" in events_of(plane, namespace, "foreign"), "told")
     labels = f'kind="EtcdCluster",name="foreign",namespace="{namespace}"'
-    assert operator.metric(f"etcdmaint_compaction_invalid_interval{{{labels}}}") == 1.0
+    operator.wait_metric(f"etcdmaint_compaction_invalid_interval{{{labels}}} 1.0")
 
     until(lambda: compacting(plane, namespace, "other") == "WonLast", "compacted")
     until(lambda: compacting(plane, namespace) == "OtherWonLast", "told of the other")

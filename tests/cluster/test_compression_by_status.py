@@ -147,7 +147,7 @@ def there_and_back(user, spec):
     saved = size - user.size("configmaps")
     assert saved > size / 2
     assert parse_bytes(user.saved_column()) == pytest.approx(saved, abs=64 << 10)
-    assert 'form="deflate"' in user.operator.metrics()
+    user.operator.wait_metric('form="deflate"')
 
     user.request("PATCH", OBJECT, {"spec": {"resources": [], "gateway": None}})
     back = user.follow(lambda saved: saved == 0)

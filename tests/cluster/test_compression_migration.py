@@ -279,7 +279,7 @@ def test_the_way_from_a_gateway_rewrites_no_value(etcd_cluster_factory, tmp_path
             # This gateway is no static Pod, so `install` does not know of it.
             it.etcdmaint("compression", "install", "--yes")
             it.wait("Converged", "BehindGateway")
-            assert 'reason="BehindGateway"' in it.operator.metrics()
+            it.operator.wait_metric('reason="BehindGateway"')
             flags = [f"--listen={gateway.urls[0]}", f"--endpoints={etcd.client_urls[0]}"]
             pod = {"spec": {"containers": [{"args": ["gateway", "run", *flags]}]}}
             it.pod.manifest.with_name("gateway.yaml").write_text(yaml.safe_dump(pod))
@@ -353,7 +353,7 @@ def install_waits_for_the_lease_refuses_a_missing_server_and_undoes_a_failure(it
 
     held = {"holderIdentity": "host-2", "leaseDurationSeconds": 600}
     it.request("PATCH", f"{leases}/{lease}", {"spec": held})
-    with it.running("compression", "install", "--yes", "--timeout=5s") as installing:
+    with it.running("compression", "install", "--yes", "--timeout=15s") as installing:
         assert any("host-2 holds the Lease" in line for line in installing.stdout)
         assert it.pod.manifest.read_bytes() == manifest
         it.request("DELETE", f"{leases}/{lease}")

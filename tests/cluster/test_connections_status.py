@@ -69,7 +69,7 @@ def test_a_connection_shows_its_members_and_what_becomes_of_them(
     until(lambda: verdict(plane, namespace, "Healthy")[0] == "False", "it is not well")
     down.start()
     until(lambda: verdict(plane, namespace, "Healthy") == ("True", "Healthy"), "healed")
-    assert "etcdmaint_member_db_size_bytes{" in operator.metrics()
+    operator.wait_metric("etcdmaint_member_db_size_bytes{")
     lose_writes(etcd, down)
     until(lambda: verdict(plane, namespace, "Ready") == ("False", "MembersDiffer"), "it differs")
     until(
@@ -129,7 +129,7 @@ def test_a_connection_costs_little_harms_no_other_and_goes_at_once(
     assert (refused["status"], refused["reason"]) == ("False", "MemberUnreachable")
     assert "127.0.0.1:1" in refused["message"]
 
-    assert "etcdmaint_member_db_size_bytes{" in operator.metrics()
+    operator.wait_metric("etcdmaint_member_db_size_bytes{")
     plane.api.request("DELETE", path_of("etcdconnections", namespace, "etcd"))
     until(lambda: "etcdmaint_member_db_size_bytes{" not in operator.metrics(), "gone")
 
@@ -191,7 +191,7 @@ def test_each_fault_of_the_credentials_is_named_and_heals(
     until(lambda: verdict(plane, namespace, "Healthy")[0] == "True", "healed")
     # The tests' own are valid for a day.
     assert verdict(plane, namespace, "ClientCertificateExpiring") == ("True", "ExpiresSoon")
-    assert "etcdmaint_client_certificate_expiration_timestamp_seconds{" in operator.metrics()
+    operator.wait_metric("etcdmaint_client_certificate_expiration_timestamp_seconds{")
     until(
         lambda: condition(connection(plane, namespace, "plain"), "Healthy").get("status") == "True",
         "logged in without TLS",

@@ -40,9 +40,8 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
             assert f"`etcdmaint brake {REPORTS} --namespace=scanner --manager=scanner`" in told
             events = until(lambda: scene.events("LiveDataGrows"), "the Event is posted")
             assert "Compaction does not help" in events[0]
-            assert (
+            operator.wait_metric(
                 f'object_namespace="scanner",resource="{REPORTS}",writer="scanner"'
-                in operator.metrics()
             )
             assert operator.complaints() == []
 
@@ -65,7 +64,7 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
             }
             assert 0.83 < scene.in_use() < 0.94
             assert set(shop.answers) == {200, 201}
-            assert 'etcdmaint_brake_end_timestamp_seconds{automatic="true"' in operator.metrics()
+            operator.wait_metric('etcdmaint_brake_end_timestamp_seconds{automatic="true"')
 
             def renewed():
                 return [

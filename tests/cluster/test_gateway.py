@@ -293,6 +293,7 @@ STEPS = (
 )
 
 
+@pytest.mark.timeout(900)
 def test_disable_goes_on_wherever_it_was_killed(behind: Behind) -> None:
     """G23: no frame is left, also in history, no value is lost, and the end is a proof."""
     names = range(15)

@@ -148,7 +148,7 @@ def test_runs_and_policies_are_left_to_another_controller_without_a_write_unless
     until(lambda: events_of(plane, namespace) == ["DefragDeferred"] * 2, "it is left alone")
     until(lambda: "OtherControllerConflict" in events_of(plane, namespace, "dry"), "a warning")
     assert first.metric('etcdmaint_gate_deferrals_total{reason="OtherController"}') >= 2
-    assert first.metric('etcdmaint_policies{reason="OtherController"}') == 1
+    first.wait_metric('etcdmaint_policies{reason="OtherController"} 1.0')
     assert first.terminate() == 0
     assert plane.api.request("GET", path_of("etcddefragpolicies", namespace, "often")) == policy
     assert [defrag(plane, namespace, name) for name in ("now", "dry")] == written

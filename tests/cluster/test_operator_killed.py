@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from tests.cluster.conftest import OperatorFactory
@@ -111,7 +113,8 @@ def test_a_conflict_on_every_status_write_changes_nothing_but_the_time(
     def provoke(write: Write) -> None:
         if not write.is_status or write.name != "now":
             return
-        text = str(write.body["status"])
+        # A write that is repeated in the next second has other times.
+        text = re.sub(r"[\d-]+T[\d:.]+Z", "", str(write.body["status"]))
         if text in seen:
             return
         seen.add(text)

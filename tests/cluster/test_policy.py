@@ -71,8 +71,8 @@ def test_a_policy_has_its_cluster_defragmented_and_takes_its_runs_along_when_it_
     assert "lastSuccessfulTime" in found["status"]
     assert len(found["status"]["members"]) == 3
     assert defragmentations(etcd) == [len(runs(plane, namespace))] * 3
-    assert "StampedRun" in events_of(plane, namespace, "often")
-    assert (operator.metric('etcdmaint_policies{reason="Suspended"}') or 0) >= 1
+    until(lambda: "StampedRun" in events_of(plane, namespace, "often"), "the Event")
+    until(lambda: operator.metric('etcdmaint_policies{reason="Suspended"}'), "the metric")
     listed = plane.kubectl("get", "edfp", "--namespace", namespace).stdout.split("\n")[0]
     assert listed.split() == [
         *("NAME", "CLUSTER", "SCHEDULE", "TIMEZONE", "SUSPEND", "LAST", "SCHEDULE", "NEXT", "AGE"),

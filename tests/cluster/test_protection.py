@@ -78,9 +78,8 @@ def test_a_replica_stays_up_without_its_lease_and_a_restarted_one_heals(tmp_path
                 labels = f'kind="EtcdConnection",name="{name}",namespace="default"'
                 series = f'etcdmaint_cluster_alarm{{alarm="NOSPACE",{labels}}}'
                 until(lambda series=series: operator.metric(series) == 1, "the alarm shows")
-            assert re.search(
-                r"member_quota_bytes\{.*unprotected.*\} 2.5165824e", operator.metrics()
-            )
+            quota = r"member_quota_bytes\{.*unprotected.*\} 2.5165824e"
+            until(lambda: re.search(quota, operator.metrics()), "the quota shows")
             assert operator.probe("healthz") == operator.probe("readyz") == 200
             assert etcd.members[0].defrag_count() == 0
         shares = shares_of_the_secret(etcd)

@@ -193,13 +193,12 @@ def test_what_a_person_sees_below_1_38(
     until(lambda: (operator.metric(series) or 0) >= looks + 5, "five more looks")
     assert len(api.run_writes("policy")) == written
     assert events_of(plane, namespace, "policy") == ["MinCompatibilityTooLow"]
-    samples = operator.metrics()
     for sample in (
         'etcdmaint_storage_compression_configurations{condition="Published",status="False"} 1.0',
         'etcdmaint_storage_audits_total{result="consistent"} 1.0',
         f'etcdmaint_storage_values{{form="json",name="policy",namespace="{namespace}"}}',
     ):
-        assert sample in samples
+        operator.wait_metric(sample)
     assert operator.complaints() == []
     policies.change(resources=[NOTHING])
     policies.wait("Published", "True", "Published")

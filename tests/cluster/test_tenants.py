@@ -212,7 +212,7 @@ def test_a_tenant_that_uses_every_field_affects_no_other_namespace(
         until(lambda n=name: reason("Ready", "etcdconnections", tenant, n) == REFUSED, "refused")
         until(lambda n=name: waits_for(plane, tenant, n) == REFUSED, "its run is refused")
         labels = f'kind="EtcdConnection",name="{name}",namespace="{tenant}"'
-        assert operator.metric(f"etcdmaint_cluster_refused{{{labels}}}") == 1
+        operator.wait_metric(f"etcdmaint_cluster_refused{{{labels}}} 1.0")
     until(lambda: phase_of(plane, tenant, "twin") == "Complete", "its own etcd is defragmented")
     until(lambda: reason("Compacting", "etcdconnections", tenant, "twin") == "WonLast", "compacted")
 

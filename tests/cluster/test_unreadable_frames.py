@@ -45,7 +45,7 @@ def test_an_unreadable_frame_is_reported_until_the_advice_is_followed(
         create(it.plane, "kube-system", "StorageCompressionConfiguration", "kube-etcd", spec)
         ready = condition(it.wait("Ready", "FramesUnreadable"), "Ready")
         assert (ready["status"], FINDING in ready["message"]) == ("False", True)
-        assert 'condition="Readable"' in it.operator.metrics()
+        it.operator.wait_metric('condition="Readable"')
         assert FINDING in diagnosis()
         with monkeypatch.context() as large:
             # Stands for a large etcd, whose sample misses the frame.
