@@ -221,7 +221,7 @@ def _explain(
     """Return the cause, whose it is, and the steps that remove it."""
     armed = AlarmKind.NOSPACE in facts.alarms
     live = _live_range(facts, member)
-    quota = max(_quota(each) for each in facts.measured)
+    quota = _largest_quota(facts)
     if armed and all(has_room(each.db_size, each.quota) for each in facts.measured):
         if any(each.alarms for each in facts.members if each.error):
             return "not known: the member that raised the alarm does not answer.", (), []
@@ -332,7 +332,7 @@ def _explain(
 
 def _fits_the_others_quota(facts: Facts, member: MemberReport) -> bool:
     """Whether another member has a larger quota, in which this one's file would have room."""
-    quota = max(_quota(each) for each in facts.measured)
+    quota = _largest_quota(facts)
     return 0 < _quota(member) < quota and (member.db_size or 0) < NEARLY_FULL * quota
 
 
@@ -358,7 +358,7 @@ def _is_compacting(facts: Facts, member: MemberReport) -> bool:
 
 def _to_delete(facts: Facts, member: MemberReport, parts: dict[str, int]) -> Evidence | None:
     """The largest part of the live data, if there is certainly too much of that."""
-    quota = max(_quota(each) for each in facts.measured)
+    quota = _largest_quota(facts)
     # A rescue that finds no history to drop leaves etcd as full as it is.
     helps = AlarmKind.NOSPACE in facts.alarms and 20 * parts[OLD] > quota
     limit = (HEADROOM_LIMIT if helps else NEARLY_FULL) * quota
@@ -376,7 +376,7 @@ def _is_too_much(facts: Facts, member: MemberReport, live: int, limit: float = 0
 
     So does any live data with which a nearly full file is certainly packed.
     """
-    quota = max(_quota(each) for each in facts.measured)
+    quota = _largest_quota(facts)
     stays = (member.db_size_in_use or 0) - (facts.old or 0)
     is_packed = _is_packed(member, _live_range(facts, member).least)
     return 0 < (limit or NEARLY_FULL * _quota(member)) < live or (
@@ -459,3 +459,7 @@ def lasting_compaction(facts: Facts) -> Step:
 def _quota(member: MemberReport) -> float:
     """Bytes; 0 where it is not known."""
     return math.inf if (member.quota or 0) < 0 else member.quota or 0
+
+
+def _largest_quota(facts: Facts) -> float:
+    return max(_quota(each) for each in facts.measured)
