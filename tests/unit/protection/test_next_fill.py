@@ -1,0 +1,65 @@
+"""A rescue lets in writes until the first member is full again. The etcd is a fake."""
+
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.defrag._duration.turn_limit import Probes
+from etcdmaint.defrag.run import Timing
+from etcdmaint.etcd._raft_log import RaftLog
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.etcd.types import Header, MemberStatus, RangeResult
+from etcdmaint.protection._rescue.obstacles import Obstacles
+from etcdmaint.protection.protector import rescue_dependencies
+from etcdmaint.protection.sampler import Sampler
+from etcdmaint.target import Target
+from tests.unit.clock import FakeClock
+from tests.unit.protection.parts import cluster_of
+
+MIB = 1 << 20
+LIVE, LOG = 10 * MIB, 3000 * MIB
+FULL = MemberStatus(
+    Header(7, 1, 1000, 2),
+    "3.7.3",
+    db_size=1024 * MIB,
+    db_size_in_use=1024 * MIB,
+    leader=1,
+    raft_index=1000,
+    raft_applied_index=1000,
+    raft_term=2,
+    errors=("memberID:1 alarm:NOSPACE ",),
+)
+
+
+async def obstacle(quotas, volume):
+    """Each member has a file of 1 GiB, and a log that every write makes longer. Sizes are in MiB."""
+    cluster = cluster_of(
+        *(
+            replace(FULL, header=replace(FULL.header, member_id=number), db_size_quota=quota * MIB)
+            for number, quota in enumerate(quotas, start=1)
+        )
+    )
+    cluster.metrics.return_value = MemberMetrics(log=RaftLog(LOG, counted=LOG))
+    member = Mock(range=AsyncMock(return_value=RangeResult(FULL.header, (), False, 0)))
+    target = Target(seeds=("seed",), volume_size=volume * MIB)
+    environment = Mock(probes=AsyncMock(return_value=Probes()))
+    deps = rescue_dependencies(environment, Mock(), FakeClock(), None, Timing())
+    await (sampler := Sampler(deps.clock)).sample(cluster, target, everyone=True)
+    found = await Obstacles(deps, sampler).now(
+        cluster, member, target, AsyncMock(return_value=LIVE)
+    )
+    return found and found.reason
+
+
+@pytest.mark.parametrize("quotas", [(1024, 2048, 2048), (2048, 1024, 2048), (2048, 2048, 1024)])
+async def test_the_volumes_need_room_only_for_a_fill_of_the_smallest_quota(quotas):
+    assert await obstacle(quotas, volume=7400) is None
+
+
+async def test_they_do_need_room_for_that():
+    assert await obstacle((1024, 2048, 2048), volume=6400) == "NoDiskSpace"
+
+
+async def test_a_member_whose_quota_is_not_known_does_not_shorten_the_fill():
+    assert await obstacle((1024, 0, 2048), volume=6400) == "NoDiskSpace"
