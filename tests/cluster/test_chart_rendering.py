@@ -1,12 +1,18 @@
-"""What the chart renders: valid, restricted, and with no right that is not in use."""
+"""What the chart renders: valid, restricted, and with no right that is not in use.
+
+`ETCDMAINT_REWRITE=1` rewrites the whole renderings in renderings/.
+"""
 
 from __future__ import annotations
 
+import copy
+import functools
 import json
+import os
 import re
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
@@ -24,8 +30,16 @@ from tests.cluster.chart import (
     lint,
     named,
     of_kind,
-    rendered,
     template,
+)
+from tests.cluster.chart_renderings import (
+    FOLDER,
+    RENDERINGS,
+    RULES_ARE_SERVED,
+    arguments_of,
+    as_kept,
+    fixed_lines,
+    options_in,
 )
 from tests.cluster.chart_rights import rights
 
@@ -79,6 +93,23 @@ HOOK_OWN = {
     ("coordination.k8s.io", "leases[x-etcdmaint]"): {"get", "patch"},
     ("", "pods"): {"get"},
 }
+EVERYTHING = arguments_of("everything")
+
+Rendered = Callable[..., list[Manifest]]
+
+
+@pytest.fixture(scope="module")
+def text_of(tmp_path_factory: pytest.TempPathFactory) -> Callable[..., str]:
+    """What helm renders with these arguments. It runs once for each."""
+    folder = tmp_path_factory.mktemp("helm")
+    return functools.cache(lambda *arguments: template(folder, *arguments).stdout)
+
+
+@pytest.fixture(scope="module")
+def rendered(text_of: Callable[..., str]) -> Rendered:
+    """The same as manifests. The tests share them, so none may change them."""
+    parsed = functools.cache(lambda document: yaml.load(document, yaml.CSafeLoader))
+    return lambda *arguments: [*filter(None, map(parsed, text_of(*arguments).split("\n---\n")))]
 
 
 def pods(manifests: list[Manifest]) -> Iterable[Manifest]:
@@ -90,15 +121,86 @@ def spec(manifest: Manifest) -> Manifest:
     return found
 
 
+@pytest.mark.parametrize("name", RENDERINGS)
+def test_the_whole_rendering_is_the_one_that_was_reviewed(text_of, name):
+    text, file = as_kept(text_of(*arguments_of(name))), FOLDER / f"{name}.yaml"
+    if os.environ.get("ETCDMAINT_REWRITE"):
+        file.write_text(text)
+    assert text == file.read_text(), "run this with ETCDMAINT_REWRITE=1, and read the diff"
+
+
+@pytest.mark.parametrize("name", RENDERINGS)
+def test_the_large_files_are_embedded_word_for_word(text_of, name):
+    text = as_kept(text_of(*arguments_of(name)))
+    assert [each for each in ("openAPIV3Schema:", "- alert:", '"panels":') if each in text] == []
+
+
+def test_each_switch_is_on_in_a_kept_rendering_and_each_other_option_is_changed_in_one():
+    given = [options_in(path) for paths in RENDERINGS.values() for path in paths]
+    left = {
+        name
+        for name, default in options_in(CHART / "values.yaml").items()
+        if default is not True and all(each.get(name, default) == default for each in given)
+    }
+    assert left == {"defaultsVersion"}, "set the others in renderings/*-values.yaml"
+
+
+def test_the_kept_renderings_have_every_template_and_each_of_its_fixed_lines(text_of):
+    text = "".join(text_of(*arguments_of(name)) for name in RENDERINGS)
+    lines = {line.strip() for line in text.splitlines()}
+    templates = [*CHART.glob("templates/**/*.yaml")]
+    unused = {
+        each.name
+        for each in templates
+        if f"# Source: etcdmaint/{each.relative_to(CHART)}" not in lines
+    }
+    # It renders only what it looks up in a cluster.
+    assert unused == {"connect-hook.yaml"}
+    for each in (*templates, *CHART.glob("templates/*.tpl")):
+        assert each.name in unused or fixed_lines(each) - lines == set(), each.name
+
+
+def test_with_every_switch_off_only_the_operator_and_its_service_are_left(rendered):
+    switches = [name for name, on in options_in(CHART / "values.yaml").items() if on is True]
+    off = ",".join(f"{name}=false" for name in switches)
+    manifests = rendered(RULES_ARE_SERVED, f"--set={off},serviceAccount.name=given")
+    assert sorted(each["kind"] for each in manifests) == ["Deployment", "Service"]
+
+
+@pytest.mark.parametrize("name", RENDERINGS)
+def test_viewers_may_only_read_and_editors_may_not_brake(rendered, name):
+    def added_to(role):
+        label = f"rbac.authorization.k8s.io/aggregate-to-{role}"
+        return {
+            (resource, verb)
+            for each in of_kind(rendered(*arguments_of(name)), "ClusterRole")
+            if label in each["metadata"]["labels"]
+            for (_, resource), verbs in rights(each).items()
+            for verb in verbs
+        }
+
+    kinds = {path.name.partition(".")[0] for path in ROOT.glob("crds/*.yaml")} - {"etcdbrakes"}
+    assert added_to("view") == {(kind, verb) for kind in kinds for verb in ("get", "list", "watch")}
+    for role in ("edit", "admin"):
+        assert {resource for resource, _ in added_to(role)} == kinds
+
+
+@pytest.mark.parametrize("name", ["everything", "alternatives"])
+def test_a_scrape_keeps_the_namespace_that_a_series_has(rendered, name):
+    """Otherwise each alert would name the operator's namespace instead of that of its etcd."""
+    (monitor,) = of_kind(rendered(*arguments_of(name)), "ServiceMonitor")
+    assert [each.get("honorLabels") for each in monitor["spec"]["endpoints"]] == [True]
+
+
 @pytest.mark.parametrize("values", VALUES, ids=lambda path: path.stem)
 def test_helm_lint_finds_nothing(tmp_path: Path, values: Path) -> None:
     done = lint(tmp_path, f"--values={values}")
     assert done.returncode == 0, done.stdout
 
 
-def test_the_charts_crds_are_word_for_word_those_of_the_source(tmp_path: Path) -> None:
-    crds = list(of_kind(rendered(tmp_path, "--set=brake.enabled=true"), "CustomResourceDefinition"))
-    source = [yaml.safe_load(path.read_text()) for path in sorted((ROOT / "crds").glob("*.yaml"))]
+def test_the_charts_crds_are_word_for_word_those_of_the_source(rendered: Rendered) -> None:
+    crds = copy.deepcopy([*of_kind(rendered(*EVERYTHING), "CustomResourceDefinition")])
+    source = [yaml.load(path.read_text(), yaml.CSafeLoader) for path in ROOT.glob("crds/*.yaml")]
     assert source
     for crd in crds:
         kept = crd["metadata"].pop("annotations", None) == {"helm.sh/resource-policy": "keep"}
@@ -113,8 +215,8 @@ def test_the_script_that_copies_them_has_nothing_to_do() -> None:
     assert done.returncode == 0, done.stdout
 
 
-def test_each_crd_has_its_switch_and_keeping_them_too(tmp_path: Path) -> None:
-    without = rendered(tmp_path, "--set=crds.etcdDefrag.install=false", "--set=crds.keep=false")
+def test_each_crd_has_its_switch_and_keeping_them_too(rendered: Rendered) -> None:
+    without = rendered("--set=crds.etcdDefrag.install=false", "--set=crds.keep=false")
     crds = list(of_kind(without, "CustomResourceDefinition"))
     kinds = [crd["spec"]["names"]["kind"] for crd in crds]
     assert sorted(kinds) == [
@@ -123,8 +225,8 @@ def test_each_crd_has_its_switch_and_keeping_them_too(tmp_path: Path) -> None:
     assert not any("annotations" in crd["metadata"] for crd in crds)
 
 
-def test_cluster_wide_it_may_do_exactly_what_it_does(tmp_path: Path) -> None:
-    manifests = rendered(tmp_path, "--set=rbac.aggregateToDefaultRoles=false")
+def test_cluster_wide_it_may_do_exactly_what_it_does(rendered: Rendered) -> None:
+    manifests = rendered("--set=rbac.aggregateToDefaultRoles=false")
     found = {
         (each["kind"], each["metadata"]["name"], each["metadata"].get("namespace")): rights(each)
         for kind in ("ClusterRole", "Role")
@@ -149,17 +251,17 @@ def test_cluster_wide_it_may_do_exactly_what_it_does(tmp_path: Path) -> None:
     ],
 )
 def test_rights_follow_the_features_that_are_switched_on(
-    tmp_path: Path, setting: str, everywhere: dict[Any, Any], in_namespaces: Any
+    rendered: Rendered, setting: str, everywhere: dict[Any, Any], in_namespaces: Any
 ) -> None:
     """By default no ConfigMap is written, and Secrets are read in one namespace."""
-    manifests = rendered(tmp_path, f"--set={setting}")
+    manifests = rendered(f"--set={setting}")
     assert rights(named(manifests, "ClusterRole", "x-etcdmaint")) == WATCH | SCANNING | everywhere
     readable = [each for each in of_kind(manifests, "Role") if rights(each) == SECRETS]
     assert {each["metadata"]["namespace"] for each in readable} == set(in_namespaces)
 
 
-def test_in_namespaces_it_may_do_nothing_outside_them(tmp_path: Path) -> None:
-    manifests = rendered(tmp_path, f"--values={CHART / 'ci' / 'namespaced-values.yaml'}")
+def test_in_namespaces_it_may_do_nothing_outside_them(rendered: Rendered) -> None:
+    manifests = rendered(f"--values={CHART / 'ci' / 'namespaced-values.yaml'}")
     assert list(of_kind(manifests, "ClusterRole")) == []
     assert list(of_kind(manifests, "ClusterRoleBinding")) == []
     found = {
@@ -177,9 +279,9 @@ def test_in_namespaces_it_may_do_nothing_outside_them(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("values", VALUES, ids=lambda path: path.stem)
 def test_every_binding_leads_from_an_account_that_is_there_to_a_role_that_is_there(
-    tmp_path: Path, values: Path
+    rendered: Rendered, values: Path
 ) -> None:
-    manifests = rendered(tmp_path, f"--values={values}")
+    manifests = rendered(f"--values={values}")
     accounts = {each["metadata"]["name"] for each in of_kind(manifests, "ServiceAccount")}
     bound = 0
     for kind in ("RoleBinding", "ClusterRoleBinding"):
@@ -208,9 +310,9 @@ def subjects(binding: Manifest) -> list[Manifest]:
 
 
 @pytest.mark.parametrize("values", VALUES, ids=lambda path: path.stem)
-def test_no_rule_has_a_star_and_nobody_may_list_secrets(tmp_path: Path, values: Path) -> None:
+def test_no_rule_has_a_star_and_nobody_may_list_secrets(rendered: Rendered, values: Path) -> None:
     """D51: Secrets are read by name."""
-    manifests = rendered(tmp_path, f"--values={values}")
+    manifests = rendered(f"--values={values}")
     for kind in ("ClusterRole", "Role"):
         for role in of_kind(manifests, kind):
             for (_, resource), verbs in rights(role).items():
@@ -219,8 +321,8 @@ def test_no_rule_has_a_star_and_nobody_may_list_secrets(tmp_path: Path, values: 
 
 
 @pytest.mark.parametrize("values", VALUES, ids=lambda path: path.stem)
-def test_every_pod_keeps_to_the_restricted_standard(tmp_path: Path, values: Path) -> None:
-    found = list(pods(rendered(tmp_path, f"--values={values}")))
+def test_every_pod_keeps_to_the_restricted_standard(rendered: Rendered, values: Path) -> None:
+    found = list(pods(rendered(f"--values={values}")))
     assert len(found) == 2
     for pod in found:
         assert pod["securityContext"]["runAsNonRoot"] is True
@@ -238,27 +340,29 @@ def test_every_pod_keeps_to_the_restricted_standard(tmp_path: Path, values: Path
 
 
 def test_by_default_the_image_is_the_one_of_make_image_and_control_plane_nodes_will_do(
-    tmp_path: Path,
+    rendered: Rendered,
 ) -> None:
     version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
-    for pod in pods(rendered(tmp_path)):
+    for pod in pods(rendered()):
         (container,) = pod["containers"]
         assert container["image"] == f"ghcr.io/etcdmaint/etcdmaint:{version}"
         (toleration,) = pod["tolerations"]
         assert toleration["key"] == "node-role.kubernetes.io/control-plane"
 
 
-def test_on_the_nodes_network_replicas_never_need_the_same_port_of_a_node(tmp_path: Path) -> None:
+def test_on_the_nodes_network_replicas_never_need_the_same_port_of_a_node(
+    rendered: Rendered,
+) -> None:
     """Where a firewall lets only control-plane nodes reach etcd."""
-    deployment = named(rendered(tmp_path, "--set=hostNetwork=true"), "Deployment", "x-etcdmaint")
+    deployment = named(rendered("--set=hostNetwork=true"), "Deployment", "x-etcdmaint")
     pod = deployment["spec"]["template"]["spec"]
     assert pod["hostNetwork"] is True
     assert pod["dnsPolicy"] == "ClusterFirstWithHostNet"
     assert deployment["spec"]["strategy"]["rollingUpdate"] == {"maxSurge": 0, "maxUnavailable": 1}
 
 
-def test_two_replicas_are_there_and_a_budget_keeps_one(tmp_path: Path) -> None:
-    manifests = rendered(tmp_path)
+def test_two_replicas_are_there_and_a_budget_keeps_one(rendered: Rendered) -> None:
+    manifests = rendered()
     deployment = named(manifests, "Deployment", "x-etcdmaint")
     assert deployment["spec"]["replicas"] == 2
     (budget,) = of_kind(manifests, "PodDisruptionBudget")
@@ -268,28 +372,28 @@ def test_two_replicas_are_there_and_a_budget_keeps_one(tmp_path: Path) -> None:
         assert selector["matchLabels"].items() <= labels.items()
     (service,) = of_kind(manifests, "Service")
     assert service["spec"]["selector"].items() <= labels.items()
-    alone = rendered(tmp_path, "--set=replicaCount=1")
+    alone = rendered("--set=replicaCount=1")
     assert list(of_kind(alone, "PodDisruptionBudget")) == []
 
 
-def test_three_values_leave_no_role(tmp_path: Path) -> None:
+def test_three_values_leave_no_role(rendered: Rendered) -> None:
     off = ("rbac.create", "rbac.aggregateToDefaultRoles", "uninstallHook.enabled")
-    manifests = rendered(tmp_path, *(f"--set={name}=false" for name in off))
+    manifests = rendered(*(f"--set={name}=false" for name in off))
     assert [each["kind"] for each in manifests if "Role" in each["kind"]] == []
 
 
-def test_the_uninstall_pod_is_none_of_the_operators(tmp_path: Path) -> None:
-    manifests = rendered(tmp_path)
+def test_the_uninstall_pod_is_none_of_the_operators(rendered: Rendered) -> None:
+    manifests = rendered()
     (job,) = of_kind(manifests, "Job")
     selector = named(manifests, "Deployment", "x-etcdmaint")["spec"]["selector"]["matchLabels"]
     assert not selector.items() <= job["spec"]["template"]["metadata"]["labels"].items()
 
 
 @pytest.mark.parametrize("values", VALUES, ids=lambda path: path.stem)
-def test_the_operator_knows_every_flag_that_it_is_given(tmp_path: Path, values: Path) -> None:
+def test_the_operator_knows_every_flag_that_it_is_given(rendered: Rendered, values: Path) -> None:
     from etcdmaint.cli.commands.operator import operator
 
-    deployment = named(rendered(tmp_path, f"--values={values}"), "Deployment", "x-etcdmaint")
+    deployment = named(rendered(f"--values={values}"), "Deployment", "x-etcdmaint")
     (container,) = deployment["spec"]["template"]["spec"]["containers"]
     command, *flags = container["args"]
     assert command == "operator"
@@ -298,8 +402,8 @@ def test_the_operator_knows_every_flag_that_it_is_given(tmp_path: Path, values: 
 
 
 @pytest.mark.parametrize("values", VALUES, ids=lambda path: path.stem)
-def test_the_uninstall_hook_is_a_command_that_parses(tmp_path: Path, values: Path) -> None:
-    (job,) = of_kind(rendered(tmp_path, f"--values={values}"), "Job")
+def test_the_uninstall_hook_is_a_command_that_parses(rendered: Rendered, values: Path) -> None:
+    (job,) = of_kind(rendered(f"--values={values}"), "Job")
     (container,) = job["spec"]["template"]["spec"]["containers"]
     command, *flags = container["args"]
     assert command == "finalizers"
@@ -366,14 +470,17 @@ def test_a_kubernetes_that_does_not_take_the_crds_is_refused(tmp_path: Path) -> 
     template(tmp_path, version="--kube-version=1.30.0")
 
 
-@pytest.mark.parametrize("word", ["no", "123"])
-def test_a_name_that_yaml_would_take_for_another_type_stays_text(tmp_path, word):
+def test_a_name_that_yaml_would_take_for_another_type_stays_text(tmp_path):
+    # The CRDs have none of these names, and take longest to parse.
+    crds = [name for name in options_in(CHART / "values.yaml") if name.endswith(".install")]
+
     def render(name):
         values = (
             *("nameOverride", "fullnameOverride", "priorityClassName", "serviceAccount.name"),
             *("leaderElection.leaseName", "secretNamespaces[1]"),
         )
         flags = [f"--set-string={each}={name}" for each in values]
+        flags += [f"--set={each}=false" for each in crds]
         flags += ["--set=connect.profile=kubeadm,secretNamespaces[0]=kube-system"]
         flags += [f"--values={CHART / 'ci' / 'everything-values.yaml'}", f"--namespace={name}"]
         flags += ["--api-versions=monitoring.coreos.com/v1/PrometheusRule", "--kube-version=1.37.2"]
@@ -385,7 +492,9 @@ def test_a_name_that_yaml_would_take_for_another_type_stays_text(tmp_path, word)
         text = re.sub("|".join(re.findall(r"-connect-(\w{8})", text)), "HASH", text)
         return json.dumps(list(yaml.load_all(text, yaml.CSafeLoader)))
 
-    assert render(word) == render("plainword").replace("plainword", word)
+    plain = render("plainword")
+    for word in ("no", "123"):
+        assert render(word) == plain.replace("plainword", word), word
 
 
 @pytest.mark.parametrize(
@@ -403,8 +512,8 @@ def test_brakes_come_with_a_warning_where_a_policy_can_refuse_objects_in_a_new_n
     assert ("404 Not Found" in done.stdout) is is_affected
 
 
-def test_brakes_can_use_a_crd_that_is_there(tmp_path):
-    manifests = rendered(tmp_path, "--set=brake.enabled=true,crds.etcdBrake.install=false")
+def test_brakes_can_use_a_crd_that_is_there(rendered):
+    manifests = rendered("--set=brake.enabled=true,crds.etcdBrake.install=false")
     names = [each["metadata"]["name"] for each in manifests]
     assert "etcdmaint-brake" in names
     assert "etcdbrakes.etcdmaint.io" not in names
@@ -442,37 +551,36 @@ def test_what_the_dockerfile_copies_is_there() -> None:
 
 
 def test_alerts_are_made_where_their_kind_is_served_and_are_those_of_the_file(
-    tmp_path: Path,
+    rendered: Rendered,
 ) -> None:
-    served = "--api-versions=monitoring.coreos.com/v1/PrometheusRule"
-    assert not [*of_kind(rendered(tmp_path), "PrometheusRule")]
+    assert not [*of_kind(rendered(), "PrometheusRule")]
     assert not [
-        *of_kind(rendered(tmp_path, served, "--set=prometheusRule.enabled=false"), "PrometheusRule")
+        *of_kind(rendered(RULES_ARE_SERVED, "--set=prometheusRule.enabled=false"), "PrometheusRule")
     ]
-    rule = named(rendered(tmp_path, served), "PrometheusRule", "x-etcdmaint")
+    rule = named(rendered(*arguments_of("plain")), "PrometheusRule", "x-etcdmaint")
     source = (CHART / "files" / "alerts.yaml").read_text()
-    assert rule["spec"] == yaml.safe_load(source)
-    published = rendered(tmp_path, served, "--set=prometheusRule.runbooks=https://docs.example/")
+    assert rule["spec"] == yaml.load(source, yaml.CSafeLoader)
+    published = rendered(*EVERYTHING)
     (group,) = named(published, "PrometheusRule", "x-etcdmaint")["spec"]["groups"]
     urls = {each["annotations"]["runbook_url"] for each in group["rules"]}
-    assert "https://docs.example/NoSpaceAlarm.md" in urls
+    assert "https://docs.example/runbooks/NoSpaceAlarm.md" in urls
 
 
-def test_the_log_level_is_passed_only_if_it_is_not_the_default(tmp_path: Path) -> None:
+def test_the_log_level_is_passed_only_if_it_is_not_the_default(rendered: Rendered) -> None:
     """An earlier image does not know the flag."""
 
     def flags(*values: str) -> list[str]:
-        pod = named(rendered(tmp_path, *values), "Deployment", "x-etcdmaint")["spec"]["template"]
+        pod = named(rendered(*values), "Deployment", "x-etcdmaint")["spec"]["template"]
         return [each for each in pod["spec"]["containers"][0]["args"] if "log-level" in each]
 
     assert flags() == flags("--set=operator.logLevel=null") == []
-    assert flags("--set=operator.logLevel=debug") == ["--log-level=debug"]
+    assert flags(*EVERYTHING) == ["--log-level=debug"]
 
 
-def test_the_dashboard_is_a_config_map_that_grafanas_sidecar_finds(tmp_path: Path) -> None:
-    assert not [*of_kind(rendered(tmp_path), "ConfigMap")]
+def test_the_dashboard_is_a_config_map_that_grafanas_sidecar_finds(rendered: Rendered) -> None:
+    assert not [*of_kind(rendered(), "ConfigMap")]
     found = named(
-        rendered(tmp_path, "--set=grafanaDashboard.enabled=true"),
+        rendered(f"--values={CHART / 'ci' / 'everything-values.yaml'}"),
         "ConfigMap",
         "x-etcdmaint-dashboard",
     )
