@@ -7,7 +7,6 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 export NODE
-TEST_PROGRAMS := --all
 MINUTES ?= 5
 # A test with servers uses about a third of a core, so six fill two. More only make servers late.
 WORKERS ?= 6
@@ -20,8 +19,7 @@ PYTEST = $(TEST_PYTHON) -m pytest
 IN_PARALLEL = -n $(WORKERS) --max-worker-restart=0 --dist loadfile --no-loadscope-reorder --costs=$(COSTS)
 COSTS = 40
 MODELS = tests/unit/defrag/test_sweep_model.py tests/unit/protection/test_healer_model.py
-# Compiles the tests once, and not in every worker.
-COMPILE = $(PYTEST) --collect-only -q tests >/dev/null || true
+BUILD = $(NEEDS_PYTHON) -m tests.controlplane.build
 NO_PYTHON = etcdmaint needs Python 3.11 or newer: install python3.11 (Debian 12: apt-get install python3 python3-venv) or name it with PYTHON=…
 NEEDS_PYTHON = $(or $(PYTHON),$(error $(NO_PYTHON)))
 DOCTOR = $(NEEDS_PYTHON) -m scripts.doctor
@@ -29,7 +27,7 @@ DOCTOR = $(NEEDS_PYTHON) -m scripts.doctor
 WITH_NODE := $(if $(filter 1,$(NODE)),node)
 LEFT_OUT := $(if $(WITH_NODE),,and not node)
 
-.PHONY: help install doctor programs node test test-all test-rest test-node test-kind soak coverage unit unit-shipped unit-newest check format demo bundle image deploy release publish publish-files bench fuzz docs site pins clean
+.PHONY: help install doctor programs node test test-all test-rest test-platforms test-node test-kind soak coverage unit unit-shipped unit-newest unit-others check format demo bundle image deploy release publish publish-files bench fuzz docs site pins clean
 
 help: ## Show what can be made
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -47,25 +45,34 @@ $(STAMP): requirements/dev.txt pyproject.toml
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e .
 	@touch $@
 
+# Compiles a tier's tests once, and not in every worker.
+$(VENV)/.compiled-%: $(STAMP)
+	@$(PYTEST) --collect-only -q --tier=$* tests >/dev/null || true
+	@touch $@
+
+programs: programs-core programs-rest programs-platforms ## Find or build etcd, kube-apiserver and the other servers
+
 # Side by side: one downloads or links while another compiles.
-programs: doctor ## Find or build etcd, kube-apiserver and the other servers
-	@$(MAKE) -s -j3 $(STAMP) programs-slowest programs-all
-	@$(BIN)/python -m tests.controlplane.gosource
-
-.PHONY: compiled-tests programs-core programs-slowest programs-all
-compiled-tests: $(STAMP)
-	@$(COMPILE)
-
+.PHONY: programs-core programs-rest programs-platforms programs-slowest servers-rest servers-platforms
 programs-core:
 	@$(DOCTOR) --quiet --servers=core
-	@$(MAKE) -s -j3 compiled-tests demo-etcd demo-kubernetes KUBERNETES=
-	@$(PYTHON) -m tests.controlplane.build --core >/dev/null
+	@$(MAKE) -s -j3 $(VENV)/.compiled-core demo-etcd demo-kubernetes KUBERNETES=
+	@$(BUILD) --core >/dev/null
+
+programs-rest:
+	@$(DOCTOR) --quiet --servers=core
+	@$(MAKE) -s -j2 $(VENV)/.compiled-rest servers-rest
+
+programs-platforms:
+	@$(DOCTOR) --quiet
+	@$(MAKE) -s -j3 $(VENV)/.compiled-platforms programs-slowest servers-platforms
 
 programs-slowest:
-	@$(PYTHON) -m tests.controlplane.build kube-apiserver-1.38 kube-controller-manager-1.38 >/dev/null
+	@$(BUILD) kube-apiserver-1.38 kube-controller-manager-1.38 >/dev/null
 
-programs-all:
-	@$(PYTHON) -m tests.controlplane.build $(TEST_PROGRAMS)
+servers-rest servers-platforms: servers-%:
+	@$(BUILD) --$* >/dev/null
+	@$(PYTHON) -m tests.controlplane.gosource $*
 
 # As root with NODE=1, it installs the Debian packages that are missing.
 node: doctor install
@@ -75,19 +82,23 @@ ifeq ($(NODE),1)
 test: test-all
 else
 test: COSTS = 5
-test: programs-core ## Install, and run the unit tests and the core on real servers
+# Most of the core only computes, and each worker collects all of it.
+test: WORKERS = 3
+test: programs-core ## Install, and run the unit tests and five scenes on real servers
 	@$(PYTEST) $(IN_PARALLEL) --tier=core tests
 endif
 
-test-all: programs $(WITH_NODE) ## Run all tests but the long sweeps; NODE=1 adds those on a real node, and needs root
-	@$(COMPILE)
+test-rest: programs-rest ## Run the other tests on etcd 3.7 and 3.5, and on Kubernetes 1.34 and 1.30
+	@$(PYTEST) $(IN_PARALLEL) --tier=rest tests
+
+test-platforms: programs-platforms $(WITH_NODE) ## Run those on Kubernetes 1.38 and the other etcds; NODE=1 adds a real node, and needs root
+	@$(PYTEST) $(IN_PARALLEL) --tier=platforms -m "not soak $(LEFT_OUT)" tests
+
+test-all: programs $(WITH_NODE) ## Run these three together
 	@$(PYTEST) $(IN_PARALLEL) -m "not soak $(LEFT_OUT)" tests
 
-test-rest: programs $(WITH_NODE) ## Run what `make test-all` adds to `make test`
-	@$(PYTEST) $(IN_PARALLEL) --tier=rest -m "not soak $(LEFT_OUT)" tests
-
 test-node: NODE = 1
-test-node: programs node ## Run only the tests that NODE=1 adds: the real node, the bundle and the image
+test-node: programs-slowest node ## Run only the tests that NODE=1 adds: the real node, the bundle and the image
 	@$(PYTEST) $(IN_PARALLEL) -m "node and not soak" tests/node tests/release
 
 test-kind: ## Follow docs/getting-started.md on a new kind cluster; it needs Docker, kind, kubectl and helm
@@ -115,6 +126,10 @@ unit-shipped unit-newest: unit-%:
 	@python=$$($(NEEDS_PYTHON) -m scripts.other_python $*) && \
 		$(MAKE) -s unit PYTHON="$$python" VENV=".venv-$$(basename "$${python%/bin/*}")"
 
+unit-others: install ## Run `make unit` on each of those two whose minor version is not that of .venv
+	@names=$$($(BIN)/python -m scripts.other_python others) && \
+		for name in $$names; do $(MAKE) -s unit-$$name || exit; done
+
 check: install ## Lint, types, import rules
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
@@ -126,9 +141,10 @@ format: install ## Format the code
 	@$(BIN)/ruff check --fix .
 
 # What a fresh machine lacks is made side by side. The doctor speaks only if something is missing.
-demo: $(if $(WITH_NODE),doctor install) ## Show the whole on a local control plane; KUBERNETES=1.38: without a gateway; NODE=1: on a real node
+demo: $(if $(WITH_NODE),install) ## Show the whole on a local control plane; KUBERNETES=1.38: without a gateway; NODE=1: on a real node
 ifeq ($(NODE),1)
-	@NODE=1 $(BIN)/python -m tests.node --prepare
+	@$(DOCTOR) --quiet --servers=core
+	@NODE=1 $(BIN)/python -m tests.node --prepare --demo
 	@KEEP=$(KEEP) $(BIN)/python -m tests.node --demo
 else
 	@$(DOCTOR) --quiet --servers=$(if $(filter 1.38,$(KUBERNETES)),all,core)
@@ -138,10 +154,10 @@ endif
 
 .PHONY: demo-etcd demo-kubernetes
 demo-etcd:
-	@$(PYTHON) -m tests.controlplane.build etcd >/dev/null
+	@$(BUILD) etcd >/dev/null
 
 demo-kubernetes:
-	@$(PYTHON) -m tests.controlplane.build kube-apiserver-$(or $(filter 1.38,$(KUBERNETES)),1.34) kubectl helm >/dev/null
+	@$(BUILD) kube-apiserver-$(or $(filter 1.38,$(KUBERNETES)),1.34) kubectl helm >/dev/null
 
 bundle: ## Make one archive with every command for hosts without Python, in dist/
 	@$(PYTHON) -m scripts.distribution.bundle
@@ -168,7 +184,8 @@ publish: ## Push the image and the chart that `make release` has built: REGISTRY
 publish-files: ## Make the release on GitHub, with the files that `make publish` has collected
 	@$(NEEDS_PYTHON) -m scripts.distribution.publish attach $(PUBLISHING)
 
-bench: programs ## Run the benchmarks
+# Each benchmark builds the programs that it starts.
+bench: doctor install ## Run the benchmarks
 	@$(BIN)/python -m tests.bench
 
 fuzz: install ## Fuzz everything that decodes what is stored: MINUTES=n

@@ -1,6 +1,7 @@
 """Install the Python that the image ships, or the newest one, into the cache, and print its path.
 
 Both come from conda-forge, pinned by hashes. `pin` writes requirements/newest-python.txt anew.
+`others` prints the names of those whose minor version is not that of the Python which runs this.
 Standard library only.
 """
 
@@ -35,6 +36,16 @@ def installed(name: str) -> Path:
     return prefix / "bin/python3"
 
 
+def others(tested: str) -> list[str]:
+    """Name one pinned Python for each minor version but `tested`, such as 3.11."""
+    names: dict[str, str] = {}
+    for name, file in _PINS.items():
+        pins = bundle_packages.pins(bundle_packages.architecture(), file)
+        (version,) = (each.version for each in pins if each.name == "python")
+        names.setdefault(version.rpartition(".")[0], name)
+    return [name for minor, name in names.items() if minor != tested]
+
+
 def pin() -> None:
     """Pin the newest Python of each architecture."""
     lines = [
@@ -49,11 +60,13 @@ def pin() -> None:
 def main() -> None:
     """Print the interpreter's path."""
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
-    parser.add_argument("name", choices=[*_PINS, "pin"])
+    parser.add_argument("name", choices=[*_PINS, "pin", "others"])
     name = parser.parse_args().name
     try:
         if name == "pin":
             pin()
+        elif name == "others":
+            print(*others(f"{sys.version_info.major}.{sys.version_info.minor}"))
         else:
             print(installed(name))
     except CannotBundle as error:

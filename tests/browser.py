@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 
+from tests.controlplane import build
 from tests.node import machine
 
 FLAGS = (
@@ -27,6 +28,7 @@ FLAGS = (
 
 def evaluate(page, function):
     """Return what a JavaScript function makes of the page's document. The page itself is not changed."""
+    build.check_allowed("chromium")
     if (program := machine.browser()) is None:
         (pytest.fail if machine.required() else pytest.skip)("needs chromium (NODE=1 installs it)")
     frame = page.with_name("frame.html")

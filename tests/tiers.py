@@ -1,45 +1,69 @@
-"""Divides the tests between `make test` and `make test-rest`: `--tier=core` and `--tier=rest`.
+"""Gives each test one tier: `--tier=core`, `--tier=rest` or `--tier=platforms`. Those marked `soak` have none.
 
-The core is the quick unit tests and the tests marked `core`. In every run, these may start only the
-programs that their tier provides.
+In every run, a test of the core or the rest may start only the programs that its tier provides. So neither
+depends on what another command has left in the cache.
 """
 
 import pytest
 
 from tests.controlplane.build import ALLOWED_VARIABLE
 from tests.controlplane.etcd import VERSIONS
-from tests.controlplane.programs import CORE
+from tests.controlplane.gosource import SOURCES
+from tests.controlplane.programs import CORE, REST, TIERS
 from tests.costs import cpu_seconds
 
-CPU_BUDGET = 600
-"""Seconds: five minutes of two cores. A run above it still passes, since machines differ."""
-_OLDER_ETCDS = {version for version, program in VERSIONS.items() if program not in CORE}
+CPU_BUDGET = 360
+"""Seconds: three minutes of two cores. A run above it still passes, since machines differ."""
+_UNIT = "tests/unit/"
+_PROVIDED = {"core": CORE, "rest": (*REST, *SOURCES["rest"])}
+
+
+def _etcds(item):
+    """The programs of the etcd releases that a case has as parameters, or as their `version`."""
+    values = item.callspec.params.values() if hasattr(item, "callspec") else ()
+    releases = (getattr(value, "version", value) for value in values)
+    return {VERSIONS[each] for each in releases if isinstance(each, str) and each in VERSIONS}
+
+
+def tier_of(item):
+    marks = {mark.name for mark in item.iter_markers()}
+    if "soak" in marks:
+        return None
+    if item.nodeid.startswith(_UNIT):
+        return "rest" if "slow" in marks else "core"
+    etcds = _etcds(item)
+    if marks & {"node", "platform"} or not etcds.issubset(REST):
+        return "platforms"
+    return "core" if "core" in marks and "slow" not in marks and etcds.issubset(CORE) else "rest"
 
 
 def allowed_programs(item):
-    """The programs that a test of the core may start; None for a test outside the core."""
-    marks = {mark.name for mark in item.iter_markers()}
-    if marks & {"slow", "soak", "node"}:
-        return None
-    if item.nodeid.startswith("tests/unit/"):
-        return ()
-    values = item.callspec.params.values() if hasattr(item, "callspec") else ()
-    on_older_etcd = any(isinstance(value, str) and value in _OLDER_ETCDS for value in values)
-    return CORE if "core" in marks and not on_older_etcd else None
+    """The programs that a test may start; None for all."""
+    tier = tier_of(item)
+    return () if tier == "core" and item.nodeid.startswith(_UNIT) else _PROVIDED.get(tier)
 
 
 def pytest_addoption(parser):
-    parser.addoption(
-        "--tier", choices=("core", "rest"), help="run the tests of `make test`, or all the others"
-    )
+    parser.addoption("--tier", choices=TIERS, help="run the tests of one tier: see tests/README.md")
+
+
+def pytest_ignore_collect(collection_path, config):
+    """Every worker imports every file, so leave out those that cannot have a test of the tier."""
+    tier = config.getoption("tier")
+    if not tier or not collection_path.match("test_*.py"):
+        return None
+    is_unit = collection_path.is_relative_to(config.rootpath / _UNIT)
+    if is_unit == (tier == "core"):
+        return None
+    mark = "mark.slow" if is_unit else "mark.core"
+    return tier == "platforms" or mark not in collection_path.read_text("utf-8") or None
 
 
 def pytest_collection_modifyitems(config, items):
     if tier := config.getoption("tier"):
         chosen, others = [], []
         for item in items:
-            its_tier = "rest" if allowed_programs(item) is None else "core"
-            (chosen if its_tier == tier else others).append(item)
+            (chosen if tier_of(item) == tier else others).append(item)
         config.hook.pytest_deselected(items=others)
         items[:] = chosen
 
@@ -65,6 +89,4 @@ def pytest_terminal_summary(terminalreporter, config):
         f"{used:.0f} CPU seconds, {'over' if over else 'within'} the budget of {CPU_BUDGET}.",
         yellow=over,
     )
-    terminalreporter.write_line(
-        "Left to `make test-all`: Kubernetes 1.38, older etcds, Prometheus, packaging, and most faults."
-    )
+    terminalreporter.write_line("`make test-rest` has the other scenes on real servers.")

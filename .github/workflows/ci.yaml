@@ -5,24 +5,34 @@ on:
   # Pull requests can use only the caches of main.
   push:
     branches: [main]
+  schedule:
+    # After the hour in which the default policy of the test clusters starts its nightly run.
+    - cron: "7 5 * * *"
+  workflow_call:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.ref }}-${{ github.event_name }}
   cancel-in-progress: true
+
+env:
+  # The nightly run delays the operator, which shows races in the tests.
+  ETCDMAINT_LAG: ${{ github.event_name == 'schedule' && '0.3' || '0' }}
 
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      # A release restores no cache: see dependencies.yaml.
+      - if: github.ref_type != 'tag'
+        uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: ~/.cache/etcdmaint/bin
           key: programs-${{ hashFiles('tests/controlplane/go/*/go.sum', 'tests/controlplane/programs.py', 'tests/controlplane/conda_pins.py') }}
@@ -30,38 +40,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
-      # The checks, the site, `make test`, and then the rest. Some tests need root.
-      - run: sudo env "PATH=$PATH" "ETCDMAINT_CACHE=$HOME/.cache/etcdmaint" CI=true NODE=0 .ci/run
+      # Some tests need root.
+      - run: sudo env "PATH=$PATH" "ETCDMAINT_CACHE=$HOME/.cache/etcdmaint" "ETCDMAINT_LAG=$ETCDMAINT_LAG" CI=true .ci/run
       - if: failure() || cancelled()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: logs-test-${{ github.run_attempt }}
-          path: build/test-logs
-          if-no-files-found: ignore
-          retention-days: 14
-
-  # The node depends on the runner's kernel and cgroups, so the other tests have a result of their own.
-  node:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 120
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
-        with:
-          path: ~/.cache/etcdmaint/bin
-          key: programs-${{ hashFiles('tests/controlplane/go/*/go.sum', 'tests/controlplane/programs.py', 'tests/controlplane/conda_pins.py') }}
-          restore-keys: programs-
-      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-        with:
-          init-shell: none
-      - run: sudo env "PATH=$PATH" "ETCDMAINT_CACHE=$HOME/.cache/etcdmaint" CI=true make test-node
-      - if: failure() || cancelled()
-        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
-        with:
-          name: logs-node-${{ github.run_attempt }}
           path: build/test-logs
           if-no-files-found: ignore
           retention-days: 14

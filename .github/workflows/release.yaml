@@ -16,8 +16,19 @@ env:
   TAG: ${{ github.ref_name }}
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yaml
+    permissions:
+      contents: read
+
+  platforms:
+    uses: ./.github/workflows/platforms.yaml
+    permissions:
+      contents: read
+
   # The build runs code of many packages, so it may write nothing.
   build:
+    needs: [ci, platforms]
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]

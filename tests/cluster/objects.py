@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -39,21 +40,27 @@ def path_of(plural: str, namespace: str, name: str = "") -> str:
     return f"/apis/{api}/namespaces/{namespace}/{plural}{tail}"
 
 
+def _manifest(kind: str, name: str, spec: Any, **metadata: Any) -> dict[str, Any]:
+    return {
+        "apiVersion": DEFRAG_API if kind.startswith("EtcdDefrag") else CONNECTION_API,
+        "kind": kind,
+        "metadata": {"name": name, **metadata},
+        "spec": spec,
+    }
+
+
+def apply(plane: ControlPlane, namespace: str, kind: str, name: str, spec: Any) -> None:
+    """Create or change an object of one of our kinds with `kubectl apply`, as a user does."""
+    plane.apply(json.dumps(_manifest(kind, name, spec, namespace=namespace)))
+
+
 def create(
     plane: ControlPlane, namespace: str, kind: str, name: str, spec: Any, **metadata: Any
 ) -> dict[str, Any]:
     """Create an object of one of our kinds."""
     plural = "etcddefragpolicies" if kind == "EtcdDefragPolicy" else f"{kind.lower()}s"
-    return plane.api.request(
-        "POST",
-        path_of(plural, namespace),
-        {
-            "apiVersion": DEFRAG_API if kind.startswith("EtcdDefrag") else CONNECTION_API,
-            "kind": kind,
-            "metadata": {"name": name, **metadata},
-            "spec": spec,
-        },
-    )
+    body = _manifest(kind, name, spec, **metadata)
+    return plane.api.request("POST", path_of(plural, namespace), body)
 
 
 def connect(

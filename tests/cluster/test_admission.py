@@ -38,7 +38,7 @@ from tests.unit.api.cases import (
 from tests.unit.api.documents import FULL, FULL_CONNECTION
 from tests.unit.api.policy_cases import POLICY_CASES
 
-pytestmark = [pytest.mark.cluster, pytest.mark.core]
+pytestmark = pytest.mark.cluster
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 DEFRAG = (

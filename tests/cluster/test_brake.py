@@ -75,7 +75,6 @@ def warnings_for(scene, spec, **metadata):
     return scene.plane.kubectl(*words, stdin=json.dumps(manifest)).stderr
 
 
-@pytest.mark.core
 def test_a_brake_denies_only_new_objects_of_its_scope_and_says_how_to_lift_it(scene, brake):
     scanner = scene.scanner
     assert scanner.create(REPORTS, name="earlier") == 201

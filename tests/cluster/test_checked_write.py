@@ -20,7 +20,7 @@ from tests.cluster.databases import TEXT, Databases, version, webhook_server
 from tests.controlplane.processes import wait_until
 from tests.unit.compression.objects import entry
 
-pytestmark = [pytest.mark.cluster, pytest.mark.core]
+pytestmark = pytest.mark.cluster
 
 ENCRYPTED = b"k8s:enc:aesgcm:v1:k:xxxx"
 READABLE = {"plain": True, "encrypted": False}

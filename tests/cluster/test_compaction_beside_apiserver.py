@@ -29,7 +29,7 @@ from tests.controlplane.processes import Server
 from tests.etcd.compacting import compacted_to, compacting, compactions, read_key, until
 from tests.sampling import soak
 
-pytestmark = [pytest.mark.cluster, pytest.mark.core]
+pytestmark = pytest.mark.cluster
 
 THEIRS = 1.0
 INTERVALS = 10
@@ -131,7 +131,11 @@ def write(plane: ControlPlane, namespace: str, name: str) -> None:
 
 @pytest.mark.parametrize(
     ("ours", "name"),
-    [pytest.param(1.0, "equal", marks=pytest.mark.soak), (2.0, "twice"), (0.5, "half")],
+    [
+        pytest.param(1.0, "equal", marks=pytest.mark.soak),
+        (2.0, "twice"),
+        pytest.param(0.5, "half", marks=pytest.mark.core),
+    ],
 )
 async def test_exactly_one_compaction_in_each_interval_of_the_shorter(
     beside: ControlPlane, ours: float, name: str

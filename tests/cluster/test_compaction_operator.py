@@ -13,6 +13,7 @@ from tests.cluster.conftest import OperatorFactory
 from tests.cluster.cozystack import Cozystack
 from tests.cluster.objects import (
     DEFRAG_API,
+    apply,
     condition,
     connect,
     events_of,
@@ -63,7 +64,6 @@ def key_of(cluster: EtcdCluster) -> dict[str, Any]:
     return found[0] if found else {}
 
 
-@pytest.mark.core
 def test_two_connections_to_one_etcd_take_part_in_its_election_from_first_to_last(
     plane: ControlPlane,
     namespace: str,
@@ -74,7 +74,8 @@ def test_two_connections_to_one_etcd_take_part_in_its_election_from_first_to_las
     etcd = etcd_cluster_factory(size=1)
     (member,) = etcd.members
     connect(plane, namespace, etcd, compaction={"interval": "1h"})
-    connect(plane, namespace, etcd, name="other", compaction={"interval": "10s"})
+    often = {"endpoints": etcd.client_urls, "compaction": {"interval": "10s"}}
+    apply(plane, namespace, "EtcdConnection", "other", often)
     scope = f"/apis/{DEFRAG_API}/namespaces/{namespace}/etcdclusters"
     wrong = {
         "apiVersion": DEFRAG_API,

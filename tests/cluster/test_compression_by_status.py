@@ -14,7 +14,7 @@ from etcdmaint.cli.compression import gateway_flags
 from etcdmaint.quantities import parse_bytes
 from tests.cluster.chart import CHART, helm, named, wait_bound
 from tests.cluster.compressing import OBJECT, PATHS, Compressing, charts_operator
-from tests.cluster.objects import CRDS, condition, connect, create
+from tests.cluster.objects import CRDS, apply, condition, connect, create
 from tests.cluster.operators import until
 from tests.cluster.storing import WIDGETS
 from tests.controlplane.apiserver import ControlPlane
@@ -142,7 +142,7 @@ def there_and_back(user, spec):
     """Return the steps to compressed ConfigMaps, and those after the policy was emptied."""
     user.fill("configmaps", range(10), size=60_000)
     contents, size = user.contents("configmaps"), user.size("configmaps")
-    create(user.plane, "kube-system", "StorageCompressionConfiguration", "kube-etcd", spec)
+    apply(user.plane, "kube-system", "StorageCompressionConfiguration", "kube-etcd", spec)
     there = user.follow(lambda saved: bool(saved and saved > size / 2))
     saved = size - user.size("configmaps")
     assert saved > size / 2
@@ -187,6 +187,7 @@ def test_behind_a_working_gateway_the_status_asks_for_one_rewrite_of_each_resour
         assert user.follow(bool) == [FEATURE, *(f"etcdmaint gateway enable {n}" for n in names)]
 
 
+@pytest.mark.platform
 def test_on_1_38_the_status_leads_through_the_api_server(etcd_cluster_factory, tmp_path, etcdmaint):
     options = {"program": "kube-apiserver-1.38", "controllers": True}
     with installed(tmp_path, etcd_cluster_factory(size=1), etcdmaint, **options) as user:

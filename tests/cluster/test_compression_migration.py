@@ -62,6 +62,7 @@ def is_denied(it):
     return False
 
 
+@pytest.mark.platform
 def test_the_operator_migrates_through_kills_a_stuck_and_a_failed_migration(
     etcd_cluster_factory, tmp_path, etcdmaint
 ):
@@ -136,6 +137,7 @@ def test_the_operator_migrates_through_kills_a_stuck_and_a_failed_migration(
         assert (it.contents("configmaps"), it.contents("widgets")) == before
 
 
+@pytest.mark.platform
 def test_objects_that_would_change_or_are_denied_are_listed_and_the_others_are_migrated(
     etcd_cluster_factory, tmp_path, etcdmaint
 ):
@@ -200,6 +202,7 @@ def test_objects_that_would_change_or_are_denied_are_listed_and_the_others_are_m
 
 @pytest.mark.parametrize("pause", [2.0, *soak(0.25)])
 @pytest.mark.parametrize("object_size", [250_000, *soak(40_000)])
+@pytest.mark.platform
 def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
     etcd_cluster_factory, tmp_path, etcdmaint, object_size, pause
 ):
@@ -263,6 +266,7 @@ def test_an_etcd_that_is_70_percent_full_under_kms_v2_refuses_no_write(
     assert "NOSPACE" not in member.log_text()
 
 
+@pytest.mark.platform
 def test_the_way_from_a_gateway_rewrites_no_value(etcd_cluster_factory, tmp_path, etcdmaint):
     etcd = etcd_cluster_factory(size=1)
     with (
@@ -303,6 +307,7 @@ def test_the_way_from_a_gateway_rewrites_no_value(etcd_cluster_factory, tmp_path
         assert "stop compressing all else" in it.etcdmaint("compression", "enable", "cm", code=1)
 
 
+@pytest.mark.platform
 def test_frames_out_of_reach_are_not_verified_and_install_undoes_a_failure(
     etcd_cluster_factory, tmp_path, etcdmaint
 ):

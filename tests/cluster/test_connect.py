@@ -134,7 +134,6 @@ def change(plane: ControlPlane, **parts: Any) -> None:
     plane.api.request("PATCH", CONNECTION, parts)
 
 
-@pytest.mark.core
 def test_a_hosts_etcd_is_made_known_and_renewed_and_maintained_by_that(
     host: ControlPlaneHost, plane: ControlPlane
 ) -> None:

@@ -17,7 +17,7 @@ from tests.cluster.storing import WIDGETS
 from tests.controlplane.apiserver import ControlPlane
 from tests.kms_plugin import KmsPlugin
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(300), pytest.mark.core]
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(300)]
 
 
 EACH = pytest.mark.parametrize("resource", RESOURCES, ids=lambda r: f"{r.selector} {r.provider}")

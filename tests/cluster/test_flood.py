@@ -84,7 +84,6 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
             assert [each["state"] for each in scene.connection()["status"]["brakes"]] == ["Lifted"]
 
 
-@pytest.mark.core
 def test_a_full_etcd_is_rescued_with_a_brake_on_the_one_user_who_floods_encrypted_secrets(
     tmp_path, monkeypatch
 ):

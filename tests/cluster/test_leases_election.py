@@ -18,7 +18,7 @@ from tests.cluster.operators import grant_in
 from tests.controlplane.apiserver import ControlPlane
 from tests.etcd.compacting import until
 
-pytestmark = [pytest.mark.cluster, pytest.mark.core]
+pytestmark = pytest.mark.cluster
 
 # Asked for often, and held so long that no busy machine lets it lapse within a test.
 LASTING = LeaseTiming(duration=300.0, renew_deadline=200.0, retry_period=0.5)

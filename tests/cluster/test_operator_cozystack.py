@@ -212,7 +212,6 @@ def test_an_etcd_is_rescued_although_another_controller_fails_every_run_for_it(
     assert [run["metadata"]["name"] for run in runs(plane, namespace)] == ["now"]
 
 
-@pytest.mark.core
 def test_an_annotation_has_an_etcdcluster_rescued(
     plane, namespace, etcd_cluster_factory, start_operator, tmp_path
 ):

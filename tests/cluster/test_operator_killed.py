@@ -59,7 +59,6 @@ def test_killed_before_and_after_every_status_write_the_run_is_finished_with_one
 
 
 @pytest.mark.parametrize("of_a_tenant", [*soak(False), True])
-@pytest.mark.core
 def test_killed_while_a_member_defragments_the_run_waits_for_it_and_sends_no_second_rpc(
     of_a_tenant: bool,
     plane: ControlPlane,

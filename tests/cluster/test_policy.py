@@ -43,7 +43,6 @@ def complete(plane: ControlPlane, namespace: str) -> list[dict[str, Any]]:
     ]
 
 
-@pytest.mark.core
 def test_a_policy_has_its_cluster_defragmented_and_takes_its_runs_along_when_it_goes(
     plane: ControlPlane,
     namespace: str,

@@ -10,7 +10,7 @@ from tests.cluster.objects import connect, defragmentations, phase_of
 from tests.cluster.operators import ROOT, until
 from tests.node.guide import commands
 
-pytestmark = [pytest.mark.cluster, pytest.mark.core]
+pytestmark = pytest.mark.cluster
 
 README = (ROOT / "README.md").read_text("utf-8")
 

@@ -101,7 +101,6 @@ def test_01_bare_objects_are_counted_as_the_api_server_lists_them(
     assert sum(row["damaged"] for row in found["resources"]) == 0
 
 
-@pytest.mark.core
 def test_02_a_clean_cluster_is_verified(stored: Stored, etcdmaint: CommandLine) -> None:
     """R148, R150: every resource, at one revision, against the API server's own lists."""
     kubeconfig = f"--kubeconfig={stored.plane.kubeconfig()}"

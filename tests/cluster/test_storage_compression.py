@@ -276,7 +276,6 @@ def may_ask_api_servers(plane):
 
 
 @pytest.mark.usefixtures("may_ask_api_servers")
-@pytest.mark.core
 def test_what_a_release_that_has_the_kep_gets(
     plane: ControlPlane,
     namespace: str,

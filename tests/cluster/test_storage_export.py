@@ -16,7 +16,7 @@ from tests.controlplane.processes import wait_until
 from tests.unit.cli.commandline import CommandLine
 from tests.unit.cli.decoding import CONFIG
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.platform]
 
 SHOP = Path(__file__).with_name("shop.yaml").read_text()
 CONTROLLERS = "deployment,replicaset,endpoint,endpointslice,pvc-protection,root-ca-cert-publisher"

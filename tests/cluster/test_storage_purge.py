@@ -66,7 +66,6 @@ def names(plane: ControlPlane, namespace: str) -> set[str]:
     }
 
 
-@pytest.mark.core
 def test_objects_are_counted_first_and_then_deleted(
     control_plane: ControlPlane, namespace: str, etcdmaint: PatientCommandLine
 ) -> None:
@@ -105,7 +104,6 @@ def test_age_and_writer_are_read_from_the_objects(
     wait_until(lambda: matched("--older-than=1s", "-l", "!app") >= 3, "they are a second old", 20.0)
 
 
-@pytest.mark.core
 def test_what_has_finalizers_or_has_changed_stays(
     control_plane: ControlPlane,
     namespace: str,
@@ -133,7 +131,6 @@ def test_what_has_finalizers_or_has_changed_stays(
         control_plane.kubectl("patch", "cm", name, "-n", namespace, "--type=merge", "-p", patch)
 
 
-@pytest.mark.core
 def test_what_is_written_after_the_count_stays(
     control_plane: ControlPlane,
     namespace: str,

@@ -23,7 +23,7 @@ from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.gateway import text
 from tests.kms_plugin import KmsPlugin
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900), pytest.mark.platform]
 
 
 @pytest.fixture

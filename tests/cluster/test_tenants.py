@@ -153,7 +153,6 @@ def tenants(plane, namespace):
         plane.api.delete_namespace(name)
 
 
-@pytest.mark.core
 def test_a_tenant_that_uses_every_field_affects_no_other_namespace(
     plane, namespace, tenants, twins, start_operator, tmp_path
 ):

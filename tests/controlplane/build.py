@@ -23,7 +23,7 @@ from pathlib import Path
 from . import cache, golang
 from .debian import NoPackage
 from .golang import NoGo, Say
-from .programs import CORE, PROGRAMS, Program, named
+from .programs import PROGRAMS, TIERS, Program, named
 
 ALLOWED_VARIABLE = "ETCDMAINT_ALLOWED_PROGRAMS"
 _FLAGS = ("-trimpath", "-buildvcs=false")
@@ -56,8 +56,8 @@ def check_allowed(name: str) -> None:
     allowed = os.environ.get(ALLOWED_VARIABLE)
     if allowed is not None and name not in allowed.split():
         raise ProgramUnavailable(
-            f"this test's tier does not provide {name}: mark the test `slow`, or remove its mark "
-            "`core` (see tests/README.md)"
+            f"this test's tier does not provide {name}: mark a unit test `slow`, or remove the mark "
+            "`core`, or add the mark `platform` (see tests/README.md)"
         )
 
 
@@ -227,9 +227,11 @@ def main(arguments: list[str] | None = None) -> int:
     )
     parser.add_argument("names", nargs="*", metavar="PROGRAM", help=", ".join(PROGRAMS))
     parser.add_argument("--all", action="store_true", help="everything the tests need")
-    parser.add_argument("--core", action="store_true", help="what `make test` needs")
+    for tier in TIERS:
+        parser.add_argument(f"--{tier}", action="store_true", help="what this tier needs")
     options = parser.parse_args(arguments)
-    names = [*options.names, *(CORE if options.core else ())]
+    of_tiers = (name for tier, names in TIERS.items() if getattr(options, tier) for name in names)
+    names = [*options.names, *(name for name in of_tiers if not PROGRAMS[name].on_demand)]
     if options.all:
         names += [p.name for p in PROGRAMS.values() if not p.on_demand and p.name not in names]
     if not names:

@@ -7,13 +7,14 @@ import json
 import subprocess
 from pathlib import Path
 
-from . import cache, golang
+from . import build, cache, golang
 from .programs import named
 
 
 @functools.cache
 def module_folder(module: str, program: str = "kube-apiserver-1.38") -> Path:
     """The folder of a module, at the version that a program is built from. Its name ends with @VERSION."""
+    build.check_allowed(program)
     pins = named(program).module_dir
     go = golang.toolchain(pins, cache.cache_dir()).ensure(print)
     answer = subprocess.check_output(

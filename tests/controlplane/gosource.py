@@ -14,14 +14,18 @@ from pathlib import Path
 from tests.controlplane import build, cache, golang
 from tests.controlplane.programs import MODULES
 
-# What `make test-all` builds first, and with which pins: a compiler beside the tests delays their servers.
-_OF_THE_TESTS = {
-    "cluster/encryption_oracle.go": "kubernetes138",
-    "controlplane/go/dashboardcheck/main.go": "dashboardcheck",
-    "controlplane/go/healthcheck/main.go": "healthcheck",
-    "etcd/steady_writer.go": "etcd37",
-    "node/pause.go": "etcd37",
-    "released/library.go": "kubernetes138",
+_TESTS = Path(__file__).parents[1]
+# What each tier builds first, and with which pins: a compiler beside the tests delays their servers.
+SOURCES = {
+    "rest": {
+        "controlplane/go/dashboardcheck/main.go": "dashboardcheck",
+        "controlplane/go/healthcheck/main.go": "healthcheck",
+        "etcd/steady_writer.go": "etcd37",
+    },
+    "platforms": {
+        "cluster/encryption_oracle.go": "kubernetes138",
+        "released/library.go": "kubernetes138",
+    },
 }
 
 
@@ -30,7 +34,7 @@ def go_program(source: Path, module: Path) -> Path:
 
     Raises golang.NoGo where no Go can be had.
     """
-    build.check_allowed(source.name)
+    build.check_allowed(os.path.relpath(source, _TESTS))
     go = golang.toolchain(module, cache.cache_dir())
     processor = os.environ.get("GOAMD64", "v1")
     folder = (
@@ -57,5 +61,6 @@ def _say(text: str) -> None:
 
 
 if __name__ == "__main__":
-    for _source, _module in _OF_THE_TESTS.items():
-        go_program(Path(__file__).parents[1] / _source, MODULES / _module)
+    for _tier in sys.argv[1:] or SOURCES:
+        for _source, _module in SOURCES[_tier].items():
+            go_program(_TESTS / _source, MODULES / _module)

@@ -9,7 +9,7 @@ import pytest
 from .apiserver import ControlPlane
 from .processes import wait_until
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.platform]
 
 CRD = """
 apiVersion: apiextensions.k8s.io/v1

@@ -13,6 +13,8 @@ import pytest
 from . import build, cache, conda, golang
 from .programs import PROGRAMS
 
+pytestmark = pytest.mark.platform
+
 _PINNED = PROGRAMS["etcdctl"].version
 _INSTALLS = """
 while [ "$1" != --prefix ]; do shift; done

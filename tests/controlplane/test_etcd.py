@@ -15,7 +15,7 @@ from .programs import PROGRAMS
 from .stalling import SnapshotNotHeld
 from .tls import ClusterTls
 
-pytestmark = pytest.mark.etcd
+pytestmark = [pytest.mark.etcd, pytest.mark.platform]
 
 
 @pytest.mark.parametrize("version", VERSIONS)

@@ -8,6 +8,8 @@ import pytest
 from . import kubeapi
 from .connections import KeptConnections
 
+pytestmark = pytest.mark.platform
+
 READY = (200, b'{"items": []}', {})
 
 

@@ -15,6 +15,8 @@ import pytest
 from .ports import Ports
 from .processes import NotReady, Server, wait_until
 
+pytestmark = pytest.mark.platform
+
 ROOT = Path(__file__).parents[2]
 
 # A parent that starts a server with a child of its own, and then only waits.

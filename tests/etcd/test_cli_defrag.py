@@ -44,7 +44,6 @@ def lock(cluster: EtcdCluster) -> bytes | None:
     return cluster.leader().gateway.get_value(LOCK)
 
 
-@pytest.mark.core
 def test_every_member_shrinks_by_exactly_one_rpc(
     cluster: EtcdCluster, etcdmaint: CommandLine
 ) -> None:

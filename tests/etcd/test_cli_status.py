@@ -22,7 +22,7 @@ from tests.unit.cli.commandline import CommandLine, one_sentence
 
 from .commandline import LOCK, endpoints
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 T = TypeVar("T")
 PASSWORD = "correct-horse-battery"

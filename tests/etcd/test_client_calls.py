@@ -29,7 +29,7 @@ from tests.controlplane.processes import wait_until
 from tests.etcd.dialling import Calls, client_of
 from tests.sampling import soak
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 
 @pytest.fixture(params=["3.7", "3.6", "3.5"])

@@ -18,7 +18,7 @@ from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.dialling import at, client_of, tls_of
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 
 @pytest.fixture(scope="module")

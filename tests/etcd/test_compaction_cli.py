@@ -19,7 +19,7 @@ from tests.controlplane.processes import wait_until
 from tests.etcd.compact_command import PROGRAM, command, run
 from tests.etcd.compacting import KEY, compacted_to, read_key
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 
 def status(cluster: EtcdCluster) -> dict[str, Any]:

@@ -28,7 +28,7 @@ from .commandline import PatientCommandLine, endpoints
 from .live_data import fill_with_live_data
 from .planting import plant
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 MIB = 1 << 20
 QUIET = [
@@ -64,6 +64,7 @@ def fill(cluster: EtcdCluster, entries: Iterator[tuple[bytes, bytes]]) -> None:
         write()
 
 
+@pytest.mark.core
 def test_full_of_the_history_of_one_object(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine, tmp_path: Path
 ) -> None:

@@ -294,6 +294,7 @@ async def test_a_policy_from_before_a_restore_is_none_when_its_revision_comes_ag
             assert not is_framed(base64.b64decode(found.get("kvs", [{"value": ""}])[0]["value"]))
 
 
+@pytest.mark.platform
 async def test_compressed_values_count_towards_the_quota(
     etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
 ) -> None:

@@ -59,6 +59,7 @@ def snapshot(cluster, tmp_path):
 
 
 @pytest.mark.parametrize("live", [True, False])
+@pytest.mark.platform
 def test_the_picture_has_the_proportions_of_the_data(cluster, snapshot, etcdmaint, tmp_path, live):
     page = tmp_path / "report.html"
     source = (

@@ -46,7 +46,6 @@ def test_another_copy_finishes_for_a_healer_that_is_struck(etcd_cluster_factory,
 
 
 @pytest.mark.parametrize("version", ["3.7", "3.4", *soak("3.5")])
-@pytest.mark.core
 def test_it_heals_names_the_cause_and_shows_metrics(etcd_cluster_factory, version):
     cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=SMALL)
     with protect(cluster, "--listen-address=127.0.0.1:0", "--name=patroni") as service:
@@ -90,8 +89,9 @@ def test_the_usage_of_a_stated_volume_includes_the_whole_log(etcd_cluster_factor
         wait_until(shows_file_and_log, "the gauge shows the file and the log", timeout=60)
 
 
-def test_live_data_stops_every_copy_until_it_fits(etcd_cluster_factory):
-    cluster = etcd_cluster_factory(size=1, version="3.6", quota_backend_bytes=QUOTA)
+@pytest.mark.parametrize("version", ["3.5", "3.6"])
+def test_live_data_stops_every_copy_until_it_fits(etcd_cluster_factory, version):
+    cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=QUOTA)
     (member,) = cluster.members
     with protect(cluster) as first:
         wait_said(first, "The rescue is on")
@@ -222,6 +222,7 @@ def test_an_idle_cluster_gets_no_probe_that_delays_its_writes(etcd_cluster_facto
     assert rpcs(member, "HashKV", "OutOfRange") > rpcs(member, "Compact", "OutOfRange") == 0
 
 
+@pytest.mark.platform
 def test_a_user_whom_an_older_etcd_lets_compact_needs_no_root_for_it(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1, version="3.5.21")
     cluster.enable_auth("hunter2", {"app": ("hunter2", ["writer"])})
@@ -302,6 +303,7 @@ def test_a_second_rescue_does_not_let_the_same_writer_fill_the_disk(etcd_cluster
     assert cluster.members[0].defrag_count() == 1
 
 
+@pytest.mark.platform
 def test_etcd_3_4_is_judged_by_the_size_after_its_compaction(etcd_cluster_factory, etcdmaint):
     """The volume has room for the file and the WAL, and not for a copy of the history."""
     cluster = etcd_cluster_factory(size=1, version="3.4", quota_backend_bytes=QUOTA)
@@ -364,7 +366,6 @@ def test_a_snapshot_that_is_read_keeps_compactions_from_filling_etcd(etcd_cluste
         assert (compacted_to(member) > 1) == (metrics == "not read")
 
 
-@pytest.mark.core
 def test_history_is_compacted_early_through_the_election(etcd_cluster_factory):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     (member,) = cluster.members

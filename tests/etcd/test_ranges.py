@@ -327,21 +327,21 @@ async def test_a_stream_that_is_cut_off_is_never_taken_for_a_whole_one(
         await server.stop(None)
 
 
+@pytest.mark.parametrize("version", ["3.7", "3.6", "3.5"])
 async def test_ranges_are_read_with_a_login_and_refused_without_the_right(
-    etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
+    etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path, version: str
 ) -> None:
     tls = ClusterTls(tmp_path, client_certificates=False)
-    for version in ("3.7", "3.6"):
-        cluster = etcd_cluster_factory(size=1, version=version, tls=tls)
-        cluster.members[0].gateway.put(b"/registry/pods/a/b", b"x")
-        cluster.enable_auth(users={"nobody": ("secret", [])})
-        endpoint = Endpoint.parse(cluster.client_urls[0])
-        for user, password, allowed in (("root", "root", True), ("nobody", "secret", False)):
-            access = Access(tls=Tls(tls.authority.certificate), login=Login(user, password))
-            async with MemberClient(endpoint, access) as client:
-                reader = RangeReader(client)
-                if allowed:
-                    assert [each.key for each in await read(reader)] == [b"/registry/pods/a/b"]
-                else:
-                    with pytest.raises(PermissionDenied):
-                        await read(reader)
+    cluster = etcd_cluster_factory(size=1, version=version, tls=tls)
+    cluster.members[0].gateway.put(b"/registry/pods/a/b", b"x")
+    cluster.enable_auth(users={"nobody": ("secret", [])})
+    endpoint = Endpoint.parse(cluster.client_urls[0])
+    for user, password, allowed in (("root", "root", True), ("nobody", "secret", False)):
+        access = Access(tls=Tls(tls.authority.certificate), login=Login(user, password))
+        async with MemberClient(endpoint, access) as client:
+            reader = RangeReader(client)
+            if allowed:
+                assert [each.key for each in await read(reader)] == [b"/registry/pods/a/b"]
+            else:
+                with pytest.raises(PermissionDenied):
+                    await read(reader)

@@ -18,7 +18,7 @@ from tests.unit.compression import objects
 from .commandline import endpoints
 from .planting import plant
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 FAST = "--limit-rate=0"
 
@@ -95,7 +95,7 @@ def test_every_figure_on_the_way_there_comes_true(
     assert again["fits"]
 
 
-@pytest.mark.parametrize("version", ["3.6"])
+@pytest.mark.parametrize("version", ["3.6", "3.5"])
 def test_a_nearly_full_etcd_is_told_how_many_batches(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine, version: str
 ) -> None:

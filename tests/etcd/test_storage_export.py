@@ -15,7 +15,7 @@ from tests.unit.objects.envelopes import stored
 
 from .commandline import endpoints
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 UNREADABLE = {
     "damaged": ("configmaps", objects.DAMAGED_CHECKSUM, 10),

@@ -18,7 +18,7 @@ from tests.unit.compression import objects
 
 from .commandline import endpoints, patient
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 SECRET = objects.protobuf("s", size=300, kind="Secret")
 KEYS = {

@@ -23,7 +23,7 @@ from .commandline import endpoints
 from .gateways import policy, publish
 from .planting import plant
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 QUOTA = 32 << 20
 

@@ -24,12 +24,12 @@ from tests.unit.compression import objects
 from .commandline import endpoints, patient
 from .planting import HOSTILE, TRUTH, plant, told, values
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 FAST = "--limit-rate=0"
 
 
-@pytest.fixture(scope="module", params=["3.7", "3.6"])
+@pytest.fixture(scope="module", params=["3.7", "3.6", "3.5"])
 def cluster(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[EtcdCluster]:
@@ -379,7 +379,7 @@ def test_when_etcd_goes_away_in_the_middle_the_scan_fails_with_the_reason(
     assert "Traceback" not in err
 
 
-@pytest.mark.parametrize("version", ["3.7", "3.6"])
+@pytest.mark.parametrize("version", ["3.7", "3.6", "3.5"])
 def test_when_the_member_that_is_read_from_dies_another_one_is_read(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine, version: str
 ) -> None:
@@ -413,7 +413,7 @@ def test_hostile_names_come_out_escaped_and_whole(
     assert HOSTILE.decode("utf-8", "replace") not in keys
 
 
-@pytest.mark.parametrize("version", ["3.6"])
+@pytest.mark.parametrize("version", ["3.6", "3.5"])
 def test_a_scan_of_pages_that_is_compacted_under_its_feet_says_so(
     etcd_cluster_factory: EtcdClusterFactory, etcdmaint: CommandLine, version: str
 ) -> None:

@@ -18,7 +18,7 @@ from tests.sampling import soak
 
 from .sweeping import MIB, QUICK, World, counts, request, row, run, sweep, target
 
-pytestmark = [pytest.mark.etcd, pytest.mark.core]
+pytestmark = pytest.mark.etcd
 
 
 @pytest.mark.parametrize("version", ["3.5", "3.7", *soak("3.6")])

@@ -606,6 +606,7 @@ class TestMembershipAndLeadership:
 
 
 class TestReleases:
+    @pytest.mark.platform
     async def test_a_release_with_a_guarded_defect_is_warned_of_and_defragmented(
         self, etcd_cluster_factory: EtcdClusterFactory
     ) -> None:

@@ -120,7 +120,6 @@ async def test_a_lease_with_too_many_keys_to_list_still_counts(etcd_cluster_fact
     assert len(keys) == 40
 
 
-@pytest.mark.core
 async def test_a_policy_skips_the_leader_where_events_have_no_room(cluster):
     leased(cluster, 0.55)
     leader = cluster.leader()

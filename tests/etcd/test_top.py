@@ -59,7 +59,6 @@ def writing(cluster: EtcdCluster) -> Iterator[None]:
         writer.join()
 
 
-@pytest.mark.core
 def test_writers_are_ranked_with_their_objects(etcd_cluster_factory: EtcdClusterFactory) -> None:
     cluster = etcd_cluster_factory(size=1)
     command = [

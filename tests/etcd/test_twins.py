@@ -22,14 +22,15 @@ COPIES_RAISE_NOSPACE = (20, 53, 95)
 """
 FIRST, LAST = map(int, os.environ.get("ETCDMAINT_SEEDS", "0-99").split("-"))
 SEEDS = [
-    pytest.param(seed, marks=() if seed in SAMPLE else pytest.mark.soak)
+    pytest.param(
+        Scene.draw(seed), seed, id=str(seed), marks=() if seed in SAMPLE else pytest.mark.soak
+    )
     for seed in sorted({*range(FIRST, LAST + 1), *SAMPLE})
 ]
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-def test_a_protected_etcd_ends_no_worse_than_its_twin(seed, tmp_path):
-    scene = Scene.draw(seed)
+@pytest.mark.parametrize(("scene", "seed"), SEEDS)
+def test_a_protected_etcd_ends_no_worse_than_its_twin(scene, seed, tmp_path):
     played = play(scene, tmp_path)
     protected, twin = played.protected, played.twin
     print(scene, played, played.log, sep="\n")

@@ -1,7 +1,7 @@
 """A node for a person: `python -m tests.node` starts one and keeps it until Ctrl-C.
 
-With `--demo` it first goes through docs/getting-started.md. `--prepare` only installs and builds what a node
-needs, or says in one line why this machine can have none.
+With `--demo` it first goes through docs/getting-started.md. `--prepare` only installs and builds what the
+tests need, or what `--demo` needs. It says in one line why this machine can have no node.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ from tests.node.node import PROGRAMS, ROOT, Node
 from tests.release import registry
 
 
-def prepare() -> int:
+def prepare(*, for_tests: bool) -> int:
     """Make everything ready; 1 where a node is required and cannot be had."""
     if machine.obstacle() is None and machine.required():
-        machine.install_packages()
+        machine.install_packages(with_browser=for_tests)
     if reason := machine.missing():
         what = "cannot run" if machine.required() else "are skipped"
         print(f"node: the tests on a real node {what}: {reason}", flush=True)
@@ -36,7 +36,8 @@ def prepare() -> int:
     for name in PROGRAMS.values():
         build.program(name)
     registry.program()
-    haproxy.program()
+    if for_tests:
+        haproxy.program()
     image.archive()
     return 0
 
@@ -69,7 +70,7 @@ def main() -> int:
     )
     options = parser.parse_args()
     if options.prepare:
-        return prepare()
+        return prepare(for_tests=not options.demo)
     if reason := machine.missing():
         print(reason, file=sys.stderr)
         return 1

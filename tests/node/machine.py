@@ -1,7 +1,7 @@
 """Whether this machine can run a Kubernetes node, and what has to be installed first.
 
 A node needs root, Linux with cgroups, and a few Debian packages. Packages are installed only with
-NODE=1, which CI sets. Without it, `make test-all` leaves this folder out, and pytest skips its tests
+NODE=1, which .ci/platforms sets. Without it, `make test-all` leaves this folder out, and pytest skips its tests
 with one line that says what is missing. Standard library only.
 """
 
@@ -86,9 +86,9 @@ def browser() -> str | None:
     return next(filter(None, found), None)
 
 
-def install_packages() -> None:
-    """Install what is missing, and the browser of tests/browser.py. Raises CalledProcessError."""
-    packages = missing_packages() + ([] if browser() else ["chromium"])
+def install_packages(*, with_browser: bool) -> None:
+    """Install what is missing, also for tests/browser.py if asked. Raises CalledProcessError."""
+    packages = missing_packages() + (["chromium"] if with_browser and not browser() else [])
     if not packages:
         return
     print(f"node: installing the Debian packages {' '.join(packages)}", file=sys.stderr, flush=True)

@@ -35,8 +35,7 @@ RELEASE = "1.34"
 _CONTROL_PLANE = ("kube-apiserver", "kube-controller-manager")
 # The name on the node, and the program.
 PROGRAMS = {
-    **{name: name for name in ("etcd", "etcdctl", "etcdutl", "helm", "crane")},
-    **{f"1.38/{name}": f"{name}-1.38" for name in _CONTROL_PLANE},
+    **{name: name for name in ("etcd", "etcdctl", "helm", "crane")},
     **{
         name: f"{name}-{RELEASE}"
         for name in (*_CONTROL_PLANE, "kube-scheduler", "kube-proxy", "kubelet", "kubectl")
@@ -83,7 +82,7 @@ class Node(Startable):
 
     def start(self, timeout: float = 240.0) -> Self:
         """Start it, and wait until the node, three API servers and three members of etcd are ready."""
-        for folder in (self.folder / "log", self.programs / "1.38", self.configuration):
+        for folder in (self.folder / "log", self.programs, self.configuration):
             folder.mkdir(parents=True)
         for name, program in PROGRAMS.items():
             _place(build.program(program), self.programs / name)
@@ -204,6 +203,10 @@ class Node(Startable):
         are of that release.
         """
         programs = self.programs / release
+        if not programs.exists():
+            programs.mkdir()
+            for name in _CONTROL_PLANE:
+                _place(build.program(f"{name}-{release}"), programs / name)
         kubeadm.write_manifest(self.configuration, kubeadm.controller_manager(programs))
         wanted = {}
         for index in range(len(kubeadm.ADDRESSES)):

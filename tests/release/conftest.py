@@ -22,7 +22,7 @@ def host(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     try:
         registry.program()
     except NoPackage as error:
-        if machine.required():
+        if machine.required() or "CI" in os.environ:
             raise
         pytest.skip(f"docker-registry is neither on the PATH nor to be had with apt-get: {error}")
     with registry.with_tokens(tmp_path_factory.mktemp("registry")) as running:

@@ -37,6 +37,18 @@ def rendered(user, chart, *flags):
     return set(re.findall(r'image: "?([^\s"]+)"?\n +imagePullPolicy: (\w+)', text))
 
 
+def is_cache(step):
+    return step.get("uses", "").startswith("actions/cache@")
+
+
+def steps_of(job):
+    """Its own steps, or those of the workflow that it calls."""
+    if "uses" not in job:
+        return job["steps"]
+    called = WORKFLOWS[Path(job["uses"]).stem]
+    return [step for each in called["jobs"].values() for step in each["steps"]]
+
+
 def test_actionlint_accepts_the_workflows():
     command = [build.program("actionlint"), *(image.ROOT / ".github/workflows").iterdir()]
     done = subprocess.run(command, cwd=image.ROOT, capture_output=True, text=True, check=False)
@@ -49,24 +61,48 @@ def test_the_workflows_pin_their_actions_hold_no_logic_and_only_the_jobs_that_pu
         for name, job in workflow["jobs"].items():
             if "write" in job.get("permissions", workflow["permissions"]).values():
                 writers.append(name)
-            for step in job["steps"]:
+            for step in job.get("steps", ()):
                 keeps_logs = step.get("with", {}).get("path") == server_logs.FOLDER
-                assert step.get("if") == ("failure() || cancelled()" if keeps_logs else None)
+                if not is_cache(step):
+                    assert step.get("if") == ("failure() || cancelled()" if keeps_logs else None)
                 if "uses" in step:
                     assert re.fullmatch(r"[\w/-]+@[0-9a-f]{40}", step["uses"])
                 else:
                     assert re.fullmatch(
-                        r"make [^;&|$\n]+|sudo env [^;&|\n]+ (\.ci/run|make [\w-]+)", step["run"]
+                        r"make [^;&|$\n]+|sudo env [^;&|\n]+ (\.ci/\w+|make [\w-]+)", step["run"]
                     )
     assert sorted(writers) == ["deploy", "publish"]
     assert all("run" not in step for step in WORKFLOWS["site"]["jobs"]["deploy"]["steps"])
 
 
 def test_each_job_that_runs_tests_on_servers_uploads_the_logs_of_those_that_fail():
-    testing = re.compile(r"(\.ci/run| test| test-node| test-kind| soak)$")
-    jobs = [job["steps"] for workflow in WORKFLOWS.values() for job in workflow["jobs"].values()]
+    testing = re.compile(r"(\.ci/\w+| test| test-kind| soak)$")
+    jobs = [job.get("steps", ()) for each in WORKFLOWS.values() for job in each["jobs"].values()]
     last = [steps[-1] for steps in jobs if any(testing.search(s.get("run", "")) for s in steps)]
     assert {step["with"]["path"] for step in last} == {server_logs.FOLDER}
+
+
+def test_a_release_needs_both_scripts_and_restores_no_cache():
+    jobs = WORKFLOWS["release"]["jobs"]
+    assert jobs["publish"]["needs"] == "build"
+    before = [step for name in jobs["build"]["needs"] for step in steps_of(jobs[name])]
+    scripts = {step["run"].split()[-1] for step in before if "run" in step}
+    assert scripts >= {".ci/run", ".ci/platforms"}
+    assert not any({"if", "continue-on-error"} & job.keys() for job in jobs.values())
+    caches = [step for job in jobs.values() for step in steps_of(job) if is_cache(step)]
+    assert {step.get("if") for step in caches} == {"github.ref_type != 'tag'"}
+
+
+@pytest.mark.parametrize(("name", "script"), [("ci", ".ci/run"), ("platforms", ".ci/platforms")])
+def test_each_script_runs_for_main_and_each_night_with_a_late_operator(name, script):
+    workflow = WORKFLOWS[name]
+    events = workflow[True]  # YAML reads `on` so.
+    assert events["push"] == {"branches": ["main"]}
+    assert events["schedule"][0]["cron"].endswith(" * * *")
+    assert "== 'schedule' && '0.3'" in workflow["env"]["ETCDMAINT_LAG"]
+    steps = (step for job in workflow["jobs"].values() for step in job["steps"])
+    (command,) = (step["run"] for step in steps if step.get("run", "").endswith(script))
+    assert '"ETCDMAINT_LAG=$ETCDMAINT_LAG"' in command, "sudo drops the environment"
 
 
 @pytest.mark.node

@@ -19,6 +19,7 @@ def written(release):
 
 
 @pytest.mark.parametrize("release", ["08d08ca", "3008eea"])
+@pytest.mark.platform
 def test_kubernetes_reads_the_frames_of_every_release(library, release):
     frames = list(map(base64.b64decode, written(release)["frames"]))
     assert list(map(library.decode, frames)) == PLAINTEXTS

@@ -9,7 +9,7 @@ from etcdmaint.compression.frame_size import api_server_frame_size
 from tests.bench.bench_compression_objects import Objects
 from tests.unit.compression.vectors import cases, octets
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.platform]
 
 KINDS = {
     "Events": lambda made, _: made.event(),

@@ -14,7 +14,7 @@ from tests.unit.compression.vectors import cases, octets
 from .make_vectors import FOLDER, made
 
 # The first test builds the library.
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.platform]
 
 
 def test_each_reads_what_the_other_writes(library):

@@ -15,6 +15,8 @@ from etcdmaint.objects import decoding, json_form
 from tests.controlplane.gomodules import module_folder
 from tests.unit.cli.decoding import CONFIG
 
+pytestmark = pytest.mark.platform
+
 KEY = b"/registry/configmaps/a/b"
 OBJECTS = {"kube-apiserver-1.38": 172, "kube-apiserver-1.37": 171, "kube-apiserver-1.34": 160}
 

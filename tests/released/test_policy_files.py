@@ -17,7 +17,7 @@ from tests.unit.compression.vectors import CHECKOUT
 from . import make_vectors
 from .library import Refused
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.platform]
 
 RESOURCES = [*make_vectors.RESOURCES, ("networking.k8s.io", "ingresses")]
 NAMES = """

@@ -8,6 +8,8 @@ from tests.cluster.draft_policy import DRAFT
 
 from .library import Refused
 
+pytestmark = pytest.mark.platform
+
 HEAD = convert(DRAFT.encode()).partition(b"compressionResources")[0] + b"compressionResources:\n"
 PODS = "- &pods {resources: [pods], <<: &rule {algorithm: Deflate}}\n"
 RESOURCES = [("", "pods"), ("", "nodes")]

@@ -1,9 +1,11 @@
-"""Each test is in one tier, and the core starts only its own programs."""
+"""Each test is in one tier, which a script runs, and starts only the programs of that tier."""
 
 import os
 import re
+import shlex
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -20,7 +22,7 @@ import pytest
 from tests.controlplane import build
 
 @pytest.mark.core
-@pytest.mark.parametrize("version", ["3.7", "3.5"])
+@pytest.mark.parametrize("version", ["3.7", "3.5", "3.4"])
 def test_marked(version):
     build.find("helm")
 
@@ -31,6 +33,13 @@ def test_greedy():
     build.find("kube-apiserver-1.38")
 
 def test_unmarked():
+    build.find("etcd-3.5")
+
+def test_unmarked_and_greedy():
+    build.find("etcd-3.6")
+
+@pytest.mark.platform
+def test_platform():
     build.find("kube-apiserver-1.38")
 """
 
@@ -52,13 +61,49 @@ def test_the_core_refuses_other_programs_and_counts_the_cpu_of_its_workers(tmp_p
 
 
 @pytest.mark.slow
-def test_the_rest_is_every_other_test(tmp_path):
-    _, results = run(tmp_path, "--tier=rest")
-    assert results == {("PASSED", "test_marked[3.5]"), ("PASSED", "test_unmarked")}
+def test_the_rest_refuses_the_programs_of_the_platforms(tmp_path):
+    said, results = run(tmp_path, "--tier=rest")
+    passed = {("PASSED", "test_marked[3.5]"), ("PASSED", "test_unmarked")}
+    assert results == {*passed, ("FAILED", "test_unmarked_and_greedy")}
+    assert "this test's tier does not provide etcd-3.6" in said
+    _, results = run(tmp_path, "--tier=platforms")
+    assert results == {("PASSED", "test_marked[3.4]"), ("PASSED", "test_platform")}
+
+
+def output(*command):
+    env = os.environ | {"PYTEST_ADDOPTS": "", "MAKEFLAGS": ""}
+    return subprocess.check_output(command, cwd=ROOT, env=env, text=True)
+
+
+def collected(*arguments):
+    said = output(sys.executable, "-m", "pytest", *arguments, "--collect-only", "-q", "-n0")
+    return Counter(line for line in said.splitlines() if re.match(r"tests/\S+::", line))
+
+
+def collected_by(script):
+    """The tests that a script's steps `make test…` select."""
+    text = (ROOT / script).read_text()
+    node = re.search(r"^export NODE=\D*(\d)", text, re.MULTILINE)[1]
+    found = Counter()
+    for target in re.findall(r"^step make (test\S*)$", text, re.MULTILINE):
+        *_, command = output("make", "-ns", target, f"NODE={node}").splitlines()
+        found += collected(*shlex.split(command.partition(" -m pytest ")[2]))
+    return found
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_the_two_scripts_run_each_test_but_the_long_sweeps_exactly_once():
+    gate, platforms = collected_by(".ci/run"), collected_by(".ci/platforms")
+    every = collected("-m", "not soak", "tests")
+    assert not every - gate - platforms, "no script runs these"
+    assert not gate + platforms - every, "these run twice, or are long sweeps"
+    assert any(each.startswith("tests/node/") for each in platforms)
+    assert not [each for each in platforms if each.startswith(("tests/compat/", "tests/unit/"))]
 
 
 def test_a_quick_unit_test_gets_no_program():
     with pytest.raises(build.ProgramUnavailable, match="does not provide etcd"):
         build.program("etcd")
-    with pytest.raises(build.ProgramUnavailable, match=r"does not provide pause\.go"):
+    with pytest.raises(build.ProgramUnavailable, match=r"does not provide node/pause\.go"):
         gosource.go_program(ROOT / "tests/node/pause.go", MODULES / "etcd37")
