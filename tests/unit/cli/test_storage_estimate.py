@@ -15,6 +15,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, MemberStatus
 from etcdmaint.storage.scan import Scanner
 from tests.unit.compression import objects
+from tests.unit.members import figures
 from tests.unit.storage.memory import Alone, MemoryEtcd
 
 from .commandline import CommandLine
@@ -23,15 +24,18 @@ MIB = 1 << 20
 
 
 class Cluster:
-    """One member, whose file has 8 MiB."""
+    """Three members, of which the tightest has a file of 8 MiB and this `quota`."""
 
     quota: int | None = 64 * MIB
 
     async def statuses(self, _timeout: float) -> dict[int, MemberStatus]:
-        return {1: MemberStatus(Header(9, 1), "3.5.9", 8 * MIB, 6 * MIB, 1, 5, 5, 2)}
+        sizes = {n: figures(n, 8 * MIB, 6 * MIB, 0)[:2] for n in (1, 2, 3)}
+        return {n: MemberStatus(Header(9, n), "3.5.9", *sizes[n], 1, 5, 5, 2) for n in sizes}
 
-    async def metrics(self, _member_id: int, *, timeout: float) -> MemberMetrics:
-        return MemberMetrics(quota=self.quota)
+    async def metrics(self, member_id: int, *, timeout: float) -> MemberMetrics:
+        return MemberMetrics(
+            quota=self.quota and figures(member_id, 0, 0, self.quota).db_size_quota
+        )
 
 
 @pytest.fixture

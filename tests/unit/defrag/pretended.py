@@ -51,6 +51,7 @@ from etcdmaint.etcd.types import (
     TxnResult,
 )
 from etcdmaint.target import Target
+from tests.unit.members import figures
 
 MIB = 1 << 20
 QUOTA = 2048 * MIB
@@ -125,8 +126,10 @@ class Died(asyncio.CancelledError):
 class PretendedMember:
     id: int
     takes: float
-    db_size: int = 600 * MIB
-    in_use: int = 100 * MIB
+    db_size: int
+    in_use: int
+    quota: int
+    version: str
     count: int = 0
     started: float = 0.0
     busy: asyncio.Event | None = None
@@ -137,7 +140,6 @@ class PretendedMember:
     stopped: bool = False
     """Its process has ended: connections are refused."""
     lags_until: float = 0.0
-    version: str = "3.7.3"
     lost_writes: int = 0
     by_lock: bool = False
     sender: Process | None = None
@@ -156,6 +158,8 @@ class World:
     """Who may be down while a member is asked (D28)."""
     tells: bool = True
     """Whether /metrics can be read."""
+    alike: bool = False
+    """Whether all members have the same sizes, quota and release."""
     nospace: bool = False
     nospace_changed: float = -60.0
     members: dict[int, PretendedMember] = field(default_factory=dict)
@@ -176,7 +180,18 @@ class World:
     working: list[asyncio.Task[None]] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        self.members = {i: PretendedMember(i, takes) for i, takes in enumerate(self.takes, start=1)}
+        self.alike |= len(self.takes) == 1
+        self.members = {
+            i: PretendedMember(i, takes, *figures(i, 600 * MIB, 100 * MIB, QUOTA, alike=self.alike))
+            for i, takes in enumerate(self.takes, start=1)
+        }
+
+    def resize(self, size: int, in_use: int) -> None:
+        """Give the tightest member these sizes, and the others theirs."""
+        for member in self.members.values():
+            member.db_size, member.in_use, *_ = figures(
+                member.id, size, in_use, 0, alike=self.alike
+            )
 
     @property
     def stopping(self) -> bool:
@@ -588,7 +603,7 @@ class PretendedClient:
                 raft_applied_index=max(1000, world.revision) - 500 * (member.lags_until > now()),
                 raft_term=world.term,
                 errors=alarm,
-                db_size_quota=QUOTA,
+                db_size_quota=member.quota,
             ),
             sent=True,
         )

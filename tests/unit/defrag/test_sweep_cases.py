@@ -947,7 +947,7 @@ class TestAMemberThatRestartsInItsTurn:
         """D33, D34: also where it was killed long after the answer was given up on."""
         world = World([120.0, 1.0], leader=2)
         row = timeless(self.killed(world, after)).state.rows[0]
-        assert "db.tmp.* of up to 100Mi" in row.message
+        assert "db.tmp.* of up to 98Mi" in row.message
         assert [member.asked for member in world.members.values()] == [1, 0]
 
     def test_it_is_kept_though_the_api_server_is_away(self) -> None:

@@ -104,7 +104,7 @@ def test_a_persons_run_goes_past_a_policys_run_that_waits_between_two_members():
 
 def watch(page, *, burst=False):
     """`page` changes a member, and returns its further metrics. Return when the turns of a policy began."""
-    world, began = World([10.0] * 3), []
+    world, began = World([10.0] * 3, alike=True), []
 
     class Changing(PretendedCluster):
         async def metrics(self, member_id, timeout):

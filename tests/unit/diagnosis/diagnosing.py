@@ -13,17 +13,28 @@ from etcdmaint.etcd.types import AlarmKind
 MIB = 1 << 20
 FLAGS = "--profile=kubeadm"
 EVENTS = Evidence("events", "default", "pod.*", "acme-scaler", 9000, 40 * MIB, 90)
+_USUAL = {"m1": (24, 16, 1536, "3.6.8"), "m2": (18, 14, 4096, "3.7.3")}
 
 
 def member(
-    name: str = "m0", size: int = 20, in_use: int = 15, *, quota: int = 2048
+    name: str = "m0",
+    size: int | None = None,
+    in_use: int | None = None,
+    *,
+    quota: int | None = None,
 ) -> MemberReport:
-    """One that answers; sizes in MiB."""
+    """One that answers; sizes in MiB. What is not stated differs between m0, m1 and m2."""
+    *usual, version = _USUAL.get(name, (20, 15, 2048, None))
+    size, in_use, quota = (
+        default if stated is None else stated
+        for stated, default in zip((size, in_use, quota), usual, strict=True)
+    )
     return MemberReport(
         name=name,
         member_id=1,
         endpoint=None,
         role="follower",
+        version=version,
         db_size=size * MIB,
         db_size_in_use=in_use * MIB,
         reclaimable=(size - in_use) * MIB,

@@ -8,6 +8,7 @@ from etcdmaint.diagnosis.time_left import _deadline
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
 from tests.unit.diagnosis.diagnosing import EVENTS, MIB, diagnosed, member
+from tests.unit.members import figures
 
 NOW, DAY = 1e9, 86400
 
@@ -31,8 +32,11 @@ def seen(
     compacted = 10**6 - int(10 * old / rate) if every else 0
     history = History(10**6, compacted, rounds * kubernetes, compacted if kubernetes else None)
     etcd = member(size=500 + old + free, in_use=500 + old)
+    # The other members only have a say in the pace. Their larger quotas would be a finding.
+    others = (figures(n, 500 + old + free, 500 + old, 2048) for n in (1, 3))
+    first, last = (member("other", size, used, quota=quota) for size, used, quota, _ in others)
     report = ClusterSummary(
-        cluster_id=1, members=(etcd,), alarms=(), lock=None, lock_error=None, read_error=None,
+        cluster_id=1, members=(first, etcd, last), alarms=(), lock=None, lock_error=None, read_error=None,
         history=history, compacted_at=None, compaction="",
     )  # fmt: skip
     count = (uptime // every if every else 0) if count is None else count

@@ -15,7 +15,7 @@ from tests.unit.diagnosis.paces import DAY, seen
 
 
 def beside_backup(size, full_in=40.0, snapshot=True, *, others=500, live=450, old=20, **facts):
-    members = [member("m0", size, size), *[member("m1", others, others)] * bool(others)]
+    members = [member("m0", size, size), *[member("m1", others, others, quota=2048)] * bool(others)]
     growth = {"m0": MemberGrowth(5, 9 * MIB, 9 * MIB, full_in, snapshot)}
     members = [replace(each, lag=0) for each in members]
     return diagnosed(*members, live=live * MIB, old=old * MIB, growth=growth, **facts)

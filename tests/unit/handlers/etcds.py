@@ -25,11 +25,14 @@ from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.target import Target
 from tests.unit.clock import FakeClock, settle
 from tests.unit.compaction.stepped import FakeCluster, WatchedStore
-from tests.unit.health.observations import status
+from tests.unit.health.observations import MIB, status
 from tests.unit.kube.fakes import FakeApi, FakeLeadership
+from tests.unit.members import figures
 
 Json = dict[str, Any]
 COMPACT = "etcdmaint.io/compaction-interval"
+_ROOMY = figures(3, 300 * MIB, 100 * MIB, 2048 * MIB)._asdict()
+"""The figures of the learner, which is listed before the voter."""
 
 
 @dataclass
@@ -64,7 +67,10 @@ class Cluster(FakeCluster):
     async def statuses(self, timeout: float) -> dict[int, MemberStatus]:
         self.measured += 1
         log = {"raft_index": self.raft_index, "raft_applied_index": self.raft_index}
-        found = {member.id: status(member.id, leader=0, **log) for member in self.members}
+        found = {
+            each.id: status(each.id, leader=0, **log, **_ROOMY if each.is_learner else {})
+            for each in self.members
+        }
         return {
             n: replace(each, db_size_quota=0) if self.quota else each for n, each in found.items()
         }

@@ -7,23 +7,21 @@ from typing import Any
 
 from etcdmaint.etcd.types import Header, Member, MemberStatus
 from etcdmaint.health.observation import Observation
+from tests.unit.members import figures
 
 MIB = 1 << 20
 CLUSTER_ID = 0xC1
 
 
-def status(member_id: int, **changes: Any) -> MemberStatus:
+def status(member_id: int, *, alike: bool = False, **changes: Any) -> MemberStatus:
     """A healthy voter's status; the leader is member 1."""
     healthy = MemberStatus(
         header=Header(CLUSTER_ID, member_id, revision=100, raft_term=2),
-        version="3.7.3",
-        db_size=300 * MIB,
-        db_size_in_use=100 * MIB,
         leader=1,
         raft_index=1000,
         raft_applied_index=1000,
         raft_term=2,
-        db_size_quota=2048 * MIB,
+        **figures(member_id, 300 * MIB, 100 * MIB, 2048 * MIB, alike=alike)._asdict(),
     )
     return replace(healthy, **changes)
 

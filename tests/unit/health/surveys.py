@@ -1,4 +1,4 @@
-"""A healthy survey, in which a test changes one thing."""
+"""A healthy survey, in which a test changes one thing. Unequal quotas or releases would be a finding."""
 
 from dataclasses import replace
 
@@ -26,7 +26,7 @@ WELL = MemberMetrics(
 
 def survey(says=None, before=None, seconds=5, **metrics):
     """Member m2 `says` other things in its status, and has other metrics now and `before`."""
-    statuses = {n: status(n, db_size=100 * MIB) for n in (1, 2, 3)}
+    statuses = {n: status(n, alike=True, db_size=100 * MIB) for n in (1, 2, 3)}
     statuses[2] = says if isinstance(says, Exception) else replace(statuses[2], **says or {})
     return Survey(
         cluster_id=1,

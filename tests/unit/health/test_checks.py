@@ -54,7 +54,8 @@ LEARNER = observation(members=(member(1), member(2), member(3, is_learner=True))
 def on_34(**changes):
     """etcd 3.4 has no metric for the time of the last compaction."""
     statuses = {
-        n: replace(status(n, db_size=MIB), version="3.4.40", **LONG_HISTORY) for n in (1, 2, 3)
+        n: replace(status(n, alike=True, db_size=MIB), version="3.4.40", **LONG_HISTORY)
+        for n in (1, 2, 3)
     }
     return replace(survey(**changes), observation=observation(statuses=statuses))
 

@@ -49,9 +49,9 @@ def test_space_fails_for_a_nearly_full_volume_and_the_cluster_stays_healthy(surv
 
 
 def test_the_log_grows_with_the_file_only_on_the_same_volume():
-    assert disk_of(volume(free=1000), status(1)).largest_file == 1300 * MIB
-    assert disk_of(volume(free=1000, wal=367), status(1)).largest_file == 1300 * MIB
-    assert disk_of(volume(1500), status(1)).largest_file == 1500 * MIB - 6 * SEGMENT
+    assert disk_of(volume(free=1000), status(1, alike=True)).largest_file == 1300 * MIB
+    assert disk_of(volume(free=1000, wal=367), status(1, alike=True)).largest_file == 1300 * MIB
+    assert disk_of(volume(1500), status(1, alike=True)).largest_file == 1500 * MIB - 6 * SEGMENT
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def test_the_forecast_names_the_limit_that_comes_first(size, quota, told):
 def test_measured_room_is_compared_with_the_copy_alone():
     def why(target, file=300):
         sizes = MemberSizes(file * MIB, 100 * MIB, 2048 * MIB)
-        return why_copy_does_not_fit(target, status(1), None, sizes, urgent=False)
+        return why_copy_does_not_fit(target, status(1, alike=True), None, sizes, urgent=False)
 
     assert why(volume(free=115, wal=367)) is why(volume()) is why(volume(8192, free=0)) is None
     assert why(volume(free=105)) == "its copy needs 110Mi, and it has 105Mi free on its volume"
@@ -91,7 +91,7 @@ def test_one_measurement_says_nothing_of_other_members():
 @pytest.mark.parametrize(("held", "grows"), [(1000, True), (100, False)])
 def test_only_a_log_that_piles_up_is_expected_to_grow(held, grows):
     metrics = MemberMetrics(log=RaftLog(90_000 * MIB, held * MIB))
-    disk = disk_of(volume(free=600, wal=max(held + 100, 366)), status(1), metrics)
+    disk = disk_of(volume(free=600, wal=max(held + 100, 366)), status(1, alike=True), metrics)
     assert (disk.free_after(0, 1200 * MIB) < 0) is grows
 
 
@@ -100,7 +100,7 @@ def test_only_a_log_that_piles_up_is_expected_to_grow(held, grows):
 )
 def test_segments_since_the_last_raft_snapshot_are_no_room(held, wal, lacks):
     metrics = MemberMetrics(log=RaftLog(90_000 * MIB, held * MIB))
-    assert disk_of(volume(free=40, wal=wal), status(1), metrics).lacks_segment is lacks
+    assert disk_of(volume(free=40, wal=wal), status(1, alike=True), metrics).lacks_segment is lacks
 
 
 @pytest.mark.parametrize(
@@ -123,5 +123,5 @@ def test_space_fails_without_room_for_a_segment_of_the_log(target, fails):
 def test_a_mean_of_the_log_refuses_only_what_can_wait(urgent):
     metrics = MemberMetrics(log=RaftLog(90_000 * MIB, mean=4800 * MIB))
     sizes = MemberSizes(2048 * MIB, 900 * MIB, 2048 * MIB)
-    why = why_copy_does_not_fit(volume(8192), status(1), metrics, sizes, urgent=urgent)
+    why = why_copy_does_not_fit(volume(8192), status(1, alike=True), metrics, sizes, urgent=urgent)
     assert (why is None) is urgent

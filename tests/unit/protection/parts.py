@@ -26,10 +26,12 @@ def cluster_of(*statuses, cluster_id=7):
 
 
 def using(percent, member_id=1, **changes):
-    one, size = status(member_id), QUOTA * percent // 100
+    """A member that uses so much of its own quota. That of member 1 is QUOTA."""
+    quota = {2: QUOTA // 2, 3: 2 * QUOTA}.get(member_id, QUOTA)
+    one, size = status(member_id), quota * percent // 100
     one = replace(one, header=replace(one.header, revision=10 + percent))
     return replace(
-        one, **{"db_size": size, "db_size_in_use": size, "db_size_quota": QUOTA, **changes}
+        one, **{"db_size": size, "db_size_in_use": size, "db_size_quota": quota, **changes}
     )
 
 

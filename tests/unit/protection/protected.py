@@ -10,12 +10,12 @@ from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.protector import Protector, rescue_dependencies
 from tests.unit.compaction.history import HistoryScene
-from tests.unit.defrag.pretended import QUOTA
+from tests.unit.defrag.pretended import QUOTA, World
 
 
 class Protected(HistoryScene):
-    def __init__(self, monkeypatch):
-        super().__init__()
+    def __init__(self, monkeypatch, *, alike=False):
+        super().__init__(World([0.1, 0.1, 0.1], alike=alike))
         self.wanted, self.values, self.brake = True, ValueSizes(), None
         monkeypatch.setattr(prevention, "read_changes", AsyncMock(return_value=([], 0)))
         monkeypatch.setattr(Contents, "values", self._answer("values"))
@@ -31,10 +31,9 @@ class Protected(HistoryScene):
         return answer
 
     def use(self, share):
-        """Clients write until every member has this share of its quota in use."""
+        """Clients write until the tightest member has this share of its quota in use."""
         self.world.revision += 1000
-        for member in self.world.members.values():
-            member.db_size = member.in_use = int(share * QUOTA)
+        self.world.resize(int(share * QUOTA), int(share * QUOTA))
 
     async def grow(self, allowed, pause=30):
         """Fill etcd until the last step finds a compaction due. Return the reason of the condition."""

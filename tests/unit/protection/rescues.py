@@ -59,8 +59,10 @@ def full(*, live: bool = False) -> World:
     """NOSPACE is armed; where the members are full to the brim only less history helps."""
     world = World([0.1, 0.1, 0.1], nospace=True)
     if live:
-        for member in world.members.values():
-            member.db_size = member.in_use = 2000 * MIB
+        world.resize(2000 * MIB, 2000 * MIB)
+        # The same data fills all members only if their quotas are close.
+        for member, quota in zip(world.members.values(), (2080, 2048, 2100), strict=True):
+            member.quota = quota * MIB
     return world
 
 

@@ -51,7 +51,10 @@ CHANGES = {
     "there is room again": lambda scene: scene.use(0.1),
     "another client compacts": lambda scene: setattr(scene, "compacted", 500),
     "another client wins a round": lambda scene: scene.announce(scene.world.revision),
-    "the wait fails": lambda scene: scene.world.strikes.update(probe=Fault.ANSWER_LOST),
+    # The second probe goes to m2.
+    "the wait for the fullest member fails": lambda scene: scene.before(
+        "probe", lambda: scene.world.strikes.update(probe=Fault.ANSWER_LOST)
+    ),
 }
 
 

@@ -22,7 +22,7 @@ AGE = 900_000 * MIB
 
 @pytest.fixture
 def scene(monkeypatch):
-    scene = Protected(monkeypatch)
+    scene = Protected(monkeypatch, alike=True)  # A larger quota would need a larger volume.
     scene.fill()  # It has tickets.
     scene.world.nospace, scene.live = False, 10 * MIB
     return scene

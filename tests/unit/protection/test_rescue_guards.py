@@ -24,7 +24,7 @@ RESCUE = Protection(rescue=True)
 
 @pytest.fixture
 def scene(monkeypatch):
-    """A full etcd that has tickets, and that only a compaction heals."""
+    """An etcd whose m2 is full, that has tickets, and that only a compaction heals."""
     scene = Protected(monkeypatch)
     scene.fill()
     scene.use(1.0)
@@ -46,7 +46,7 @@ def test_without_an_obstacle_it_compacts_defragments_disarms_and_then_brakes(sce
     assert [call for call in scene.world.awaited if call in order] == order
 
 
-RESTARTING = tuple(DesiredMember(name=f"m{i}", restarts=5 * (i == 3)) for i in (1, 2, 3))
+RESTARTING = tuple(DesiredMember(name=f"m{i}", restarts=5 * (i == 2)) for i in (1, 2, 3))
 OBSTACLES = {
     "Paused": lambda scene: state(scene, paused="by an annotation"),
     "PermissionDenied": lambda scene: setattr(scene, "root", False),
@@ -69,7 +69,7 @@ def test_nothing_is_written_beside_an_obstacle(scene, reason):
     ("free", "reason"), [(0, "NoDiskSpace"), (9000, "Rescued"), (None, "Rescued")]
 )
 def test_the_measured_disk_of_one_member_counts(scene, free, reason):
-    state(scene, measure_disk=with_disk(free=free).measure_disk)
+    state(scene, measure_disk=with_disk(free=free, member_id=2).measure_disk)
     assert (timeless(scene.step(RESCUE)), bool(scene.writes)) == (reason, reason == "Rescued")
 
 
@@ -79,8 +79,8 @@ def test_nothing_is_written_if_the_rescue_is_off(scene):
 
 
 def test_nothing_is_written_beside_a_full_learner(scene, monkeypatch):
-    *voters, last = PretendedCluster(scene).members
-    monkeypatch.setattr(PretendedCluster, "members", (*voters, replace(last, is_learner=True)))
+    members = tuple(replace(m, is_learner=m.id == 2) for m in PretendedCluster(scene).members)
+    monkeypatch.setattr(PretendedCluster, "members", members)
     assert (timeless(scene.step(RESCUE)), scene.writes) == (NotProtected.LEARNER, [])
 
 

@@ -103,7 +103,7 @@ def test_it_heals_while_a_probe_restarts_the_members_in_turn(prepared, life, awa
 
 @pytest.mark.parametrize("accepted", [frozenset(), frozenset({"m1"})])
 @pytest.mark.parametrize("victim_first", [False, True])
-@pytest.mark.parametrize(("away", "left"), [(20, 100), (math.inf, 2000)])
+@pytest.mark.parametrize(("away", "left"), [(20, 100), (math.inf, 1960)])
 def test_a_member_that_goes_is_waited_for_and_then_left_out(accepted, victim_first, away, left):
     async def main():
         world = full(live=True)
@@ -134,7 +134,7 @@ def test_a_member_that_never_answers_needs_a_persons_word(prepared):
             await by_a_person(world).look()
         assert 60 <= now() < 70
         assert set(await keep_healing(world, "a", 600)) == {"MemberUnreachable"}
-        assert sizes(world) == [2000, 2000, 2000]
+        assert sizes(world) == [1960, 2000, 1920]
 
     timeless(main())
 
@@ -149,7 +149,7 @@ def test_a_member_that_hangs_may_be_defragmenting_so_no_other_is_begun():
 
         async with beside(hang()):
             done = await by_a_person(world).carry_out(0)
-        assert (done.ending, sizes(world)) == (Ending.DEFERRED, [2000, 2000, 2000])
+        assert (done.ending, sizes(world)) == (Ending.DEFERRED, [1960, 2000, 1920])
 
     timeless(main())
 

@@ -20,6 +20,7 @@ from etcdmaint.etcd.types import (
     RangeResult,
     TxnResult,
 )
+from tests.unit.members import figures
 
 QUOTA = 10_000_000
 
@@ -32,7 +33,10 @@ class _Write(NamedTuple):
 
 
 class FakeEtcd(AbstractAsyncContextManager):
-    """Each write adds to `in_use` and `file`. Only a compaction lowers `in_use`."""
+    """Each write adds to `in_use` and `file`. Only a compaction lowers `in_use`.
+
+    These and `quota` are the figures of the tightest member.
+    """
 
     cluster_id = 1
     members = tuple(Member(number, f"etcd-{number}") for number in (1, 2, 3))
@@ -102,12 +106,14 @@ class FakeEtcd(AbstractAsyncContextManager):
         return [Alarm(1, AlarmKind.NOSPACE)] * self.nospace
 
     async def statuses(self, *_):
-        status = MemberStatus(
-            self._header, "3.7.0", self.file, self.in_use, 1, 1, 1, 1, db_size_quota=self.quota
-        )
         return {
-            m.id: MemberUnreachable("down") if m.id in self.down else status for m in self.members
+            m.id: MemberUnreachable("down") if m.id in self.down else self._status(m.id)
+            for m in self.members
         }
+
+    def _status(self, member_id):
+        size, in_use, quota, version = figures(member_id, self.file, self.in_use, self.quota)
+        return MemberStatus(self._header, version, size, in_use, 1, 1, 1, 1, db_size_quota=quota)
 
     async def range(
         self, key, end=b"", *, limit=0, revision=0, keys_only=False, serializable=False, **_

@@ -28,6 +28,7 @@ from etcdmaint.storage.usage import file_bytes
 from tests import floods
 from tests.floods import QUOTA
 from tests.unit.clock import START
+from tests.unit.members import figures
 
 KEYS = Keyspace()
 CONNECTION = KEYS.key(Location("etcdmaint.io", "etcdconnections", "kube-system", "etcd"))
@@ -53,7 +54,7 @@ def value_of(manager, size):
 
 
 class Etcd:
-    """One member, and the cluster that it is."""
+    """The tightest member, and the client of its cluster. Of the others, only the sizes are sampled."""
 
     cluster_id, restored_at = 1, 0
 
@@ -170,7 +171,10 @@ class World:
         if etcd.in_use > 0.8 * QUOTA or self.plot.kind == "generations":
             deleted = self.plot.writers[1].object_share * QUOTA
             etcd.compact(self.time - 60 * (self.plot.kind != "generations"), deleted)
-        self.sampler.sizes[1] = MemberSizes(etcd.file, etcd.in_use, QUOTA)
+        for each in 1, 2, 3:
+            self.sampler.sizes[each] = MemberSizes(
+                *figures(each, etcd.file, etcd.in_use, QUOTA)[:3]
+            )
         status = SimpleNamespace(db_size=etcd.file, db_size_in_use=etcd.in_use, errors=())
         status.header = Header(1, 1, len(etcd.log) - 1)
         self.growth.add(self.time, status, QUOTA)

@@ -20,9 +20,9 @@ FULL = {"errors": ("memberID:2 alarm:NOSPACE ",)}
     [
         (look({2: status(2, db_size=1024 * MIB)}), "1Gi", "50%"),
         (look({2: status(2, db_size=91 * MIB, db_size_quota=100 * MIB)}), "91Mi", "91%"),
-        (look({2: MemberUnreachable("gone")}), "100Mi", "4%"),
+        (look({2: MemberUnreachable("gone")}), "90Mi", "2%"),
         (look({2: status(2, db_size=200 * MIB, db_size_quota=0)}, db_size_quota=0), "200Mi", None),
-        (look(db_size=MIB), "1Mi", "0%"),
+        (look(db_size=MIB, db_size_in_use=MIB), "1Mi", "0%"),
     ],
 )
 def test_the_size_is_that_of_the_member_that_is_nearest_to_its_quota(found, size, share):
@@ -65,7 +65,7 @@ def test_a_remembered_size_is_not_shown_as_the_present_one():
     ],
 )
 def test_the_message_names_what_is_wrong(members, changes, message):
-    found = look(**members)
+    found = look(alike=True, **members)
     for name, condition in changes.items():
         setattr(found, name, condition)
     assert obj(found)["status"]["message"] == message

@@ -79,7 +79,7 @@ def test_the_same_again_is_not_written_until_ten_minutes_are_over() -> None:
     [(104 * MIB, False), (105 * MIB, True), (96 * MIB, False), (95 * MIB, True)],
 )
 def test_a_size_is_written_when_it_moves_by_five_percent(size: int, worth: bool) -> None:
-    moved = look({3: status(3, db_size=size)})
+    moved = look({2: status(2, db_size=size)})
     assert (wanted_status(obj(look()), moved, NOW) is not None) is worth
 
 
