@@ -76,6 +76,17 @@ def test_it_says_whether_the_alarm_stays(in_use, stays):
     assert ("would stay armed" in dry.message, real.ending is Ending.ALARM_LEFT) == (stays, stays)
 
 
+@pytest.mark.parametrize(("in_use", "stays"), [(350, False), (351, True)])
+def test_without_a_quota_it_measures_against_half_of_the_largest_file(in_use, stays):
+    (scene := Scene()).fill()
+    for each in scene.world.members.values():
+        each.quota = 0
+    scene.world.members[1].db_size = 700 * MIB  # It has raised the alarm.
+    member(in_use=in_use * MIB)(scene)
+    dry, real = dry_and_real(scene, rule=Rule(all=True))
+    assert ("would stay armed" in dry.message, real.ending is Ending.ALARM_LEFT) == (stays, stays)
+
+
 @pytest.mark.parametrize(
     ("answer", "rule", "words", "advice"),
     [

@@ -37,6 +37,13 @@ def test_the_advice_enlarges_whichever_ends_first(free, by_volume):
     assert ("--quota-backend-bytes" in steps(found)) is not by_volume
 
 
+@pytest.mark.parametrize(("smallest", "by_volume"), [(512, False), (1024, True)])
+def test_a_volume_is_not_blamed_if_another_members_quota_ends_first(smallest, by_volume):
+    members = on(volume(free=500), 110, 110), member("m1", 110, 110, quota=smallest), member("m2")
+    found = diagnosed(*members, live=105 * MIB, pace=pace(MIB), full_in=100)
+    assert ("The volume is full before the quota" in found.findings[0].summary) is by_volume
+
+
 @pytest.mark.parametrize(("size", "state"), [(20, State.WORKS), (800, State.AT_RISK)])
 def test_a_steady_etcd_is_at_risk_only_on_a_nearly_full_volume(size, state):
     found = diagnosed(on(volume(1024), size, size), live=size * MIB, pace=pace(0))

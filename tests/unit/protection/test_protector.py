@@ -202,6 +202,18 @@ async def test_a_stated_quota_that_the_samples_contradict_is_not_believed(sample
     assert sampler.believed(corrected) == corrected
 
 
+async def test_one_file_at_the_stated_quota_explains_the_alarm():
+    sampler, stated = Sampler(FakeClock()), replace(TARGET, quota_bytes=QUOTA)
+    for errors in (), ("memberID:2 alarm:NOSPACE ",):
+        members = (
+            using(40, member_id, db_size=size, db_size_quota=0, errors=errors)
+            for member_id, size in ((1, QUOTA // 2), (2, QUOTA), (3, QUOTA * 4 // 5))
+        )
+        await sampler.sample(cluster_of(*members), stated)
+    assert sampler.alarms
+    assert sampler.believed(stated) == stated
+
+
 async def test_a_member_that_stays_down_ends_the_promise_of_a_rescue(monkeypatch):
     clock, reasons = FakeClock(stepped=True), []
     one, _ = rescuer(monkeypatch, clock)
