@@ -15,6 +15,7 @@ from etcdmaint.defrag.steps import concluded
 from etcdmaint.protection._floods import late_brake
 from etcdmaint.protection._rescue.rescue import Rescued
 from tests.unit.defrag.pretended import QUOTA, PretendedCluster, Process, World, timeless
+from tests.unit.protection.rescues import FakeHistory, heal
 
 
 @pytest.fixture
@@ -54,6 +55,22 @@ def test_the_name_of_a_full_member_decides_nothing(swept, name):
 def test_a_learner_is_blamed_by_its_size_and_not_by_its_name(swept, full, blamed):
     rescued = swept(full=full, name="m", is_learner=True)
     assert ("learner" in result_of(rescued).advice) is blamed
+
+
+@pytest.mark.parametrize(
+    ("quotas", "advice"),
+    [
+        ((3, 2, 4), f"the quotas differ: give every member --quota-backend-bytes={4 << 30},"),
+        ((2.05, 2, 2.1), "live data fills the quota"),
+        ((2, 2, 2), "live data fills the quota"),
+    ],
+)
+def test_a_rescue_advises_the_largest_quota_if_a_member_has_room(quotas, advice):
+    world = World([0.1] * 3, nospace=True)
+    world.resize(QUOTA, QUOTA)
+    for member, gib in zip(world.members.values(), quotas, strict=True):
+        member.quota = int(gib * 2**30)
+    assert result_of(timeless(heal(world, FakeHistory(world, frees=0)))).advice.startswith(advice)
 
 
 def test_a_brake_that_is_not_set_fails_the_command_in_any_words(capsys):

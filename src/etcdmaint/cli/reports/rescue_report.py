@@ -183,7 +183,7 @@ def _unsafe_advice(versions: tuple[str, ...]) -> str:
     return f"upgrade etcd, or save a snapshot and run this again with {flags}"
 
 
-def _sizes(rescued: Rescued, above: Fraction = Fraction(0)) -> list[tuple[int, int]]:
+def _sizes(rescued: Rescued, above: Fraction) -> list[tuple[int, int]]:
     """Return size and quota of the files that the last sweep has left above this share of their quota."""
     rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
     known = [(r.db_size_after, r.quota_bytes) for r in rows if r.db_size_after and r.quota_bytes]
@@ -196,7 +196,7 @@ def _other_cause_advice(rescued: Rescued) -> str:
 
     if rescued.cut_off:
         return f"{CUT_OFF_CURE.lower()}, then run this again"
-    sizes, full = _sizes(rescued), _sizes(rescued, HEADROOM_LIMIT)
+    full = _sizes(rescued, HEADROOM_LIMIT)
     if rescued.sweeps and (last := rescued.sweeps[-1].state).rows and not full:
         if last.noted("LearnerFull"):
             return (
@@ -204,7 +204,11 @@ def _other_cause_advice(rescued: Rescued) -> str:
                 "and start it, then run this again"
             )
         return "correct that and run this again; `etcdmaint diagnose` checks the cluster"
-    if len(full) < len(sizes) and len({quota for _, quota in sizes}) > 1:
+    rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
+    # A member that has room is skipped, so it has no size after its turn.
+    sizes = [(r.db_size_after or r.db_size_before, r.quota_bytes) for r in rows if r.quota_bytes]
+    roomy = any(size and size <= HEADROOM_LIMIT * quota for size, quota in sizes)
+    if roomy and len({quota for _, quota in sizes}) > 1:
         largest = max(quota for _, quota in sizes)
         return f"the quotas differ: give every member --quota-backend-bytes={largest}, then run this again"
     return ""
