@@ -12,8 +12,8 @@ from tests.controlplane.gosource import SOURCES
 from tests.controlplane.programs import CORE, REST, TIERS
 from tests.costs import cpu_seconds
 
-CPU_BUDGET = 360
-"""Seconds: three minutes of two cores. A run above it still passes, since machines differ."""
+CPU_BUDGET = 420
+"""Seconds: three and a half minutes of two cores. A run above it still passes, since machines differ."""
 _UNIT = "tests/unit/"
 _PROVIDED = {"core": CORE, "rest": (*REST, *SOURCES["rest"])}
 
