@@ -61,6 +61,8 @@ def record(root, folder, scratch):
         stored["rewritten"] = setup_stories.rewritten(scratch, framed)
     if (root / "src/etcdmaint/rollout/_selected.py").exists():
         stored["objects"].insert(-1, stories.unverified(root, scratch))
+    if any(b".status.plan" in crd.read_bytes() for crd in root.glob("crds/*.yaml")):
+        stored["objects"].insert(-1, setup_stories.planned(root, scratch))
     for each in [*stored["objects"], *stored.get("brakes", ())]:
         del each["metadata"]["managedFields"]
     text = yaml.safe_dump(stored, default_flow_style=None, width=120)

@@ -91,6 +91,21 @@ def without_a_kind(root, scratch):
             return wait_until(completed, "the run", 300, pause=1)
 
 
+def planned(root, scratch):
+    """A complete dry run, which says what the real one would do."""
+    with ControlPlane(scratch / "planned") as plane:
+
+        def completed():
+            found = objects.defrag(plane, "default")
+            return found["status"].get("phase") == "Complete" and found
+
+        install_crds(root, plane)
+        objects.connect(plane, "default", plane.etcd)
+        objects.ask(plane, "default", dryRun=True)
+        with operator(plane):
+            return wait_until(completed, "the dry run", 300, pause=1)
+
+
 def rewritten(scratch, frame):
     """The key by which a command that has rewritten this frame asks the operator for an audit."""
     with EtcdCluster(scratch / "rewritten", size=1) as etcd:

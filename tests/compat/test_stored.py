@@ -145,6 +145,16 @@ def test_the_applied_flags_are_among_what_is_read(mode):
     assert AppliedValues.of(connection).applied_flags == {"quotaBackendBytes": str(3 << 30)}
 
 
+def test_what_the_columns_of_kubectl_show_is_among_what_is_read():
+    objects = surface.stored("bff9b086")["objects"]
+    for kind, fields in (
+        ("EtcdConnection", {"size", "quotaUsed", "message"}),
+        ("EtcdDefrag", {"plan"}),
+    ):
+        read = [MODELS[kind][1].of(each).to_wire() for each in objects if each["kind"] == kind]
+        assert any(fields <= status.keys() for status in read), kind
+
+
 @pytest.mark.etcd
 @pytest.mark.parametrize("release", surface.releases_with("rewritten"))
 async def test_the_key_of_a_rewrite_still_asks_for_an_audit(release, etcd_cluster_factory):
