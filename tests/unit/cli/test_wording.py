@@ -65,12 +65,25 @@ def test_a_learner_is_blamed_by_its_size_and_not_by_its_name(swept, full, blamed
         ((2, 2, 2), "live data fills the quota"),
     ],
 )
-def test_a_rescue_advises_the_largest_quota_if_a_member_has_room(quotas, advice):
+def test_a_rescue_advises_the_largest_quota_if_that_has_room_for_the_data(quotas, advice):
     world = World([0.1] * 3, nospace=True)
     world.resize(QUOTA, QUOTA)
     for member, gib in zip(world.members.values(), quotas, strict=True):
         member.quota = int(gib * 2**30)
     assert result_of(timeless(heal(world, FakeHistory(world, frees=0)))).advice.startswith(advice)
+
+
+def test_a_small_member_with_a_small_quota_is_not_blamed_for_the_others_data():
+    world = World([0.1] * 3, nospace=True)
+    for member, (mib, gib) in zip(
+        world.members.values(), [(4000, 4), (4000, 4), (300, 2)], strict=True
+    ):
+        member.db_size = member.in_use = mib << 20
+        member.quota = gib << 30
+    advice = result_of(timeless(heal(world, FakeHistory(world, frees=0)))).advice
+    assert advice.startswith(
+        f"live data fills the quota: raise --quota-backend-bytes to {8 << 30},"
+    )
 
 
 def test_a_brake_that_is_not_set_fails_the_command_in_any_words(capsys):

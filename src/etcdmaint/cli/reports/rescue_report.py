@@ -204,12 +204,10 @@ def _other_cause_advice(rescued: Rescued) -> str:
                 "and start it, then run this again"
             )
         return "correct that and run this again; `etcdmaint diagnose` checks the cluster"
+    # A member that was skipped because it has room may have the largest quota.
     rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
-    # A member that has room is skipped, so it has no size after its turn.
-    sizes = [(r.db_size_after or r.db_size_before, r.quota_bytes) for r in rows if r.quota_bytes]
-    roomy = any(size and size <= HEADROOM_LIMIT * quota for size, quota in sizes)
-    if roomy and len({quota for _, quota in sizes}) > 1:
-        largest = max(quota for _, quota in sizes)
+    largest = max((r.quota_bytes or 0 for r in rows), default=0)
+    if full and all(size <= HEADROOM_LIMIT * largest for size, _ in full):
         return f"the quotas differ: give every member --quota-backend-bytes={largest}, then run this again"
     return ""
 
