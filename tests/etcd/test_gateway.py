@@ -294,12 +294,12 @@ async def test_a_policy_from_before_a_restore_is_none_when_its_revision_comes_ag
             assert not is_framed(base64.b64decode(found.get("kvs", [{"value": ""}])[0]["value"]))
 
 
-@pytest.mark.platform
+@pytest.mark.parametrize("version", ["3.7", "3.5.21"])
 async def test_compressed_values_count_towards_the_quota(
-    etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path
+    etcd_cluster_factory: EtcdClusterFactory, tmp_path: Path, version: str
 ) -> None:
     """G12: also on releases that do not count what lies in a transaction within another one."""
-    cluster = etcd_cluster_factory(size=1, version="3.5.21", quota_backend_bytes=8 << 20)
+    cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=8 << 20)
     revision = publish(cluster, policy("configmaps"))
     with GatewayProcess(tmp_path, cluster) as gateway:
         gateway.follow(revision)

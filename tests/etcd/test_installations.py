@@ -53,7 +53,7 @@ TABLE = [
         probe=False,
     ),
     Row(installations.rke2, "3.5", size=2, recorded={"metricsPort": 2381}),
-    Row(installations.k0s, "3.6", size=2, ports=(), probe=False),
+    *(Row(installations.k0s, each, size=2, ports=(), probe=False) for each in ("3.6", "3.7")),
     Row(
         installations.talos,
         "3.7",

@@ -13,7 +13,7 @@ from tests.etcd.twins import OPEN_WAL, Scene, play
 
 pytestmark = pytest.mark.etcd
 
-SAMPLE = (8, 28)
+SAMPLE = (1, 8, 28)
 """The seeds of `make test-all`. A seed that has ever failed stays here."""
 COPIES_RAISE_NOSPACE = (20, 53, 95)
 """Limits of early compaction, stated in docs/reference/quota-protection.md.

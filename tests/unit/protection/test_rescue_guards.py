@@ -22,10 +22,12 @@ from .protected import Protected
 RESCUE = Protection(rescue=True)
 
 
-@pytest.fixture
-def scene(monkeypatch):
-    """An etcd whose m2 is full, that has tickets, and that only a compaction heals."""
-    scene = Protected(monkeypatch)
+@pytest.fixture(params=["m2 is full", "all are full"])
+def scene(monkeypatch, request):
+    """A full etcd that has tickets, and that only a compaction heals."""
+    alike = request.param == "all are full"
+    scene = Protected(monkeypatch, alike=alike)
+    scene.last_full = 3 if alike else 2
     scene.fill()
     scene.use(1.0)
     return scene
@@ -46,14 +48,17 @@ def test_without_an_obstacle_it_compacts_defragments_disarms_and_then_brakes(sce
     assert [call for call in scene.world.awaited if call in order] == order
 
 
-RESTARTING = tuple(DesiredMember(name=f"m{i}", restarts=5 * (i == 2)) for i in (1, 2, 3))
+def restarting(member_id):
+    return tuple(DesiredMember(name=f"m{i}", restarts=5 * (i == member_id)) for i in (1, 2, 3))
+
+
 OBSTACLES = {
     "Paused": lambda scene: state(scene, paused="by an annotation"),
     "PermissionDenied": lambda scene: setattr(scene, "root", False),
     "LiveDataTooLarge": lambda scene: setattr(scene, "live", QUOTA),
     "NoDiskSpace": lambda scene: state(scene, volume_size=QUOTA + MIB),
     "UnsafeEtcdVersion": lambda scene: setattr(scene.world.members[3], "version", "3.5.5"),
-    "RestartCountTooHigh": lambda scene: state(scene, desired=RESTARTING),
+    "RestartCountTooHigh": lambda scene: state(scene, desired=restarting(scene.last_full)),
     "SnapshotInProgress": lambda scene: scene.turn_unhealthy(),
 }
 
@@ -69,7 +74,7 @@ def test_nothing_is_written_beside_an_obstacle(scene, reason):
     ("free", "reason"), [(0, "NoDiskSpace"), (9000, "Rescued"), (None, "Rescued")]
 )
 def test_the_measured_disk_of_one_member_counts(scene, free, reason):
-    state(scene, measure_disk=with_disk(free=free, member_id=2).measure_disk)
+    state(scene, measure_disk=with_disk(free=free, member_id=scene.last_full).measure_disk)
     assert (timeless(scene.step(RESCUE)), bool(scene.writes)) == (reason, reason == "Rescued")
 
 
@@ -79,7 +84,9 @@ def test_nothing_is_written_if_the_rescue_is_off(scene):
 
 
 def test_nothing_is_written_beside_a_full_learner(scene, monkeypatch):
-    members = tuple(replace(m, is_learner=m.id == 2) for m in PretendedCluster(scene).members)
+    members = tuple(
+        replace(m, is_learner=m.id == scene.last_full) for m in PretendedCluster(scene).members
+    )
     monkeypatch.setattr(PretendedCluster, "members", members)
     assert (timeless(scene.step(RESCUE)), scene.writes) == (NotProtected.LEARNER, [])
 
