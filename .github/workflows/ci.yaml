@@ -50,8 +50,9 @@ jobs:
           if-no-files-found: ignore
           retention-days: 14
 
-  # The runner has Docker, kind, kubectl and Helm.
+  # The runner has Docker, kind, kubectl and Helm. A release does not need this job.
   kind:
+    if: github.ref_type != 'tag'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:

@@ -23,7 +23,9 @@ jobs:
           path: ~/.cache/etcdmaint/bin
           # A key of its own: these tests need more releases than CI does.
           key: soak-${{ hashFiles('tests/controlplane/go/*/go.sum', 'tests/controlplane/programs.py', 'tests/controlplane/conda_pins.py') }}
-          restore-keys: platforms-
+          restore-keys: |
+            soak-
+            platforms-
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none

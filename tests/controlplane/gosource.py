@@ -61,6 +61,6 @@ def _say(text: str) -> None:
 
 
 if __name__ == "__main__":
-    for _tier in sys.argv[1:] or SOURCES:
+    for _tier in sys.argv[1:]:
         for _source, _module in SOURCES[_tier].items():
             go_program(_TESTS / _source, MODULES / _module)

@@ -21,7 +21,7 @@ from scripts.distribution import image
 from tests.controlplane import build, haproxy
 from tests.node import machine
 from tests.node.guide import commands
-from tests.node.node import PROGRAMS, ROOT, Node
+from tests.node.node import PROGRAMS, ROOT, Node, pause_program
 from tests.release import registry
 
 
@@ -35,6 +35,7 @@ def prepare(*, for_tests: bool) -> int:
         return int(machine.required())
     for name in PROGRAMS.values():
         build.program(name)
+    pause_program()
     registry.program()
     if for_tests:
         haproxy.program()

@@ -43,6 +43,11 @@ PROGRAMS = {
 }
 
 
+def pause_program() -> Path:
+    """The program of each Pod's sandbox; built if need be."""
+    return go_program(Path(__file__).with_name("pause.go"), MODULES / "etcd37")
+
+
 class CommandFailed(Exception):
     """A command in the node ended with an error; the text has what it said."""
 
@@ -86,8 +91,7 @@ class Node(Startable):
             folder.mkdir(parents=True)
         for name, program in PROGRAMS.items():
             _place(build.program(program), self.programs / name)
-        pause = go_program(Path(__file__).with_name("pause.go"), MODULES / "etcd37")
-        write_image(self.folder / "pause.tar", kubeadm.IMAGE, pause)
+        write_image(self.folder / "pause.tar", kubeadm.IMAGE, pause_program())
         kubeadm.write_credentials(self.configuration)
         for index in range(len(kubeadm.ADDRESSES)):
             (self.data / str(index)).mkdir(parents=True, mode=0o700)
