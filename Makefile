@@ -91,10 +91,10 @@ endif
 test-rest: programs-rest ## Run the other tests on etcd 3.7 and 3.5, and on Kubernetes 1.34 and 1.30
 	@$(PYTEST) $(IN_PARALLEL) --tier=rest tests
 
-test-platforms: programs-platforms $(WITH_NODE) ## Run those on Kubernetes 1.38 and the other etcds; NODE=1 adds a real node, and needs root
+test-platforms: programs-platforms $(WITH_NODE) ## Run the tests on Kubernetes 1.38 and on etcd 3.4, 3.5.21 and 3.6; NODE=1 adds a real node, and needs root
 	@$(PYTEST) $(IN_PARALLEL) --tier=platforms -m "not soak $(LEFT_OUT)" tests
 
-test-all: programs $(WITH_NODE) ## Run these three together
+test-all: programs $(WITH_NODE) ## Run the tests of `make test`, `make test-rest` and `make test-platforms` together
 	@$(PYTEST) $(IN_PARALLEL) -m "not soak $(LEFT_OUT)" tests
 
 test-node: NODE = 1

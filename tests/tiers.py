@@ -82,6 +82,8 @@ def pytest_terminal_summary(terminalreporter, config):
     yield
     if config.getoption("tier") != "core" or config.option.collectonly:
         return
+    if not terminalreporter.stats.keys() & {"passed", "failed"}:
+        return
     # The workers have ended, so their time and their servers' counts as that of our children.
     used = cpu_seconds()
     over = used > CPU_BUDGET

@@ -23,7 +23,7 @@ from pathlib import Path
 from . import cache, golang
 from .debian import NoPackage
 from .golang import NoGo, Say
-from .programs import PROGRAMS, TIERS, Program, named
+from .programs import CORE, PROGRAMS, TIERS, Program, named
 
 ALLOWED_VARIABLE = "ETCDMAINT_ALLOWED_PROGRAMS"
 _FLAGS = ("-trimpath", "-buildvcs=false")
@@ -55,9 +55,14 @@ def check_allowed(name: str) -> None:
     """Refuse a program outside the tier of the running test, even if it is in the cache."""
     allowed = os.environ.get(ALLOWED_VARIABLE)
     if allowed is not None and name not in allowed.split():
+        if not allowed:
+            remedy = "mark it `slow`"
+        elif allowed.split() == list(CORE):
+            remedy = "remove its mark `core`"
+        else:
+            remedy = "mark it `platform`, outside tests/unit"
         raise ProgramUnavailable(
-            f"this test's tier does not provide {name}: mark a unit test `slow`, or remove the mark "
-            "`core`, or add the mark `platform` (see tests/README.md)"
+            f"this test's tier does not provide {name}: {remedy} (see tests/README.md)"
         )
 
 

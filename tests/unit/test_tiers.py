@@ -56,7 +56,7 @@ def run(folder, *flags):
 def test_the_core_refuses_other_programs_and_counts_the_cpu_of_its_workers(tmp_path):
     said, results = run(tmp_path, "--tier=core", "-n1")
     assert results == {("PASSED", "test_marked[3.7]"), ("FAILED", "test_greedy")}
-    assert "this test's tier does not provide kube-apiserver-1.38" in said
+    assert "this test's tier does not provide kube-apiserver-1.38: remove its mark `core`" in said
     assert int(re.search(r"(\d+) CPU seconds, within the budget", said)[1]) >= 4
 
 
@@ -65,7 +65,7 @@ def test_the_rest_refuses_the_programs_of_the_platforms(tmp_path):
     said, results = run(tmp_path, "--tier=rest")
     passed = {("PASSED", "test_marked[3.5]"), ("PASSED", "test_unmarked")}
     assert results == {*passed, ("FAILED", "test_unmarked_and_greedy")}
-    assert "this test's tier does not provide etcd-3.6" in said
+    assert "this test's tier does not provide etcd-3.6: mark it `platform`" in said
     _, results = run(tmp_path, "--tier=platforms")
     assert results == {("PASSED", "test_marked[3.4]"), ("PASSED", "test_platform")}
 
@@ -103,7 +103,7 @@ def test_the_two_scripts_run_each_test_but_the_long_sweeps_exactly_once():
 
 
 def test_a_quick_unit_test_gets_no_program():
-    with pytest.raises(build.ProgramUnavailable, match="does not provide etcd"):
+    with pytest.raises(build.ProgramUnavailable, match="does not provide etcd: mark it `slow`"):
         build.program("etcd")
     with pytest.raises(build.ProgramUnavailable, match=r"does not provide node/pause\.go"):
         gosource.go_program(ROOT / "tests/node/pause.go", MODULES / "etcd37")
