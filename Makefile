@@ -88,10 +88,10 @@ test: programs-core ## Install, and run the unit tests and five scenes on real s
 	@$(PYTEST) $(IN_PARALLEL) --tier=core tests
 endif
 
-test-rest: programs-rest ## Run the other tests on etcd 3.7 and 3.5, and on Kubernetes 1.34 and 1.30
+test-rest: programs-rest ## Run the other tests on etcd 3.7 and 3.5, Kubernetes 1.34 and Helm 3
 	@$(PYTEST) $(IN_PARALLEL) --tier=rest tests
 
-test-platforms: programs-platforms $(WITH_NODE) ## Run the tests on Kubernetes 1.38 and on etcd 3.4, 3.5.21 and 3.6; NODE=1 adds a real node, and needs root
+test-platforms: programs-platforms $(WITH_NODE) ## Run the tests on other releases and tools, such as Kubernetes 1.38; NODE=1 adds a real node, and needs root
 	@$(PYTEST) $(IN_PARALLEL) --tier=platforms -m "not soak $(LEFT_OUT)" tests
 
 test-all: programs $(WITH_NODE) ## Run the tests of `make test`, `make test-rest` and `make test-platforms` together

@@ -9,7 +9,7 @@ import pytest
 from tests.controlplane.build import ALLOWED_VARIABLE
 from tests.controlplane.etcd import VERSIONS
 from tests.controlplane.gosource import SOURCES
-from tests.controlplane.programs import CORE, REST, TIERS
+from tests.controlplane.programs import CORE, PROGRAMS, REST, TIERS
 from tests.costs import cpu_seconds
 
 CPU_BUDGET = 420
@@ -18,11 +18,11 @@ _UNIT = "tests/unit/"
 _PROVIDED = {"core": CORE, "rest": (*REST, *SOURCES["rest"])}
 
 
-def _etcds(item):
-    """The programs of the etcd releases that a case has as parameters, or as their `version`."""
+def _programs(item):
+    """The programs that a case's parameters, or their `version`, name: `helm-4`, or `3.6` for etcd."""
     values = item.callspec.params.values() if hasattr(item, "callspec") else ()
-    releases = (getattr(value, "version", value) for value in values)
-    return {VERSIONS[each] for each in releases if isinstance(each, str) and each in VERSIONS}
+    words = (getattr(value, "version", value) for value in values)
+    return {VERSIONS.get(word, word) for word in words if isinstance(word, str)} & PROGRAMS.keys()
 
 
 def tier_of(item):
@@ -31,10 +31,10 @@ def tier_of(item):
         return None
     if item.nodeid.startswith(_UNIT):
         return "rest" if "slow" in marks else "core"
-    etcds = _etcds(item)
-    if marks & {"node", "platform"} or not etcds.issubset(REST):
+    named = _programs(item)
+    if marks & {"node", "platform"} or not named.issubset(REST):
         return "platforms"
-    return "core" if "core" in marks and "slow" not in marks and etcds.issubset(CORE) else "rest"
+    return "core" if "core" in marks and "slow" not in marks and named.issubset(CORE) else "rest"
 
 
 def allowed_programs(item):

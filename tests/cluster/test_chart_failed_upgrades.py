@@ -104,6 +104,7 @@ def test_a_job_that_is_superseded_while_it_runs_changes_nothing(team, monkeypatc
     assert "has superseded it" in said.err
 
 
+@pytest.mark.platform
 @pytest.mark.parametrize("team", [RenderingTeam], indirect=True)
 def test_rendered_values_apply_only_with_their_deployment(team):
     def apply(*flags):
@@ -149,6 +150,7 @@ def test_off_applies_without_its_deployment_if_a_rollback_can_undo_it(team):
     assert (team.run(second).code, team.settings()) == (3, PROTECTED)
 
 
+@pytest.mark.platform
 @pytest.mark.parametrize("team", [RenderingTeam], indirect=True)
 def test_kustomize_may_rename_the_release(team):
     def apply(name):

@@ -39,6 +39,7 @@ def test_alerts_can_keep_another_label_than_cluster(tmp_path):
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.platform
 def test_the_dashboard_follows_grafanas_schema():
     module = MODULES / "dashboardcheck"
     program = go_program(module / "main.go", module)

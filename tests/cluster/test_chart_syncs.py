@@ -57,6 +57,7 @@ def warnings(team, reason):
     return team.get(f"{EVENTS}?fieldSelector=type=Warning,reason={reason}")["items"]
 
 
+@pytest.mark.platform
 @pytest.mark.parametrize("team", [ArgoTeam], indirect=True)
 def test_without_pruning_a_sync_reverts_and_restores_and_keeps_the_pause(team):
     team.release(mode="off")

@@ -66,7 +66,9 @@ def check_that_it_only_observes(team):
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("team", [Team, RenderingTeam], indirect=True)
+@pytest.mark.parametrize(
+    "team", [Team, pytest.param(RenderingTeam, marks=pytest.mark.platform)], indirect=True
+)
 def test_trial_on_another_schedule_rollback_off_and_uninstall(team):
     def protected():
         return (condition(team.get(CONNECTION), "Protected") or {}).get("status")

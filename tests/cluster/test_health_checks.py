@@ -19,7 +19,7 @@ from tests.compat import surface
 from tests.controlplane.gosource import go_program
 from tests.controlplane.programs import MODULES
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900), pytest.mark.platform]
 
 PATCH = ROOT / "deploy/argocd/health-checks.yaml"
 CHECKS = yaml.safe_load(PATCH.read_text())["data"]

@@ -34,7 +34,7 @@ SAMPLE = ("1.30", "helm-4")
 
 
 def pairs(first_helm: int) -> list[Any]:
-    """Every release, with the two Helms in turn. Only the sample is part of `make test-all`."""
+    """Every release, with the two Helms in turn. Only the sample is part of `make test-platforms`."""
     cases = [(release, HELMS[(first_helm + at) % 2]) for at, release in enumerate(RELEASES)]
     # The first case that needs a program fetches or builds it.
     soak = (pytest.mark.soak, pytest.mark.timeout(2400))

@@ -33,7 +33,7 @@ from tests.controlplane.ports import Ports
 from tests.controlplane.processes import Server
 from tests.etcd.protecting import is_full
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.platform]
 
 MIB = 1 << 20
 QUOTA = 64 * MIB

@@ -236,7 +236,7 @@ def main(arguments: list[str] | None = None) -> int:
         parser.add_argument(f"--{tier}", action="store_true", help="what this tier needs")
     options = parser.parse_args(arguments)
     of_tiers = (name for tier, names in TIERS.items() if getattr(options, tier) for name in names)
-    names = [*options.names, *(name for name in of_tiers if not PROGRAMS[name].on_demand)]
+    names = [*options.names, *of_tiers]
     if options.all:
         names += [p.name for p in PROGRAMS.values() if not p.on_demand and p.name not in names]
     if not names:

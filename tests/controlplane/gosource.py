@@ -18,12 +18,12 @@ _TESTS = Path(__file__).parents[1]
 # What each tier builds first, and with which pins: a compiler beside the tests delays their servers.
 SOURCES = {
     "rest": {
-        "controlplane/go/dashboardcheck/main.go": "dashboardcheck",
-        "controlplane/go/healthcheck/main.go": "healthcheck",
         "etcd/steady_writer.go": "etcd37",
     },
     "platforms": {
         "cluster/encryption_oracle.go": "kubernetes138",
+        "controlplane/go/dashboardcheck/main.go": "dashboardcheck",
+        "controlplane/go/healthcheck/main.go": "healthcheck",
         "released/library.go": "kubernetes138",
     },
 }

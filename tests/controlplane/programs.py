@@ -47,17 +47,13 @@ CORE = (
     "etcdctl",
     *(DEFAULTS[name] for name in ("kube-apiserver", "kube-controller-manager", "kubectl", "helm")),
 )
-# What `make test-rest` provides. Kubernetes 1.30 is fetched by the test that starts it.
-REST = (
-    *CORE,
-    *("etcdutl", "etcd-3.5", DEFAULTS["kubeadm"], "kube-apiserver-1.30", "helm-4"),
-    *("actionlint", "crane", "promtool", "prometheus"),
-)
-# What `make test-platforms` starts outside the node.
+# What `make test-rest` provides.
+REST = (*CORE, "etcdutl", "etcd-3.5", DEFAULTS["kubeadm"], "actionlint", "crane", "promtool")
+# What `make test-platforms` provides, beside the node's programs. Kubernetes 1.30 is fetched by its test.
 PLATFORMS = (
     *CORE,
-    *("etcdutl", "etcd-3.6", "etcd-3.5", "etcd-3.5.21", "etcd-3.4"),
-    *("kube-apiserver-1.38", "kube-controller-manager-1.38"),
+    *("etcdutl", "etcd-3.6", "etcd-3.5", "etcd-3.5.21", "etcd-3.4", DEFAULTS["kubeadm"]),
+    *("helm-4", "crane", "prometheus", "kube-apiserver-1.38", "kube-controller-manager-1.38"),
 )
 TIERS = {"core": CORE, "rest": REST, "platforms": PLATFORMS}
 

@@ -19,10 +19,11 @@ from tests.release import registry
 @pytest.fixture(scope="session")
 def host(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """A registry that gives out tokens."""
+    build.check_allowed("docker-registry")
     try:
         registry.program()
     except NoPackage as error:
-        if machine.required() or "CI" in os.environ:
+        if machine.required():
             raise
         pytest.skip(f"docker-registry is neither on the PATH nor to be had with apt-get: {error}")
     with registry.with_tokens(tmp_path_factory.mktemp("registry")) as running:

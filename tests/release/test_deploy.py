@@ -18,7 +18,7 @@ from tests.controlplane.ports import Ports
 from tests.release.builds import make, output, small_image
 from tests.sampling import soak
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.platform]
 
 
 def node(name, architecture, *roles):

@@ -182,6 +182,7 @@ def test_the_commands_of_the_release_workflow_publish_everything(tmp_path, user,
             assert each["files"][0]["from"].replace("*", each["bin"]) in members.getnames()
 
 
+@pytest.mark.platform
 def test_publishing_needs_a_login_can_be_repeated_and_replaces_no_version(
     tmp_path, user, tools, host
 ):
