@@ -38,4 +38,4 @@ def require_no_room(member):
 
 def share_in_use(member):
     status = member.gateway.post("/v3/maintenance/status", {})
-    return int(status["dbSizeInUse"]) / int(status["dbSizeQuota"])
+    return int(status["dbSizeInUse"]) / member.metric("etcd_server_quota_backend_bytes")

@@ -48,6 +48,7 @@ def run(folder, *flags):
     (folder / "test_inner.py").write_text(TESTS)
     command = [sys.executable, "-m", "pytest", "-p", "tests.tiers", "-rA", *flags, folder]
     env = os.environ | {"PYTEST_ADDOPTS": ""}
+    del env[build.ALLOWED_VARIABLE]  # This test's own limit.
     done = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
     return done.stdout, set(re.findall(r"^(PASSED|FAILED) \S*::(\S+)", done.stdout, re.MULTILINE))
 
