@@ -62,6 +62,7 @@ def test_a_learner_is_blamed_by_its_size_and_not_by_its_name(swept, full, blamed
     [
         ((3, 2, 4), f"the quotas differ: give every member --quota-backend-bytes={4 << 30},"),
         ((2.05, 2, 2.1), "live data fills the quota"),
+        ((2, 2, 2.3), "live data fills the quota"),  # The largest would be nearly full.
         ((2, 2, 2), "live data fills the quota"),
     ],
 )

@@ -20,7 +20,7 @@ from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.reports._certificates import for_wrong_name
 from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
 from etcdmaint.diagnosis._cures import where_flags_are
-from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.quota import HEADROOM_LIMIT, has_room
 from etcdmaint.quantities import format_count, format_duration, format_size
 
 if TYPE_CHECKING:
@@ -207,7 +207,7 @@ def _other_cause_advice(rescued: Rescued) -> str:
     # A member that was skipped because it has room may have the largest quota.
     rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
     largest = max((r.quota_bytes or 0 for r in rows), default=0)
-    if full and all(size <= HEADROOM_LIMIT * largest for size, _ in full):
+    if full and all(quota < largest and has_room(size, largest) for size, quota in full):
         return f"the quotas differ: give every member --quota-backend-bytes={largest}, then run this again"
     return ""
 
