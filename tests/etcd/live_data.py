@@ -38,4 +38,6 @@ def require_no_room(member):
 
 def share_in_use(member):
     status = member.gateway.post("/v3/maintenance/status", {})
-    return int(status["dbSizeInUse"]) / member.metric("etcd_server_quota_backend_bytes")
+    # etcd 3.5 has no quota in its status.
+    quota = status.get("dbSizeQuota") or member.metric("etcd_server_quota_backend_bytes")
+    return int(status["dbSizeInUse"]) / int(quota)
