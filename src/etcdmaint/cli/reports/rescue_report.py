@@ -183,11 +183,11 @@ def _unsafe_advice(versions: tuple[str, ...]) -> str:
     return f"upgrade etcd, or save a snapshot and run this again with {flags}"
 
 
-def _sizes(rescued: Rescued, above: Fraction) -> list[tuple[int, int]]:
-    """Return size and quota of the files that the last sweep has left above this share of their quota."""
+def _full_files(rescued: Rescued) -> list[tuple[int, int]]:
+    """Return size and quota of the files that the last sweep has left without headroom."""
     rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
     known = [(r.db_size_after, r.quota_bytes) for r in rows if r.db_size_after and r.quota_bytes]
-    return [(size, quota) for size, quota in known if size > above * quota]
+    return [(size, quota) for size, quota in known if size > HEADROOM_LIMIT * quota]
 
 
 def _other_cause_advice(rescued: Rescued) -> str:
@@ -196,7 +196,7 @@ def _other_cause_advice(rescued: Rescued) -> str:
 
     if rescued.cut_off:
         return f"{CUT_OFF_CURE.lower()}, then run this again"
-    full = _sizes(rescued, HEADROOM_LIMIT)
+    full = _full_files(rescued)
     if rescued.sweeps and (last := rescued.sweeps[-1].state).rows and not full:
         if last.noted("LearnerFull"):
             return (
@@ -204,16 +204,17 @@ def _other_cause_advice(rescued: Rescued) -> str:
                 "and start it, then run this again"
             )
         return "correct that and run this again; `etcdmaint diagnose` checks the cluster"
+    if not full:
+        return ""
     # A member that was skipped because it has room may have the largest quota.
-    rows = rescued.sweeps[-1].state.rows if rescued.sweeps else ()
-    largest = max((r.quota_bytes or 0 for r in rows), default=0)
-    if full and all(quota < largest and has_room(size, largest) for size, quota in full):
+    largest = max(r.quota_bytes or 0 for r in rescued.sweeps[-1].state.rows)
+    if all(quota < largest and has_room(size, largest) for size, quota in full):
         return f"the quotas differ: give every member --quota-backend-bytes={largest}, then run this again"
     return ""
 
 
 def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool) -> str:
-    full = _sizes(rescued, HEADROOM_LIMIT)
+    full = _full_files(rescued)
     larger = f" to {2 * max(quota for _, quota in full)}" if full else ""
     advice = (
         f"live data fills the quota: raise --quota-backend-bytes{larger}, or delete what is not needed "
