@@ -75,9 +75,8 @@ def applied(scratch):
     return found
 
 
-def without_a_kind(root, scratch):
-    """A run whose clusterRef names no kind, where the API server has no EtcdClusters."""
-    with ControlPlane(scratch / "kindless") as plane:
+def _completed_run(root, folder, spec):
+    with ControlPlane(folder) as plane:
 
         def completed():
             found = objects.defrag(plane, "default")
@@ -85,25 +84,20 @@ def without_a_kind(root, scratch):
 
         install_crds(root, plane)
         objects.connect(plane, "default", plane.etcd)
-        spec = {"clusterRef": {"name": "etcd"}, "rule": {"all": True}}
-        objects.create(plane, "default", "EtcdDefrag", "now", spec)
+        objects.create(plane, "default", "EtcdDefrag", "now", {"rule": {"all": True}, **spec})
         with operator(plane):
             return wait_until(completed, "the run", 300, pause=1)
 
 
+def without_a_kind(root, scratch):
+    """A run whose clusterRef names no kind, where the API server has no EtcdClusters."""
+    return _completed_run(root, scratch / "kindless", {"clusterRef": {"name": "etcd"}})
+
+
 def planned(root, scratch):
     """A complete dry run, which says what the real one would do."""
-    with ControlPlane(scratch / "planned") as plane:
-
-        def completed():
-            found = objects.defrag(plane, "default")
-            return found["status"].get("phase") == "Complete" and found
-
-        install_crds(root, plane)
-        objects.connect(plane, "default", plane.etcd)
-        objects.ask(plane, "default", dryRun=True)
-        with operator(plane):
-            return wait_until(completed, "the dry run", 300, pause=1)
+    spec = {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}, "dryRun": True}
+    return _completed_run(root, scratch / "planned", spec)
 
 
 def rewritten(scratch, frame):
