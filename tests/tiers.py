@@ -52,11 +52,12 @@ def pytest_ignore_collect(collection_path, config):
     tier = config.getoption("tier")
     if not tier or not collection_path.match("test_*.py"):
         return None
-    is_unit = collection_path.is_relative_to(config.rootpath / _UNIT)
-    if is_unit == (tier == "core"):
-        return None
-    mark = "mark.slow" if is_unit else "mark.core"
-    return tier == "platforms" or mark not in collection_path.read_text("utf-8") or None
+    text = collection_path.read_text("utf-8")
+    if collection_path.is_relative_to(config.rootpath / _UNIT):
+        may_have = {"core": True, "rest": "mark.slow" in text, "platforms": False}
+    else:
+        may_have = {"core": "mark.core" in text, "rest": True, "platforms": True}
+    return None if may_have[tier] else True
 
 
 def pytest_collection_modifyitems(config, items):
