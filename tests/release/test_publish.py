@@ -63,7 +63,9 @@ def test_the_workflows_pin_their_actions_hold_no_logic_and_only_the_jobs_that_pu
                 writers.append(name)
             for step in job.get("steps", ()):
                 keeps_logs = step.get("with", {}).get("path") == server_logs.FOLDER
-                if not is_cache(step):
+                if is_cache(step):
+                    assert step.get("if") in (None, "github.ref_type != 'tag'")
+                else:
                     assert step.get("if") == ("failure() || cancelled()" if keeps_logs else None)
                 if "uses" in step:
                     assert re.fullmatch(r"[\w/-]+@[0-9a-f]{40}", step["uses"])
