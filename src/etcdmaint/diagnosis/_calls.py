@@ -8,6 +8,7 @@ from fractions import Fraction
 
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.defrag.rule import Rule
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.health.quota import NEARLY_FULL
 
 SPARSE = Rule(quota_usage_above=NEARLY_FULL, fragmentation_above=Fraction(1, 2))
@@ -25,6 +26,14 @@ class Verb(StrEnum):
     REWRITE = "storage rewrite"
 
 
+_EFFECTS = {
+    Verb.DEFRAG: Effect.DEFRAGMENTS,
+    Verb.RESCUE: Effect.RESCUES,
+    Verb.COMPACT: Effect.COMPACTS,
+    Verb.PURGE: Effect.DELETES,
+}
+
+
 @dataclass(frozen=True, slots=True)
 class Call:
     """What decides whether a command may begin. `rule` is None for the command's default."""
@@ -36,6 +45,12 @@ class Call:
     leader_may_stay: bool = False
     brake: BrakeScope | None = None
     resource: str = ""
+
+    @property
+    def effect(self) -> Effect:
+        """What the command does."""
+        braking = Effect.STOPS_WRITER if self.brake else Effect.NONE
+        return _EFFECTS.get(self.verb, Effect.NONE) | braking
 
     @property
     def run_flags(self) -> list[str]:

@@ -10,6 +10,7 @@ from enum import StrEnum
 
 from etcdmaint.compression.resources import BUILT_IN
 from etcdmaint.diagnosis._calls import Call
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._growth import MemberGrowth
 from etcdmaint.diagnosis._pace import Pace
 from etcdmaint.diagnosis.summary import MemberReport
@@ -126,6 +127,15 @@ class Step:
     """The command as fields, if it has checks."""
     raises_quota: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
     role: Role = Role.CURE
+    effect: Effect = field(
+        default=Effect.NONE, compare=False, repr=False, metadata={"shown": False}
+    )
+    gain: int | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
+    """The bytes that it is expected to free, or to add to the limit; None where that is not known."""
+    tells_of: CheckName | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
+    """The check whose failure this warning repeats."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,6 +149,10 @@ class Finding:
     steps: tuple[Step, ...] = ()
     of_space: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
     """Whether the parts of the fullest member's file explain it."""
+    check: CheckName | None = field(
+        default=None, compare=False, repr=False, metadata={"shown": False}
+    )
+    """The failed check, if it reports no more than that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -251,6 +265,10 @@ class Facts:
     """Why a member may not bear another fill of its quota under NOSPACE, as the end of a sentence."""
     raised_quota: int = 0
     """The quota that an earlier step has set, for the steps after it."""
+    held: bool = False
+    """Whether quota protection leaves NOSPACE armed, because the members cannot bear more raft log."""
+    has_operator: bool = False
+    """Whether etcdmaint's operator is installed in the Kubernetes of this etcd."""
 
     @property
     def is_stopped(self) -> bool:
@@ -321,4 +339,5 @@ class Facts:
 
     def step(self, text: str, call: Call, role: Role = Role.CURE) -> Step:
         """A step that runs `defrag` or `rescue` on this etcd."""
-        return Step(text, self.command(call.verb, *call.run_flags), call, role=role)
+        command = self.command(call.verb, *call.run_flags)
+        return Step(text, command, call, role=role, effect=call.effect)
