@@ -57,6 +57,11 @@ class Tickets:
         return self.lowest % 2 == 1
 
     @property
+    def left_to_a_person(self) -> bool:
+        """Under NOSPACE: whether quota protection holds. Nothing else automatic breaks into the reserve."""
+        return 0 < self.count < RESERVE
+
+    @property
     def unchanged(self) -> Compare:
         """The condition that no move was made since. Tickets are only ever added above the highest."""
         if not self.count:
