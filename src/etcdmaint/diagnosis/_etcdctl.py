@@ -1,0 +1,32 @@
+"""Leads the commands of other programs to the cluster that was diagnosed. Their default may be another. Pure."""
+
+from __future__ import annotations
+
+import shlex
+
+from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.diagnosis.summary import MemberReport
+
+_CERTIFICATES = ("--cacert=CA", "--cert=CERT", "--key=KEY")
+
+
+def etcdctl(facts: Facts, *words: str, at: MemberReport | None = None) -> str:
+    """An etcdctl command for a voter that answers. Capitals stand for what is not known."""
+    differ = {each for found in facts.differences for each in found.member_ids}
+    sound = (each for each in facts.voters if not (each.error or each.member_id in differ))
+    member = at or next(sound, None)
+    url = member.endpoint if member and member.endpoint and not facts.file else "URL"
+    tls = _given(facts, "--cacert", "--cert", "--key")
+    if url.startswith("https:") and not tls:
+        tls = list(_CERTIFICATES)
+    return shlex.join(["etcdctl", *words, f"--endpoints={url}", *tls, *_given(facts, "--user")])
+
+
+def api_flags(facts: Facts, context: str = "--context") -> str:
+    """The flags that chose the Kubernetes API; "" if none did. A blank leads. Helm calls `context` otherwise."""
+    chosen = [context + each.removeprefix("--context") for each in _given(facts, "--context")]
+    return "".join(f" {shlex.quote(each)}" for each in (*_given(facts, "--kubeconfig"), *chosen))
+
+
+def _given(facts: Facts, *names: str) -> list[str]:
+    return [each for each in shlex.split(facts.flags) if each.partition("=")[0] in names]
