@@ -41,6 +41,7 @@ def etcdmaint(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(command, "WATCHING_SECONDS", 1.0)
     # The disk of a busy test machine is really slow, which is not what these scenes are about.
     monkeypatch.setattr("etcdmaint.health.performance._ENOUGH", 10**9)
+    monkeypatch.setattr("etcdmaint.health._latency._ENOUGH", 10**9)
     return PatientCommandLine(capsys, monkeypatch)
 
 

@@ -1,4 +1,7 @@
-"""Finds the writers that cannot be told apart. An object tells only the second in which each manager wrote."""
+"""Samples writes for what their objects share, and for writers that cannot be told apart.
+
+An object tells only the second in which each manager wrote.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,7 @@ from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt, examine
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage._kin import Kin, Traits, kin_of, traits_of
 from etcdmaint.storage.activity import Activity
 from etcdmaint.storage.attribution import escaped
 from etcdmaint.storage.groups import Group, metadata_of
@@ -26,6 +30,7 @@ class ActivityWithTies(Activity):
         super().__init__(clock, keyspace, decrypt_for)
         self._decrypt_for = decrypt_for
         self._managers: dict[tuple[str, str], Counter[str]] = {}
+        self._traits: dict[str, list[Traits]] = {}
         self._passed = self._next = 0
 
     def add(self, entries: Iterable[KeyValue]) -> None:
@@ -46,7 +51,16 @@ class ActivityWithTies(Activity):
             names = latest if group.by in latest else {group.by}
             counts = self._managers.setdefault((group.resource, group.by), Counter())
             counts.update(dict.fromkeys(names, max(round(number), 1)))
+            if entry.value:
+                traits = traits_of(at, plaintext, number * len(entry.value))
+                self._traits.setdefault(group.resource, []).append(traits)
         return group
+
+    def kin_in(self, group: Group) -> Kin | None:
+        """Return the objects of one owner, if most of the group's bytes were written to those."""
+        seen = self._traits.get(group.resource, ())
+        kin = kin_of([each for each in seen if group.namespace in ("", each.at.namespace)])
+        return kin if kin and kin.owner else None
 
     def tied_with(self, group: Group) -> tuple[str, ...]:
         """Return those who may have made over a quarter of the group's writes."""

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdmaint.diagnosis import _cures, _volume
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._pace import HOUR
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
@@ -19,6 +21,14 @@ from etcdmaint.storage.activity import DELETED
 
 # Kubernetes does not work without them.
 _NEEDED = ("kube", "etcd", "apiserver-")
+# Field managers, and the sources of Events in kube-controller-manager and kube-scheduler.
+_AGENTS = re.compile(
+    "kubelet|kube-controller-manager|(kube|default)-scheduler|k3s|horizontal-pod-autoscaler|controllermanager|"
+    "(attachdetach|cronjob|daemonset|deployment|endpoint|endpoint-slice|job|node|persistentvolume|"
+    "replicaset|replication|service|statefulset|taint-eviction)-controller"
+)
+_SCALED = ("Deployment/", "ReplicaSet/", "StatefulSet/", "ReplicationController/")
+_SUSPENDED = ("Job/", "CronJob/")
 _LEAST_PERCENT, _NEARLY_ALL = 30, 80
 
 
@@ -26,7 +36,15 @@ def named(evidence: tuple[Evidence, ...], preposition: str, by: str = ", written
     """Name the objects and their writer if they are nearly all of it, else "". A blank leads."""
     if not evidence or (most := evidence[0]).percent < _NEARLY_ALL:
         return ""
-    return f" {preposition} {most.place}" + (f"{by} {most.who}" if most.writer else "")
+    text = f" {preposition} {most.place}" + (f"{by} {most.who}" if most.writer else "")
+    if kin := most.kin:
+        text += f". By a sample, {kin.percent}% of that is in {kin.of(_plural(most))}"
+    return text
+
+
+def acts_for_others(evidence: Evidence) -> bool:
+    """Whether the writer is a part of Kubernetes that only carries out what workloads ask for."""
+    return any(map(_AGENTS.fullmatch, (evidence.writer, *evidence.other_writers)))
 
 
 def stop(facts: Facts, evidence: tuple[Evidence, ...], role: Role, otherwise: str = "") -> Step:
@@ -36,22 +54,65 @@ def stop(facts: Facts, evidence: tuple[Evidence, ...], role: Role, otherwise: st
     )
     most = evidence[0]
     if most.percent < _LEAST_PERCENT:
-        text = "No single writer has most of it: `storage scan --history` lists them all."
-        return Step(text, role=Role.FOLLOW_UP)
-    if not most.writer:
-        return Step(f"Find out who writes {most.place}, {otherwise}", role=role)
-    if _may_be_needed(most) or most.is_of_helm:
-        return Step(f"Find out why {most.who} writes so much, {otherwise}", role=role)
-    return Step(f"Stop {_stoppable(evidence) or most.who}, {otherwise}", role=role)
+        places = format_list(dict.fromkeys(each.place for each in evidence))
+        text = (
+            f"Reduce the writes to {places}, {otherwise} No single writer has most of it: "
+            "`storage scan --history` lists them all."
+        )
+    elif not most.writer:
+        text = f"Find out who writes {most.place}, and stop that client, {otherwise}"
+    elif acts_for_others(most):
+        text = _stop_workload(facts, most, otherwise)
+    elif _may_be_needed(most) or most.is_of_helm:
+        text = f"Find out why {most.who} writes so much, and end that, {otherwise}"
+    else:
+        text = f"Stop {stoppable(evidence) or most.who}, {otherwise}"
+    return Step(text, role=role, effect=Effect.STOPS_WRITER)
+
+
+def _stop_workload(facts: Facts, most: Evidence, otherwise: str) -> str:
+    """Name what a part of Kubernetes writes for. A few writes show less of that than the stored objects."""
+    kin, plural = most.kin, _plural(most)
+    rewrites = most in facts.rewritten or (facts.rewriting and most in facts.growing)
+    for each in facts.largest[:1]:
+        is_same = each.resource == most.resource and each.namespace in ("", most.namespace)
+        if is_same and each.kin and (most.name or each.kin.prefix).startswith(each.kin.prefix):
+            kin = each.kin
+    leave = f"Leave {most.who} running: it only acts for workloads."
+    if not (kin and kin.owner):
+        objects = f"the {kin.of(plural)}" if kin else most.place
+        return f"Mend or slow down the workload behind {objects}, {otherwise} {leave}"
+    owner = kin.owner + (f" in namespace {kin.namespace}" if kin.namespace else "")
+    if rewrites and not kin.phases:
+        return f"Mend {owner}, whose {plural} keep changing, {otherwise} {leave}"
+    text = f"Stop {owner} from creating more {plural}, {otherwise}"
+    if "Failed" in kin.phases:
+        text += " `kubectl describe` on one of them shows why they fail."
+    if plural == "pods" and kin.owner.startswith(_SCALED):
+        text += " Scaling it to 0 also ends its running Pods."
+    return text + " Setting its spec.suspend does that." * kin.owner.startswith(_SUSPENDED)
+
+
+def _plural(evidence: Evidence) -> str:
+    return evidence.resource.rpartition("/")[2].partition(".")[0]
 
 
 def stop_before_rescue(facts: Facts, evidence: tuple[Evidence, ...]) -> Iterator[Step]:
     """Only NOSPACE may keep a log from filling a member. It refuses every put, and accepts a plain deletion."""
     if not facts.next_fill:
         return
+    if evidence and acts_for_others(evidence[0]) and not stoppable(evidence):
+        # Nothing can be scaled now, and Kubernetes must keep its rights.
+        text = _stop_workload(facts, evidence[0], "as soon as the rescue has ended.")
+        yield Step(
+            f"Be ready for this: {text} If it fills etcd once more, {facts.next_fill}.",
+            role=Role.PREPARATION,
+            effect=Effect.STOPS_WRITER,
+        )
+        return
     places = [each.place for each in evidence if each.percent >= _LEAST_PERCENT]
     who = (
-        _stoppable(evidence)
+        stoppable(evidence)
         or f"the client that {f'writes {places[0]}' if places else 'fills etcd'}"
     )
     text = f"Stop {who} first. If it fills etcd once more, {facts.next_fill}."
@@ -60,7 +121,7 @@ def stop_before_rescue(facts: Facts, evidence: tuple[Evidence, ...]) -> Iterator
             " Deleting its RoleBinding or ClusterRoleBinding works now: save it first. Scaling it down or "
             "deleting its Pod works only after the rescue."
         )
-    yield Step(text, role=Role.PREPARATION)
+    yield Step(text, role=Role.PREPARATION, effect=Effect.STOPS_WRITER)
 
 
 def next_fill(survey: Survey, *, may_be_protected: bool) -> str:
@@ -81,7 +142,7 @@ def next_fill(survey: Survey, *, may_be_protected: bool) -> str:
     return ""
 
 
-def _stoppable(evidence: tuple[Evidence, ...]) -> str:
+def stoppable(evidence: tuple[Evidence, ...]) -> str:
     """The writers of a large share, but for those of Kubernetes itself."""
     large = [
         each
@@ -95,7 +156,8 @@ def _stoppable(evidence: tuple[Evidence, ...]) -> str:
 
 
 def _may_be_needed(evidence: Evidence) -> bool:
-    return any(each.startswith(_NEEDED) for each in (evidence.writer, *evidence.other_writers))
+    names = evidence.writer, *evidence.other_writers
+    return acts_for_others(evidence) or any(each.startswith(_NEEDED) for each in names)
 
 
 def absorbed(facts: Facts, member: MemberReport) -> Finding | None:

@@ -12,6 +12,7 @@ from dataclasses import replace
 from etcdmaint.diagnosis import (
     _cures,
     _membership,
+    _slow_disk,
     _volume,
     file_findings,
     fragmentation,
@@ -30,10 +31,6 @@ from etcdmaint.quantities import format_count, format_size
 
 _BUSY = 100.0
 """Writes a second."""
-_DISK = (
-    "Find what else uses that disk (`iostat -x 1`), or move etcd's data directory to a fast disk of its own. "
-    "A defragmentation does not help."
-)
 _MAJORITY_REMAINS = (
     "etcd has a majority all the same. "
     "Clients of a member that is cut off from it get errors or old data."
@@ -45,8 +42,6 @@ _ADVICE = {
         "",
         f"If it does not catch up, check its disk and its CPU. {members.CHECK_PEERS}",
     ),
-    CheckName.WAL_FSYNC: ("slow disk. ", _DISK),
-    CheckName.BACKEND_COMMIT: ("slow disk. ", _DISK),
     CheckName.PEER_LATENCY: (
         "slow network. ",
         (
@@ -126,6 +121,7 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
         members.silent,
         _membership.strays,
         space.full,
+        _slow_disk.slow_now,
         _failed_checks,
         _membership.voters,
         overload.overloaded,
@@ -145,6 +141,7 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
     if facts.file:
         found = file_findings.with_checks(facts, facts.file, found)
     found = [*(found or [_healthy(facts)]), *gateways.in_use(facts), *gateways.in_file(facts)]
+    found += _slow_disk.slow_earlier(facts)
     found = [file_findings.never_working(facts, finding) for finding in found]
     found = [replace(each, steps=tuple(_with_caveats(facts, each))) for each in found]
     return tuple(sorted(found, key=lambda each: list(State).index(each.state)))
@@ -241,6 +238,8 @@ def _busy(facts: Facts) -> Iterator[Finding]:
 def _coverage(facts: Facts) -> str:
     """Name the areas in which every check has passed, and the others."""
     passed = {check.name for check in facts.checks if check.result is CheckResult.PASSED}
+    if facts.slow_disk and facts.slow_disk.is_over:
+        passed |= set(_AREAS["disks"])
     covered = [area for area, checks in _AREAS.items() if passed.issuperset(checks)]
     others = [area for area in _AREAS if area not in covered]
     if not facts.kubernetes and "API server caches" in others:
@@ -253,6 +252,8 @@ def _healthy(facts: Facts) -> Finding:
     text = "nothing is wrong in what was checked."
     if facts.live is None:
         text = "nothing wrong was found, but what etcd holds could not be looked at."
+    elif facts.slow_disk:
+        text = "nothing is wrong now in what was checked."
     elif _unchecked(facts) or any(
         each.quota is None or each.role is None for each in facts.members
     ):

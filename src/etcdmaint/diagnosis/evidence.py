@@ -84,6 +84,9 @@ def with_live(
         largest=largest,
         subtrees=subtrees,
         kubernetes=bool(resources),
+        has_helm=any(
+            by == "helm" and name.endswith("secrets") for name, _, by in live.groups.counts
+        ),
     )
 
 
@@ -186,6 +189,7 @@ def of_writes(activity: Activity, bytes_of_all: int | None = None) -> tuple[Evid
             other_writers=activity.tied_with(group)
             if isinstance(activity, ActivityWithTies)
             else (),
+            kin=activity.kin_in(group) if isinstance(activity, ActivityWithTies) else None,
         )
         for group, count in found[:_SHOWN]
     )

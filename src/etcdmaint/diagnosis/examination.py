@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager, suppress
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import dataclass, field, replace
 
+from etcdmaint.api.names import ETCDMAINT_GROUP
 from etcdmaint.clock import SystemClock
-from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.defrag._locking.tickets import TICKETS_KEY, read_tickets
 from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis._contents import ContentsReader, trying
 from etcdmaint.diagnosis._growth import NOISE_BYTES, growth_since
 from etcdmaint.diagnosis._pace import HOUR, Signs, Watch, pace_of
 from etcdmaint.diagnosis._snapshots import holders
@@ -31,6 +33,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health._distance import distant_leader
+from etcdmaint.health._latency import slowest_disk
 from etcdmaint.health._lease_sample import LeaseSampler
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.consistency import Comparison
@@ -41,13 +44,15 @@ from etcdmaint.health.result import Check, CheckName
 from etcdmaint.health.survey import Scrape, Survey, scrape
 from etcdmaint.health.timed_reads import time_reads
 from etcdmaint.quantities import format_size
-from etcdmaint.storage.account import LEASE_BYTES, LEASES, may_hold_leases
 from etcdmaint.storage.activity import Activity, follow
-from etcdmaint.storage.inventory import Inventory
 from etcdmaint.storage.source import ClusterSource, choose
 
 # An overloaded member is slow to give the metrics that show it.
 _METRICS_SECONDS = 4.0
+_TICKET_HELD = "Another client holds the lock that a rescue takes."
+_CONNECTIONS = Location(
+    "apiextensions.k8s.io", "customresourcedefinitions", "", f"etcdconnections.{ETCDMAINT_GROUP}"
+)
 
 DecryptFor = Callable[[str, str], Decrypt | None]
 
@@ -93,23 +98,7 @@ class Examination:
             facts, majority=self.survey.has_quorum, has_leader=led, compacting=compacting
         )
         if (member_id := self._reader()) is not None:
-            sampler = LeaseSampler(SystemClock(), self.counting_seconds)
-            facts = await self._with_leases(facts, sampler)
-            facts, client = await self._stored(facts, member_id), self.cluster.client(member_id)
-            if facts.kubernetes:
-                async with self._trying("What gateways have compressed", self.counting_seconds / 2):
-                    prefix = self.keyspace.root.decode("utf-8", "replace")
-                    facts = await with_gateways(facts, client, prefix)
-                async with self._trying("Whether brakes are installed", self.counting_seconds / 2):
-                    installed = await has_brake_policy(client, self.keyspace)
-                    facts = replace(facts, brake_policy=installed)
-            facts = replace(facts, protected=await self._is_protected(client))
-            written, strays = await asyncio.gather(self._written(facts, member_id), self._strays())
-            facts = replace(written, strays=strays)
-            if facts.lease_sample:
-                facts = await self._with_leases(facts, sampler)
-            if AlarmKind.NOSPACE in facts.alarms:
-                facts = await self._before_rescue(facts, client)
+            facts = await self._of_member(facts, member_id)
         if compare_cache is not None and facts.kubernetes and facts.majority:
             self.survey = replace(self.survey, cache=await compare_cache())
         if compare_hashes is not None:
@@ -131,9 +120,59 @@ class Examination:
                 self.survey.latest.members, voters, seen.leader, self.survey.reads.values()
             ),
             loads=loads_behind(self.survey),
+            slow_disk=slowest_disk(self.survey),
+            taken_at=self.survey.latest.at,
             deep=compare_hashes is not None,
             unknown=tuple(self._unknown),
         )
+
+    async def is_overtaken(self, facts: Facts) -> bool:
+        """Whether a rescue has ended since these facts were gathered, so that their sizes are outdated."""
+        if AlarmKind.NOSPACE in facts.alarms and facts.majority and (member_id := self._reader()):
+            client = self.cluster.client(member_id)
+            with suppress(EtcdError):
+                alarms = await client.alarms(timeout=_METRICS_SECONDS)
+                if all(each.kind is not AlarmKind.NOSPACE for each in alarms):
+                    return True
+                if facts.ticket_held:
+                    return not (await read_tickets(client, timeout=_METRICS_SECONDS)).held
+        return False
+
+    async def _of_member(self, facts: Facts, member_id: int) -> Facts:
+        client, status = self.cluster.client(member_id), self.survey.observation.status(member_id)
+        assert status is not None
+        # Before anything slow: a rescue may end meanwhile.
+        facts = await self._with_rescue(facts, client)
+        sampler = LeaseSampler(SystemClock(), self.counting_seconds)
+        facts = await self._with_leases(facts, sampler)
+        metrics = self.survey.latest.members.get(member_id) or MemberMetrics()
+        reading = self.keyspace, self.decrypt_for, self.counting_seconds, self._unknown
+        contents = ContentsReader(client, status.db_size_in_use, *reading)
+        facts = await contents.add_to(facts, self.report.history, metrics.put_bytes)
+        if facts.kubernetes:
+            facts = await self._with_installed(facts, client)
+        facts = replace(facts, protected=await self._is_protected(client))
+        written, strays = await asyncio.gather(self._written(facts, member_id), self._strays())
+        facts = replace(written, strays=strays)
+        if facts.lease_sample:
+            facts = await self._with_leases(facts, sampler)
+        if AlarmKind.NOSPACE not in facts.alarms:
+            return facts
+        facts = await self._with_rescue(facts, client)
+        why = next_fill(self.survey, may_be_protected=facts.protected is not False)
+        return replace(facts, next_fill=why)
+
+    async def _with_installed(self, facts: Facts, client: MemberClient) -> Facts:
+        """Add which parts of etcdmaint the Kubernetes of this etcd has."""
+        async with self._trying("What gateways have compressed", self.counting_seconds / 2):
+            prefix = self.keyspace.root.decode("utf-8", "replace")
+            facts = await with_gateways(facts, client, prefix)
+        async with self._trying("Whether brakes are installed", self.counting_seconds / 2):
+            facts = replace(facts, brake_policy=await has_brake_policy(client, self.keyspace))
+            key = self.keyspace.key(_CONNECTIONS)
+            defined = await client.range(key, count_only=True, serializable=True)
+            return replace(facts, has_operator=bool(defined.count))
+        return facts
 
     def _reader(self) -> int | None:
         """The member that is best to read from, or else the one that has applied most."""
@@ -156,13 +195,20 @@ class Examination:
                 return replace(facts, lease_sample=await sampler.sample(leader, seen, prefix))
         return facts
 
-    async def _before_rescue(self, facts: Facts, client: MemberClient) -> Facts:
-        """Add whether a rescue may be running, and whether the members bear what it lets in."""
-        why = next_fill(self.survey, may_be_protected=facts.protected is not False)
-        facts = replace(facts, next_fill=why)
+    async def _with_rescue(self, facts: Facts, client: MemberClient) -> Facts:
+        """Under NOSPACE, add the signs of a rescue that show now. Those of an earlier call stay."""
+        if AlarmKind.NOSPACE not in facts.alarms:
+            return facts
         with suppress(EtcdError):
-            if facts.majority and (await read_tickets(client, timeout=_METRICS_SECONDS)).held:
-                return replace(facts, ticket_held=True)
+            if facts.majority:
+                tickets = await read_tickets(client, timeout=self.counting_seconds)
+                facts = replace(facts, held=tickets.left_to_a_person and not tickets.held)
+                if tickets.held:
+                    return replace(facts, ticket_held=True, rescuing=_TICKET_HELD)
+        # Only quota protection writes tickets, and a busy etcd may not answer that read.
+        busy = [each.name for each in readings(self.survey) if each.now.is_compacting]
+        if busy and facts.just_compacted and not facts.rescuing:
+            return replace(facts, rescuing=f"{busy[0]} is dropping all history, as in a rescue.")
         return facts
 
     async def _is_protected(self, client: MemberClient) -> bool | None:
@@ -185,55 +231,8 @@ class Examination:
         found = await asyncio.gather(*map(stray, self.cluster.other_endpoints(members)))
         return tuple(filter(None, found))
 
-    @asynccontextmanager
-    async def _trying(self, what: str, seconds: float) -> AsyncIterator[None]:
-        try:
-            async with asyncio.timeout(seconds):
-                yield
-        except (EtcdmaintError, TimeoutError) as error:
-            self._unknown.append(f"{what}: {str(error) or f'it takes more than {seconds:g} s'}.")
-
-    async def _stored(self, facts: Facts, member_id: int) -> Facts:
-        client, status = self.cluster.client(member_id), self.survey.observation.status(member_id)
-        assert status is not None
-        in_use = status.db_size_in_use
-        found = Inventory(client, in_use, self.keyspace, self.decrypt_for)
-        async with self._trying(
-            "What fills etcd (`storage scan` counts it)", self.counting_seconds
-        ):
-            await found.count_live()
-            facts = _with_inventory(facts, found)
-        if facts.live is None or (history := self.report.history) is None:
-            return facts
-        async with self._trying("Whose the old revisions are", self.counting_seconds / 2):
-            await found.count_old(history.compacted_revision, history.revision)
-        if found.estimated and 3 * (in_use - facts.live - found.old_bytes) > in_use:
-            async with self._trying("Whether a few values are large", self.counting_seconds / 2):
-                await found.recount_live()
-                facts = _with_inventory(facts, found)
-        if facts.largest and facts.fullest and facts.fullest.usage > NEARLY_FULL:
-            async with self._trying(
-                "Whether the largest objects can be deleted", self.counting_seconds / 2
-            ):
-                resource = facts.largest[0].resource
-                stuck = await found.picks.orphaned(client, resource) or found.picks.held(resource)
-                facts = replace(facts, undeletable=stuck)
-        live = found.live_size.likely
-        rest = max(in_use - live, 0)
-        old = attributed = min(found.old_bytes, rest)
-        metrics = self.survey.latest.members.get(member_id)
-        if metrics and metrics.put_bytes and not history.compacted_revision and not found.estimated:
-            # Everything that was ever written is still there.
-            old = max(old, min(metrics.put_bytes - live, rest))
-        if 2 * attributed > old:
-            rewritten = evidence.of_old(found.old, attributed, self.keyspace, self.decrypt_for)
-            rewritten = tuple(replace(each, sampled=found.old_sampled) for each in rewritten)
-            facts = replace(facts, rewritten=rewritten)
-        if may_hold_leases(in_use, live):
-            async with self._trying("How many leases there are", self.counting_seconds / 2):
-                leases = await client.lease_count(timeout=self.counting_seconds)
-                facts = replace(facts, leases=leases, other={LEASES: leases * LEASE_BYTES})
-        return replace(facts, old=old)
+    def _trying(self, what: str, seconds: float) -> AbstractAsyncContextManager[None]:
+        return trying(self._unknown, what, seconds)
 
     async def _watched(self, facts: Facts, member_id: int) -> Activity:
         now = Watch(SystemClock(), self.keyspace, self.decrypt_for)
@@ -279,13 +278,8 @@ class Examination:
         facts = evidence.with_writers(facts, now)
         latest = await self._scrape([each for each, told in earlier.members.items() if told])
         self.survey = replace(self.survey, earlier=earlier, latest=latest, reads=reads.result())
-        before, after, grown = earlier.members.get(member_id), latest.members.get(member_id), 0
-        if before and after and before.in_use and after.in_use:
-            grown = after.in_use - before.in_use
         seconds = max(latest.at - earlier.at, self.watching_seconds)
-        # What was written just before the survey is committed just after it: that is no growth.
-        moving = before and after and before.proposals_applied != after.proposals_applied
-        growth = grown / seconds if moving and grown > NOISE_BYTES else 0.0
+        growth = _grown(earlier.members.get(member_id), latest.members.get(member_id)) / seconds
         elapsed = max(time.time() - first.at, seconds)
         members = growth_since(self.survey, await self._statuses(answering), elapsed)
         file_growth = members[self.survey.observation.name(member_id)].file / elapsed
@@ -315,6 +309,18 @@ class Examination:
         return replace(facts, pace=pace, full_in=full_in, full_by=full_by)
 
 
+def _grown(before: MemberMetrics | None, after: MemberMetrics | None) -> int:
+    """The bytes in use that writes have added."""
+    if not (before and after and before.in_use and after.in_use):
+        return 0
+    # What was written just before the survey is committed just after it: that is no growth.
+    grown, moving = (
+        after.in_use - before.in_use,
+        before.proposals_applied != after.proposals_applied,
+    )
+    return grown if moving and grown > NOISE_BYTES else 0
+
+
 def _by_bytes(check: Check, facts: Facts) -> Check:
     """Judge a lack of compaction by the bytes of old revisions, which the check itself cannot know."""
     member, old = facts.fullest, facts.old
@@ -327,8 +333,3 @@ def _by_bytes(check: Check, facts: Facts) -> Check:
         return check.name.passed(f"old revisions take only about {format_size(old)}")
     beside_live = (member.db_size_in_use or 0) - (facts.live or 0)
     return replace(check, urgent=check.urgent and 10 * beside_live > (member.quota or 0))
-
-
-def _with_inventory(facts: Facts, found: Inventory) -> Facts:
-    facts = evidence.with_live(facts, found.live, found.samples, found.live_size)
-    return replace(facts, estimated=found.estimated)

@@ -90,11 +90,11 @@ def facts_of_file(
         else keyspace.root.decode("utf-8", "surrogateescape"),
     )
     facts = evidence.with_live(facts, live, (), live_size, by_namespace=by_namespace)
-    return (
-        replace(facts, undeletable=picks.held(facts.largest[0].resource))
-        if facts.largest
-        else facts
-    )
+    if not facts.largest:
+        return facts
+    most, *others = facts.largest
+    most = replace(most, kin=picks.kin(most.resource, most.namespace))
+    return replace(facts, largest=(most, *others), undeletable=picks.held(most.resource))
 
 
 def _not_checked(file: DatabaseFile, files: MemberFiles, quota: int | None) -> Iterator[str]:

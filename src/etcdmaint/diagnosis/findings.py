@@ -18,12 +18,14 @@ from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._distance import DistantLeader
+from etcdmaint.health._latency import Slowness
 from etcdmaint.health._leases import Leases
 from etcdmaint.health.availability import ArmedAlarm
 from etcdmaint.health.consistency import Difference
 from etcdmaint.health.load import Load
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.quantities import format_size
+from etcdmaint.storage._kin import Kin
 from etcdmaint.storage._undeletable import Undeletable
 from etcdmaint.storage.footprint import ByteRange
 from etcdmaint.storage.value_faults import FaultGroup, FaultyValues
@@ -85,6 +87,8 @@ class Evidence:
     """Whether `objects` counts only those of a sample."""
     other_writers: tuple[str, ...] = ()
     """Those that often wrote in the same second as `writer`, so that the writes may be theirs."""
+    kin: Kin | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
+    """What most of their bytes have in common."""
 
     @property
     def who(self) -> str:
@@ -113,6 +117,7 @@ class Evidence:
             f"about {format_size(self.bytes)}" if self.bytes else "",
             f"{'at least ' if self.sampled else ''}{self.objects} object{'s' if self.objects > 1 else ''}",
             f"by {self.who}" if self.writer else "",
+            f"mostly {self.kin.of('objects')}" if self.kin else "",
         ]
         return f"{self.place}: {', '.join(filter(None, parts))}"
 
@@ -269,6 +274,19 @@ class Facts:
     """Whether quota protection leaves NOSPACE armed, because the members cannot bear more raft log."""
     has_operator: bool = False
     """Whether etcdmaint's operator is installed in the Kubernetes of this etcd."""
+    rescuing: str = ""
+    """What suggests that a rescue is running, in a sentence."""
+    has_helm: bool = False
+    """Whether a Secret of a Helm release was seen."""
+    slow_disk: Slowness | None = None
+    reported: tuple[str, ...] = ()
+    """What the operator has found about the cause, in sentences."""
+    api_flags: tuple[str, ...] = ()
+    """The given --kubeconfig and --context."""
+    host_kubeconfig: str = ""
+    """The installer's kubeconfig, if commands use that."""
+    taken_at: float = 0.0
+    """The Unix time of the survey; 0 for a file."""
 
     @property
     def is_stopped(self) -> bool:

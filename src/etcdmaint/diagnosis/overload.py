@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._membership import distant_leader
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.health import symptoms
@@ -66,8 +67,7 @@ def overloaded(facts: Facts) -> Iterator[Finding]:
         slow = []
     for distant in distant_leader(facts):
         if slow and not busy:
-            steps = [step.text for step in distant.steps]
-            yield _finding("etcd is slow.", slow, f"probably that {distant.summary}", steps)
+            yield _finding("etcd is slow.", slow, f"probably that {distant.summary}", distant.steps)
             slow = []
         else:
             yield distant
@@ -95,10 +95,10 @@ def _named(facts: Facts, symptom: CheckName) -> list[tuple[str, Load]]:
     return [(name, load) for name, load in rows if load.kind is not LoadKind.OTHER]
 
 
-def _finding(lead: str, checks: list[Check], cause: str, advice: list[str]) -> Finding:
+def _finding(lead: str, checks: list[Check], cause: str, steps: Iterable[Step]) -> Finding:
     state = State.AT_RISK if any(each.urgent for each in checks) else State.WORKS
     summary = " ".join((lead, *(f"{each.message}." for each in checks)))
-    return Finding(state, summary, cause, steps=tuple(map(Step, dict.fromkeys(advice))))
+    return Finding(state, summary, cause, steps=tuple(dict.fromkeys(steps)))
 
 
 def _explained(
@@ -106,11 +106,15 @@ def _explained(
 ) -> Finding:
     cause = " ".join(f"{name}: {load.text}." for name, load in loads)
     newer = {m.name for m in facts.members if m.version and not keeps_log_in_memory(m.version)}
-    advice = [
-        _SHORT_LOG if load.kind is LoadKind.RAFT_LOG and name in newer else _ADVICE[load.kind]
-        for name, load in loads
-    ]
-    return _finding(lead, checks, f"probably the load. {cause}", advice)
+    steps = [_step(load.kind, has_short_log=name in newer) for name, load in loads]
+    return _finding(lead, checks, f"probably the load. {cause}", steps)
+
+
+def _step(kind: LoadKind, *, has_short_log: bool) -> Step:
+    text, effect = _ADVICE[kind], Effect.NONE
+    if kind is LoadKind.RAFT_LOG:
+        text, effect = (_SHORT_LOG, effect) if has_short_log else (text, Effect.RECONFIGURES)
+    return Step(text, effect=effect)
 
 
 def _unexplained(
@@ -118,4 +122,9 @@ def _unexplained(
 ) -> Finding:
     figures = [f"{name}: {load.text}." for check, name, load in facts.loads if check is symptom]
     reason = "No load stands out." if figures else "The members' /metrics cannot be read."
-    return _finding(lead, checks, " ".join(("not known.", reason, *figures)), [advice])
+    return _finding(
+        lead,
+        checks,
+        " ".join(("not known.", reason, *figures)),
+        [Step(advice, effect=Effect.MEASURES)],
+    )

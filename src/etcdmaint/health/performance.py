@@ -1,15 +1,10 @@
-"""Checks the disks and raft by the members' own metrics. Pure.
-
-Limits come from etcd's FAQ (a 99th percentile of 10 ms for fsync, 25 ms for a commit), from its default
-heartbeat, and from the alerts in its contrib/mixin. What is recent decides where there is enough of it.
-"""
+"""Checks the disks and raft by the members' own metrics. Pure."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
 
-from etcdmaint.etcd.metrics import Durations, MemberMetrics
+from etcdmaint.health._latency import COMMIT, FSYNC, PEERS
 from etcdmaint.health.readings import Readings, of_each, readings
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.health.survey import Survey
@@ -20,76 +15,25 @@ _LEADER_CHANGES = 4
 # Since the start, and a day: more than rolling restarts explain.
 _MANY_CHANGES, _DAILY_CHANGES = 20, 4
 _FAILED_A_SECOND = 5
-# Fewer slow operations may be those of a member's start, or of one defragmentation.
+# Fewer failed proposals may be those of a member's start.
 _ENOUGH = 5
-# Seconds. A shorter time without a slow operation may lie between two stalls.
-_RECOVERED = 240.0
-
-
-def _exceeds(found: Durations, limit: float) -> bool:
-    """Whether the 99th percentile is above the limit. Buckets double, so the mean counts too."""
-    slow = found.slower_than(limit)
-    return (slow >= _ENOUGH and 100 * slow > found.count) or _mostly(found, limit)
-
-
-def _mostly(found: Durations, limit: float) -> bool:
-    slow = found.slower_than(limit / 2)
-    return slow >= _ENOUGH and 2 * slow > found.count and found.seconds > limit * found.count
-
-
-def _latency(
-    check: CheckName,
-    survey: Survey,
-    histogram: Callable[[MemberMetrics], Durations | None],
-    what: str,
-    *,
-    limit: float,
-    urgent_limit: float,
-) -> Check:
-    def describe(found: Durations, when: str) -> str:
-        text = f"{when}, {found.count} {what} took {1000 * found.seconds / found.count:.1f} ms on average"
-        slow = found.slower_than(limit)
-        return f"{text}, at least {slow} of them over {1000 * limit:g} ms" if slow else text
-
-    def judge(member: Readings) -> Check | None:
-        total, before = histogram(member.now), histogram(member.before)
-        if total is None or total.count <= 0:
-            return None
-        text, deciding = f"{member.name}: {describe(total, member.since_start)}", total
-        if before and (recent := total.since(before)).count > 0:
-            text += f" ({describe(recent, member.recently)})"
-            calm = recent.count >= _ENOUGH and not recent.slower_than(limit)
-            if calm or _exceeds(recent, limit) or member.seconds >= _RECOVERED:
-                deciding = recent
-        if _exceeds(deciding, limit):
-            return check.failed(
-                text, urgent=_mostly(deciding, limit) or _exceeds(deciding, urgent_limit)
-            )
-        if member.seconds < _RECOVERED and _exceeds(total, limit):
-            return check.failed(f"{text}, so it was slow earlier and is not now", urgent=False)
-        return check.passed(text)
-
-    return of_each(check, survey, judge)
 
 
 def wal_fsync(survey: Survey) -> Check:
     """The disk syncs the write-ahead log in time."""
-    check, what = CheckName.WAL_FSYNC, "fsyncs of the log"
-    return _latency(check, survey, lambda m: m.wal_fsync, what, limit=0.01, urgent_limit=0.1)
+    return FSYNC.check(survey)
 
 
 def backend_commit(survey: Survey) -> Check:
     """The disk takes commits of the database in time."""
-    check, what = CheckName.BACKEND_COMMIT, "commits of the database"
-    return _latency(check, survey, lambda m: m.backend_commit, what, limit=0.025, urgent_limit=0.25)
+    return COMMIT.check(survey)
 
 
 def peer_latency(survey: Survey) -> Check:
     """The members reach each other in time."""
-    check, what = CheckName.PEER_LATENCY, "round trips to peers"
     if len(survey.observation.members) == 1:
-        return check.passed("a single member has no peers")
-    return _latency(check, survey, lambda m: m.peer_round_trip, what, limit=0.15, urgent_limit=0.15)
+        return PEERS.name.passed("a single member has no peers")
+    return PEERS.check(survey)
 
 
 def _planned_transfers(survey: Survey, witness: Readings) -> tuple[int, int]:

@@ -71,30 +71,56 @@ async def sample_live(
     member: MemberClient, keyspace: Keyspace, prefix: bytes = b"", *, keep_values: bool = False
 ) -> LiveSample:
     """Sample every resource, or only the keys below a prefix. Raises EtcdError."""
-    reader = PartReader(member, keep_values)
-    if prefix:
-        span = prefix, prefix_end(prefix)
-        firsts = [(span, await reader.part(*span, _FIRST))]
-    else:
-        firsts = [each async for each in _resources(reader, keyspace)]
-    found = {span: [part] for span, part in firsts if part}
-    large = {span: first.size for span, (first,) in found.items() if first.count > VALUES}
-    negligible = _NEGLIGIBLE * sum(first.count * median(first.sizes) for (first,) in found.values())
-    few = _FEW_KEYS * sum(first.count for (first,) in found.values())
-    for span, parts in found.items():
-        if span not in large:
-            await reader.whole(parts[0])
-            continue
-        wanted = _PARTS + int(_PARTS * len(large) * (large[span] / sum(large.values())))
-        keys, secrets = parts[0].count, _is_secrets(parts)
-        if secrets and keys <= _MANY:
-            wanted += _PARTS  # they are listed only if a key of Helm shows
-        enough = negligible if keys < few and not secrets else 0
-        await reader.divide(parts, min(wanted, _MOST_PARTS), enough)
-    total = sum(part.size for parts in found.values() for part in parts)
-    for span in large:
-        found[span] = await _corrected(reader, found[span], total)
-    return LiveSample({span: parts for span, parts in found.items() if parts})
+    sampling = Sampling(PartReader(member, keep_values))
+    await sampling.count(keyspace, prefix)
+    await sampling.refine()
+    return LiveSample(sampling.resources)
+
+
+class Sampling:
+    """A sample in the making. Its `resources` can be used wherever it is cut short. Raises EtcdError."""
+
+    def __init__(self, reader: PartReader) -> None:
+        self.resources: dict[Span, list[Part]] = {}
+        self.is_counted = False
+        """Whether `resources` has every key."""
+        self._reader = reader
+
+    async def count(self, keyspace: Keyspace, prefix: bytes = b"") -> None:
+        """Count the keys of each resource, and read its first values."""
+        if prefix:
+            span = prefix, prefix_end(prefix)
+            if part := await self._reader.part(*span, _FIRST):
+                self.resources[span] = [part]
+        else:
+            async for span, part in _resources(self._reader, keyspace):
+                if part:
+                    self.resources[span] = [part]
+        self.is_counted = True
+
+    async def refine(self, *, largest_first: bool = False) -> None:
+        """Read values from more places."""
+        found, reader = self.resources, self._reader
+        firsts = {span: first for span, (first,) in found.items()}
+        large = {span: first.size for span, first in firsts.items() if first.count > VALUES}
+        negligible = _NEGLIGIBLE * sum(each.count * median(each.sizes) for each in firsts.values())
+        few = _FEW_KEYS * sum(each.count for each in firsts.values())
+        for span in sorted(found, key=lambda span: -firsts[span].size) if largest_first else found:
+            parts = found[span]
+            if span not in large:
+                await reader.whole(parts[0])
+                continue
+            wanted = _PARTS + int(_PARTS * len(large) * (large[span] / sum(large.values())))
+            keys, secrets = parts[0].count, _is_secrets(parts)
+            if secrets and keys <= _MANY:
+                wanted += _PARTS  # they are listed only if a key of Helm shows
+            enough = negligible if keys < few and not secrets else 0
+            await reader.divide(parts, min(wanted, _MOST_PARTS), enough)
+        total = sum(part.size for parts in found.values() for part in parts)
+        for span in large:
+            found[span] = await _corrected(reader, found[span], total)
+            if not found[span]:
+                del found[span]
 
 
 def _is_secrets(parts: list[Part]) -> bool:

@@ -1,19 +1,20 @@
-"""Finds out whether deleting the objects of a resource through the API server would remove them.
+"""Finds out, by some objects of a resource, what they share and whether a deletion would remove them.
 
-It would not if they are deleted already and wait for a finalizer, or if their definition is gone. Only the
-names of finalizers are kept of an object.
+It would not if they are deleted already and wait for a finalizer, or if their definition is gone.
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from statistics import harmonic_mean
 from typing import TYPE_CHECKING
 
 from etcdmaint.compression.resources import BUILT_IN, Keyspace, Location, named, shown
 from etcdmaint.compression.stored_value import Decrypt, examine
 from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.storage._kin import Kin, Traits, kin_of, traits_of
 from etcdmaint.storage.attribution import escaped
 from etcdmaint.storage.groups import By, Grouper, metadata_of
 
@@ -43,6 +44,8 @@ class Picks:
     def __init__(
         self, in_use: int, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
     ) -> None:
+        self.are_neighbors = False
+        """Whether the values come from a few places only, where names are alike."""
         self._stride = max(in_use // _PICKS, 1)
         self._passed = 0
         self._picked: list[tuple[KeyValue, int]] = []
@@ -57,13 +60,38 @@ class Picks:
                 passed %= stride
         self._passed = passed
 
+    def kin(self, resource: str, namespace: str) -> Kin | None:
+        """Return what most bytes of a resource share, in a namespace or in all. Raises KmsUnavailable."""
+        return kin_of(self._traits(resource, namespace))
+
+    async def counted(
+        self, member: MemberClient, kin: Kin, resource: str, namespace: str
+    ) -> Kin | None:
+        """Keep an owner or a name only if enough keys begin alike. Raises EtcdError and KmsUnavailable."""
+        picked = self._of(resource, namespace)
+        alike = [each for each in picked if each[2].name.startswith(kin.prefix)]
+        alike = [each for each in alike if kin.namespace in ("", each[2].namespace)]
+        if kin.prefix and alike:
+            # Where they are spread over namespaces, one stands for all.
+            name = Counter(at.namespace for _, _, at in alike).most_common(1)[0][0]
+            values = [entry for entry, _, at in alike if at.namespace == name]
+            folder = values[0].key.rpartition(b"/")[0] + b"/"
+            keys = await _count(member, folder + kin.prefix.encode())
+            if kin.namespace:
+                size = harmonic_mean([len(each.value) for each in values])
+                everything = self._stride * sum(weight for _, weight, _ in picked) / size
+            else:
+                everything = await _count(member, folder)
+            if 2 * keys > everything:
+                return replace(kin, percent=min(kin.percent, int(100 * keys / max(everything, 1))))
+        finished = kin_of(self._traits(resource, namespace), by_name=False)
+        return finished and replace(finished, namespace="")
+
     def held(self, resource: str) -> Undeletable | None:
         """Return the finalizers that most bytes of a resource wait for. Raises KmsUnavailable."""
         finalizers, waiting, total = Counter[str](), 0, 0
         for entry, weight, at in self._of(resource):
-            is_ours = self._keyspace.owner(entry.key) is self._keyspace
-            decrypt = self._decrypt_for(at.group, at.resource) if is_ours else None
-            metadata = metadata_of(examine(entry.value, entry.key, decrypt)[1]) or {}
+            metadata = metadata_of(self._plaintext(entry, at)) or {}
             total, names = total + weight, metadata.get("finalizers")
             if metadata.get("deletionTimestamp") and isinstance(names, list) and names:
                 waiting += weight
@@ -92,11 +120,26 @@ class Picks:
             return None
         return Undeletable(orphaned=True, prefix=shown(keyspace.prefix(at.group, at.resource)))
 
-    def _of(self, resource: str) -> list[tuple[KeyValue, int, Location]]:
+    def _plaintext(self, entry: KeyValue, at: Location) -> bytes | None:
+        is_ours = self._keyspace.owner(entry.key) is self._keyspace
+        decrypt = self._decrypt_for(at.group, at.resource) if is_ours else None
+        return examine(entry.value, entry.key, decrypt)[1]
+
+    def _traits(self, resource: str, namespace: str) -> list[Traits]:
+        picked = self._of(resource, namespace)
+        return [traits_of(at, self._plaintext(entry, at), weight) for entry, weight, at in picked]
+
+    def _of(self, resource: str, namespace: str = "") -> list[tuple[KeyValue, int, Location]]:
         grouper = Grouper(self._keyspace, By.RESOURCE, self._decrypt_for)
         return [
             (entry, weight, at)
             for entry, weight in self._picked
             if (at := self._keyspace.owner(entry.key).locate(entry.key))
             and grouper.group(entry).resource == resource
+            and namespace in ("", at.namespace)
         ]
+
+
+async def _count(member: MemberClient, prefix: bytes) -> int:
+    answer = await member.range(prefix, prefix_end(prefix), count_only=True, serializable=True)
+    return answer.count

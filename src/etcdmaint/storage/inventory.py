@@ -12,6 +12,7 @@ import heapq
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import aclosing, suppress
+from dataclasses import replace
 
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
@@ -19,12 +20,14 @@ from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage._parts import add_resource
+from etcdmaint.storage._live_sample import Sampling
+from etcdmaint.storage._parts import Part, PartReader, add_resource
 from etcdmaint.storage._undeletable import Picks
-from etcdmaint.storage.footprint import Footprint
-from etcdmaint.storage.sample import ResourceSample, sample
+from etcdmaint.storage.footprint import ByteRange, Footprint
+from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.sample import ResourceSample
 from etcdmaint.storage.scan import EVERYTHING
-from etcdmaint.storage.usage import Usage, size_of
+from etcdmaint.storage.usage import Usage, file_bytes, size_of
 
 READ_WHOLE_BYTES = 128 << 20
 """Up to this size in use, every value is read, unless that takes too long."""
@@ -44,7 +47,7 @@ class Inventory:
 
     `live` is exact unless it is `estimated`; `samples` has the resources that were only sampled. `live_size` is
     what it takes of the file. `old` has the larger estimate of old revisions so far, `old_bytes` their size,
-    and `old_sampled` whether keys are missing.
+    and `old_sampled` whether keys are missing. `cut_short`: whether the sample of live data has not ended.
     """
 
     def __init__(
@@ -60,12 +63,13 @@ class Inventory:
         self.picks = Picks(in_use, keyspace, decrypt_for)
         self.old: Weighted = []
         self.old_bytes = 0
-        self.estimated = self.old_sampled = False
+        self.estimated = self.old_sampled = self.cut_short = False
+        self._sampling = Sampling(PartReader(client, keep_values=True))
         self._client = client
         self._in_use = in_use
         self._reading = keyspace, decrypt_for
         self._rewritten: Weighted = []
-        self._rewritten_bytes = 0
+        self._rewritten_bytes = self._counted_samples = 0
 
     async def count_live(self) -> None:
         """Measure what the keys hold now. Needs no quorum."""
@@ -79,16 +83,50 @@ class Inventory:
                         footprint.add(chunk.entries)
                 self.live_size = footprint.estimate()
                 return
-            self.live, self._rewritten, self._rewritten_bytes = Usage(*self._reading), [], 0
-            self.picks = Picks(self._in_use, *self._reading)
-        self.samples = await sample(self._client, *self._reading)
-        self.estimated, footprint = True, Footprint()
-        for each in self.samples:
-            self._add(_counted(each, footprint))
-        least, likely, most = self.live_size = footprint.estimate()
+        await self._sampling.count(self._reading[0])
+        await self._sampling.refine(largest_first=True)
+        self._take_sample()
+        for place, each in enumerate(self.samples):
+            self.samples[place] = await each.counted(self._client)
+            self._counted_samples += 1
+        least, likely, most = self.live_size
         if 3 * likely > 4 * self._in_use or most - least > self._in_use:
             # The sample has met a rare large value, and cannot tell how many there are.
             await self.recount_live()
+
+    def keep_partial(self) -> bool:
+        """Use what `count_live` had read when it was cut short. Return whether that shows what fills etcd.
+
+        Values that were not read may be of any size. So the range ends at the size in use.
+        """
+        if not self.estimated:
+            parts = [part for parts in self._sampling.resources.values() for part in parts]
+            least = likely = self.live.bytes
+            if self._sampling.is_counted or sum(part.size for part in parts) > likely:
+                self._take_sample()
+                likely = self.live_size.likely
+                resources = self._sampling.resources.values()
+                least = min(self.live_size.least, sum(map(_least, resources)))
+            self.live_size = ByteRange(least, likely, max(likely, self._in_use))
+            self.estimated = self.cut_short = self.picks.are_neighbors = True
+        # The first keys of a resource are all in one namespace.
+        self.samples[self._counted_samples :] = (
+            replace(each, in_group=0, group_bytes=0)
+            for each in self.samples[self._counted_samples :]
+        )
+        return self._sampling.is_counted or 2 * self.live_size.likely > self._in_use
+
+    def _take_sample(self) -> None:
+        keyspace, decrypt_for = self._reading
+        grouper, footprint = Grouper(keyspace, By.WRITER, decrypt_for), Footprint()
+        found = (ResourceSample.of(grouper, *each) for each in self._sampling.resources.items())
+        self.samples = sorted(found, key=lambda each: -each.bytes)
+        self.live, self._rewritten, self._rewritten_bytes = Usage(*self._reading), [], 0
+        self.picks = Picks(self._in_use, *self._reading)
+        for each in self.samples:
+            self._add(_counted(each, footprint))
+        self.live_size = footprint.estimate()
+        self.estimated = self.picks.are_neighbors = True
 
     async def recount_live(self) -> None:
         """Replace samples, which can miss a few large values, by what can be read in a few seconds.
@@ -208,6 +246,12 @@ def _counted(resource: ResourceSample, footprint: Footprint) -> Weighted:
     """Add a sampled resource to a footprint. Return each value that was read, with the number it stands for."""
     add_resource(footprint, resource.parts)
     return [row for part in resource.parts for row in _weighted(part.read, part.count)]
+
+
+def _least(parts: Sequence[Part]) -> int:
+    """The bytes of a resource, if no value is smaller than those read. One place stands only for itself."""
+    sizes = [file_bytes(size) for part in parts for size in part.sizes]
+    return sum(sizes) + (len(parts) > 1) * sum(part.unread for part in parts) * min(sizes)
 
 
 def _weighted(entries: Sequence[KeyValue], values: int) -> Weighted:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from etcdmaint.compression.resources import Keyspace
@@ -44,6 +44,35 @@ class ResourceSample:
     group_bytes: int | None = field(default=None, compare=False)
     """What the values in that namespace take. None if they are like the others."""
 
+    @classmethod
+    def of(cls, grouper: Grouper, span: Span, parts: Sequence[Part]) -> ResourceSample:
+        """Describe what was read. `in_group` is an estimate until it is `counted`. Raises KmsUnavailable."""
+        count, passed, read = sum(part.count for part in parts), 0.0, list[KeyValue]()
+        # One operator may write in many namespaces, and many in one.
+        values, namespaces, writers = (defaultdict[str, float](float) for _ in range(3))
+        for part in parts:
+            for entry, packed in zip(part.read, part.sizes, strict=True):
+                group, passed = grouper.group(entry), passed + part.weight
+                read += [entry] * (round(min(count, _ENTRIES) * passed / count) - len(read))
+                values[group.namespace] += part.weight
+                namespaces[group.namespace] += part.weight * file_bytes(packed)
+                writers[group.by] += part.weight * file_bytes(packed)
+        namespace, by = (max(sizes, key=sizes.__getitem__) for sizes in (namespaces, writers))
+        size, inside = sum(writers.values()), round(namespaces[namespace])
+        group, share = Group(group.resource, namespace, by), writers[by] / size
+        in_group = max(round(values[namespace]), 1)
+        return cls(group, share, count, in_group, round(size), tuple(read), span, parts, inside)
+
+    async def counted(self, client: MemberClient) -> ResourceSample:
+        """Return it with the exact number of keys in its namespace. Raises EtcdError."""
+        count = in_group = self.values
+        if namespace := self.group.namespace:
+            # Of very many keys, few places were looked at.
+            most = 2 * self.in_group > count and count <= COUNTED
+            in_group = await _in_namespace(client, self.span, count, namespace, most)
+        inside = min(self.bytes, round(in_group * (self.group_bytes or 0) / self.in_group))
+        return replace(self, in_group=in_group, group_bytes=inside)
+
 
 async def sample(
     client: MemberClient,
@@ -53,7 +82,8 @@ async def sample(
     """Count every resource, and estimate its size; the largest first. Raises EtcdError, KmsUnavailable."""
     grouper = Grouper(keyspace, By.WRITER, decrypt_for)
     live = await sample_live(client, keyspace, keep_values=True)
-    found = [await _sampled(client, grouper, *each) for each in live.resources.items()]
+    found = [ResourceSample.of(grouper, *each) for each in live.resources.items()]
+    found = [await each.counted(client) for each in found]
     return sorted(found, key=lambda each: -each.bytes)
 
 
@@ -63,32 +93,6 @@ async def sample_sizes(client: MemberClient, keyspace: Keyspace) -> dict[int, fl
     for size, number in await sample_live(client, keyspace):
         numbers[size] += number
     return dict(numbers)
-
-
-async def _sampled(
-    client: MemberClient, grouper: Grouper, span: Span, parts: list[Part]
-) -> ResourceSample:
-    count, passed, read = sum(part.count for part in parts), 0.0, list[KeyValue]()
-    # One operator may write in many namespaces, and many in one.
-    values, namespaces, writers = (defaultdict[str, float](float) for _ in range(3))
-    for part in parts:
-        for entry, packed in zip(part.read, part.sizes, strict=True):
-            group, passed = grouper.group(entry), passed + part.weight
-            read += [entry] * (round(min(count, _ENTRIES) * passed / count) - len(read))
-            values[group.namespace] += part.weight
-            namespaces[group.namespace] += part.weight * file_bytes(packed)
-            writers[group.by] += part.weight * file_bytes(packed)
-    namespace, by = (max(sizes, key=sizes.__getitem__) for sizes in (namespaces, writers))
-    in_group, size = count, sum(writers.values())
-    if namespace:
-        # Of very many keys, few places were looked at.
-        most = 2 * values[namespace] > count and count <= COUNTED
-        in_group = await _in_namespace(client, span, count, namespace, most)
-    inside = round(min(size, in_group * namespaces[namespace] / values[namespace]))
-    group, share = Group(group.resource, namespace, by), writers[by] / size
-    return ResourceSample(
-        group, share, count, in_group, round(size), tuple(read), span, parts, inside
-    )
 
 
 async def _in_namespace(

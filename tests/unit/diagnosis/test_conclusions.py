@@ -213,10 +213,13 @@ def test_objects_that_do_not_tell_their_writer_have_one_all_the_same() -> None:
     full = member(size=64, in_use=64, quota=64)
     found = diagnosed(full, alarms=FULL, live=MIB, rewritten=(replace(EVENTS, writer=""),))
     text = found.findings[0].steps[1].text
-    assert text == "Find out who writes events/default/pod.*, or etcd fills again."
+    assert (
+        text
+        == "Find out who writes events/default/pod.*, and stop that client, or etcd fills again."
+    )
 
 
-@pytest.mark.parametrize("writer", ["kubelet", "apiserver-wlv32tlttr4jl3gtroqexyxapa"])
+@pytest.mark.parametrize("writer", ["kube-proxy", "apiserver-wlv32tlttr4jl3gtroqexyxapa"])
 def test_a_component_of_kubernetes_is_not_to_be_stopped(writer) -> None:
     full = member(size=64, in_use=64, quota=64)
     found = diagnosed(full, alarms=FULL, live=MIB, rewritten=(replace(EVENTS, writer=writer),))

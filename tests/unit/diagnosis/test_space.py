@@ -151,7 +151,7 @@ def test_free_pages_do_not_hide_who_has_written_most_of_a_full_file():
 @pytest.mark.parametrize("writer", ["helm", "", "vault"])
 def test_no_advice_on_secrets_deletes_a_deployed_release(alarms, writer):
     secrets = replace(REPORTS, resource="secrets", writer=writer)
-    diagnosis = diagnosed(FILLED, alarms=alarms, live=95 * MIB, largest=(secrets,))
+    diagnosis = diagnosed(FILLED, alarms=alarms, live=95 * MIB, largest=(secrets,), has_helm=True)
     (step,) = (each for each in diagnosis.plan.steps if each.text.startswith("Delete"))
     assert "status=superseded" in step.text + step.command
     assert ("--history-max" in texts(diagnosis)) is (writer == "helm")

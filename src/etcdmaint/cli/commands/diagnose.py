@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import shlex
 import time
 from contextlib import suppress
@@ -33,6 +34,7 @@ from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
 from etcdmaint.moved import moved_names
 
 if TYPE_CHECKING:
+    from etcdmaint.api.connection import EtcdConnectionStatus
     from etcdmaint.cli.reports.conclusions import Diagnosis
     from etcdmaint.diagnosis.findings import Facts
 
@@ -174,39 +176,64 @@ async def examine_cluster(
     from etcdmaint.cli.source._failed_copies import read_failed_copies
     from etcdmaint.cli.source._frame_readers import with_readers
     from etcdmaint.cli.source.api_server_cache import compare_cache_at
-    from etcdmaint.compression.resources import Keyspace
+    from etcdmaint.diagnosis._reported import with_reported
     from etcdmaint.diagnosis.examination import Examination
     from etcdmaint.diagnosis.summary import read_summary
 
     target, timeout = connection.target, connection.command_timeout
     async with reading_cluster(connection, scope) as etcd:
-        (survey, report), forecast, (protected, policy), failed, early = await asyncio.gather(
-            read_summary(
+        for is_last in (False, True):
+            (survey, report), forecast, (protected, policy), failed, status = await asyncio.gather(
+                read_summary(
+                    etcd.cluster,
+                    timeout=timeout,
+                    quota_bytes=target.quota_bytes,
+                    count_keys=True,
+                    volumes=target,
+                ),
+                read_forecast(connection),
+                _read_cures(connection),
+                read_failed_copies(connection),
+                _read_status(connection),
+            )
+            examination = Examination(
                 etcd.cluster,
-                timeout=timeout,
-                quota_bytes=target.quota_bytes,
-                count_keys=True,
-                volumes=target,
-            ),
-            read_forecast(connection),
-            _read_cures(connection),
-            read_failed_copies(connection),
-            _compacted_early_ago(connection),
-        )
-        facts = await Examination(
-            etcd.cluster,
-            survey,
-            replace(report, forecast=forecast),
-            scope.keyspace,
-            scope.decrypt_for,
-            COUNTING_SECONDS,
-            WATCHING_SECONDS,
-            protected=protected,
-        ).facts(
-            partial(compare_hashes_at, connection) if deep else None,
-            partial(compare_cache_at, connection, etcd.cluster, scope.keyspace),
-        )
+                survey,
+                replace(report, forecast=forecast),
+                scope.keyspace,
+                scope.decrypt_for,
+                COUNTING_SECONDS,
+                WATCHING_SECONDS,
+                protected=protected,
+            )
+            facts = await examination.facts(
+                partial(compare_hashes_at, connection) if deep else None,
+                partial(compare_cache_at, connection, etcd.cluster, scope.keyspace),
+            )
+            if is_last or not await examination.is_overtaken(facts):
+                break
+            console.print_note("etcd was full, and a rescue has just ended: looking again")
         facts = await with_readers(connection, etcd.cluster, scope.keyspace, facts)
+    if status:
+        facts = with_reported(facts, status, SystemClock().now())
+    disks = (
+        ((member, measure(answer)) for _, member, answer in survey.answers())
+        if (measure := target.measure_disk)
+        else ()
+    )
+    return replace(
+        _with_flags(facts, connection, scope),
+        defrag_policy=policy,
+        failed_copies=failed,
+        other_files={member: disk.other_files for member, disk in disks if disk},
+    )
+
+
+def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Facts:
+    """Add what leads the advised commands to the same etcd, and to the same API server."""
+    from etcdmaint.compression.resources import Keyspace
+
+    target, timeout, api = connection.target, connection.command_timeout, connection.kubernetes
     root = scope.keyspace.root
     if root != Keyspace(target.kubernetes_prefix.encode()).root:
         facts = replace(facts, storage_prefix=root.decode("utf-8", "surrogateescape"))
@@ -218,39 +245,26 @@ async def examine_cluster(
             flags.append(f"--endpoints={','.join(each.url for each in target.seeds)}")
     if target.access.login and timeout > ConnectionOptions(target).command_timeout:
         flags.append(f"--command-timeout={timeout:g}s")  # The login may need it.
-    name = f"{ref.namespace}/{ref.name}" if (ref := connection.object_name) else ""
-    disks = (
-        ((member, measure(status)) for _, member, status in survey.answers())
-        if (measure := target.measure_disk)
-        else ()
-    )
     return replace(
         facts,
         flags=shlex.join(flags),
-        connection=name,
-        defrag_policy=policy,
-        failed_copies=failed,
-        compacted_early_ago=early,
+        api_flags=tuple(each for each in shlex.split(connection.flags) if each.startswith(_OF_API)),
+        host_kubeconfig="" if api.kubeconfig or os.environ.get("KUBECONFIG") else api.otherwise,
+        connection=f"{ref.namespace}/{ref.name}" if (ref := connection.object_name) else "",
         profile=connection.place.profile if connection.place else "",
-        other_files={member: disk.other_files for member, disk in disks if disk},
     )
 
 
-async def _compacted_early_ago(connection: ConnectionOptions) -> float | None:
-    """The seconds since the EtcdConnection's last incident, if that was an early compaction."""
+async def _read_status(connection: ConnectionOptions) -> EtcdConnectionStatus | None:
+    """What the operator has written into the EtcdConnection."""
     if (ref := connection.object_name) is None:
         return None
     from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
-    from etcdmaint.api.protection import IncidentType
     from etcdmaint.kube.client import KubeError
 
     with suppress(KubeError, TimeoutError):
         async with asyncio.timeout(connection.command_timeout), connection.kubernetes.api() as api:
-            obj = await api.get(ETCD_CONNECTIONS, ref.namespace, ref.name)
-        incidents = EtcdConnectionStatus.of(obj).incidents
-        last = max(incidents, key=lambda each: each.last_seen_at, default=None)
-        if last and last.type == IncidentType.EARLY_COMPACTION:
-            return max((SystemClock().now() - last.last_seen_at).total_seconds(), 0.0)
+            return EtcdConnectionStatus.of(await api.get(ETCD_CONNECTIONS, ref.namespace, ref.name))
     return None
 
 

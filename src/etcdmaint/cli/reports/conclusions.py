@@ -10,7 +10,7 @@ from typing import Any
 from etcdmaint.cli import console
 from etcdmaint.diagnosis._plan import Part, Plan, plan_of
 from etcdmaint.diagnosis.conclusions import findings_of, unknown_of
-from etcdmaint.diagnosis.findings import Facts, Finding, State
+from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State
 from etcdmaint.diagnosis.members import not_connected
 from etcdmaint.diagnosis.space import FREE, LIVE, OLD, account
 from etcdmaint.errors import EtcdmaintError
@@ -37,6 +37,10 @@ class Diagnosis(console.CommandResult):
     """The bytes of the fullest member's file, by part."""
     quota: int = field(default=0, metadata={"shown": False})
     """That member's; 0 if it has none, or if that is not known."""
+    largest: tuple[Evidence, ...] = ()
+    """What most of the live data is."""
+    reported: tuple[str, ...] = ()
+    """What the operator has found, where the diagnosis could not measure it."""
 
     @property
     def plan(self) -> Plan:
@@ -56,16 +60,32 @@ class Diagnosis(console.CommandResult):
             if part.finding and part is not parts[0]:
                 console.print_line()
             _tell_finding(part, wide=wide)
-            if part is with_bar and self.space:
-                self._tell_bar()
-            if part.finding and _only_lists_contents(part.finding):
-                for each in part.finding.evidence:
-                    console.print_detail(f"Live data in {each}")
+            if part is with_bar:
+                self._tell_contents(part.finding)
             _tell_steps(part)
+        if with_bar is None and self.space:
+            console.print_line()
+            console.print_line("The fullest member's file:")
+            self._tell_contents(None)
         if plan.also and not wide:
             console.print_line()
             for text in plan.also:
                 console.print_line(text)
+        self._tell_end(wide=wide, has_details=bool(plan.details))
+
+    def _tell_contents(self, finding: Finding | None) -> None:
+        """The bar, and the largest resource unless this finding has named it."""
+        if self.space:
+            self._tell_bar()
+        rows = self.largest[:1]
+        if finding and _only_lists_contents(finding):
+            rows = finding.evidence
+        elif finding and finding.evidence[:1] == rows:
+            rows = ()
+        for text in (*(f"Live data in {each}" for each in rows), *self.reported):
+            console.print_detail(text)
+
+    def _tell_end(self, *, wide: bool, has_details: bool) -> None:
         # Without a majority next to nothing can be known, and nothing else matters.
         is_left_out = self.state is State.NO_MAJORITY and not wide
         if self.unknown and not is_left_out:
@@ -85,7 +105,7 @@ class Diagnosis(console.CommandResult):
                 results = [check.result for check in self.checks]
                 counts = ", ".join(f"{results.count(each)} {each}" for each in CheckResult)
                 console.print_line(f"Checks: {counts}. -o wide has the details.")
-        elif (plan.details and not wide) or (self.unknown and is_left_out):
+        elif (has_details and not wide) or (self.unknown and is_left_out):
             console.print_line()
             console.print_line("-o wide has the details.")
 
@@ -152,6 +172,8 @@ def conclude(facts: Facts, seconds: float) -> Diagnosis:
         facts.checks,
         {part: size for part, size in space.items() if size},
         max(facts.fullest.quota or 0, 0) if facts.fullest else 0,
+        facts.largest,
+        facts.reported,
     )
 
 

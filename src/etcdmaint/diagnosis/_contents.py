@@ -1,0 +1,118 @@
+"""Measures what a running etcd holds. Each part has a deadline, and what was read by then is kept."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from etcdmaint.compaction.manual import History
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.errors import EtcdmaintError
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.quantities import format_size
+from etcdmaint.storage.account import LEASE_BYTES, LEASES, may_hold_leases
+from etcdmaint.storage.inventory import Inventory
+
+if TYPE_CHECKING:
+    from etcdmaint.diagnosis.examination import DecryptFor
+
+
+@asynccontextmanager
+async def trying(unknown: list[str], what: str, seconds: float) -> AsyncIterator[None]:
+    """End the block at an error or after so many seconds, and add `what` it was for to the `unknown`."""
+    try:
+        async with asyncio.timeout(seconds):
+            yield
+    except (EtcdmaintError, TimeoutError) as error:
+        unknown.append(f"{what}: {str(error) or f'it takes more than {seconds:g} s'}.")
+
+
+@dataclass(frozen=True, slots=True)
+class ContentsReader:
+    """Reads from a member with so many bytes `in_use`. Live data may take `seconds`, other parts half."""
+
+    client: MemberClient
+    in_use: int
+    keyspace: Keyspace
+    decrypt_for: DecryptFor
+    seconds: float
+    unknown: list[str]
+
+    async def add_to(self, facts: Facts, history: History | None, put_bytes: int | None) -> Facts:
+        """Add live data, old revisions and leases. `put_bytes` were written since the member's start."""
+        found = Inventory(self.client, self.in_use, self.keyspace, self.decrypt_for)
+        facts, half = await self._live(facts, found), self.seconds / 2
+        if facts.live is None:
+            return facts
+        if history is None:
+            return await self._largest(facts, found)
+        async with trying(self.unknown, "Whose the old revisions are", half):
+            await found.count_old(history.compacted_revision, history.revision)
+        unexplained = self.in_use - facts.live - found.old_bytes
+        if found.estimated and not found.cut_short and 3 * unexplained > self.in_use:
+            async with trying(self.unknown, "Whether a few values are large", half):
+                await found.recount_live()
+                facts = _with_inventory(facts, found)
+        facts = await self._largest(facts, found)
+        facts = self._old(facts, found, None if history.compacted_revision else put_bytes)
+        if may_hold_leases(self.in_use, found.live_size.likely):
+            async with trying(self.unknown, "How many leases there are", half):
+                leases = await self.client.lease_count(timeout=self.seconds)
+                facts = replace(facts, leases=leases, other={LEASES: leases * LEASE_BYTES})
+        return facts
+
+    async def _live(self, facts: Facts, found: Inventory) -> Facts:
+        why: list[str] = []
+        async with trying(why, "What fills etcd (`storage scan` counts it)", self.seconds):
+            await found.count_live()
+            return _with_inventory(facts, found)
+        with suppress(EtcdmaintError):
+            if found.keep_partial():
+                least, _, most = map(format_size, found.live_size.within(self.in_use))
+                self.unknown.append(
+                    f"Exactly w{why[0][1:]} By what was read until then, live data takes {least} to {most}."
+                )
+                return _with_inventory(facts, found)
+        self.unknown.extend(why)
+        return replace(facts, kubernetes=bool(found.live.groups.counts))
+
+    async def _largest(self, facts: Facts, found: Inventory) -> Facts:
+        """Add what the largest objects share, and whether they can be deleted, where that may be advised."""
+        member, half = facts.fullest, self.seconds / 2
+        if not (facts.largest and member):
+            return facts
+        most, *others = facts.largest
+        async with trying(self.unknown, "What the largest objects have in common", half):
+            kin = found.picks.kin(most.resource, most.namespace)
+            if kin and found.picks.are_neighbors:
+                kin = await found.picks.counted(self.client, kin, most.resource, most.namespace)
+            facts = replace(facts, largest=(replace(most, kin=kin), *others))
+        if member.usage > NEARLY_FULL:
+            async with trying(self.unknown, "Whether the largest objects can be deleted", half):
+                stuck = await found.picks.orphaned(self.client, most.resource)
+                facts = replace(facts, undeletable=stuck or found.picks.held(most.resource))
+        return facts
+
+    def _old(self, facts: Facts, found: Inventory, kept_bytes: int | None) -> Facts:
+        """`kept_bytes` were written, and never compacted."""
+        live = found.live_size.likely
+        rest = max(self.in_use - live, 0)
+        old = attributed = min(found.old_bytes, rest)
+        if kept_bytes and not found.estimated:
+            old = max(old, min(kept_bytes - live, rest))
+        if 2 * attributed > old:
+            rewritten = evidence.of_old(found.old, attributed, self.keyspace, self.decrypt_for)
+            rewritten = tuple(replace(each, sampled=found.old_sampled) for each in rewritten)
+            facts = replace(facts, rewritten=rewritten)
+        return replace(facts, old=old)
+
+
+def _with_inventory(facts: Facts, found: Inventory) -> Facts:
+    facts = evidence.with_live(facts, found.live, found.samples, found.live_size)
+    return replace(facts, estimated=found.estimated)

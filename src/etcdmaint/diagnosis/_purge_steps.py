@@ -1,0 +1,174 @@
+"""Advises a deletion through the API server, as narrow as the flags of purge and kubectl allow. Pure."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import replace
+
+from etcdmaint.api.protection import MIN_HISTORY
+from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.diagnosis._calls import Call, Verb
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._pace import HOUR
+from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.quantities import format_duration, rough_duration
+from etcdmaint.storage._kin import Kin
+
+# With them go the objects and APIs that they define.
+_NEVER_PURGED = (
+    "customresourcedefinitions.apiextensions.k8s.io",
+    "apiservices.apiregistration.k8s.io",
+)
+# `helm list` would fetch and unpack every revision, in one request.
+_LIST_RELEASES = (
+    "get",
+    "secrets",
+    "-A",
+    "-L",
+    "name,status",
+    "-l",
+    "owner=helm,status!=superseded",
+)
+_FINALIZERS = (
+    " Those with a finalizer cannot be deleted under NOSPACE: they need a larger quota first."
+)
+_KEEP = "etcdmaint.io/keep"
+# Seconds that a person may take between two commands.
+_A_WHILE = 600
+_PURGED_A_SECOND = 100
+
+
+def deletion(facts: Facts, most: Evidence, role: Role) -> list[Step]:
+    """A command is given for Helm's history, finished Pods, Events and custom resources."""
+    resource, kin = most.resource.rpartition("/")[2], most.kin
+    if most.resource in facts.subtrees:
+        text = f"Have the application that owns {most.resource} remove what it no longer needs."
+        return [Step(text, role=role, effect=Effect.DELETES, gain=most.bytes)]
+    armed = AlarmKind.NOSPACE in facts.alarms
+    # The API server of a stopped member cannot be asked what is safe.
+    has_command = most.percent > 50 and not (armed and facts.is_stopped)
+    if has_command and most.is_of_helm:
+        return [_of_helm(facts, most, role)]
+    if has_command and resource == "pods" and kin and kin.phases and kin.labels:
+        return _of_pods(facts, most, kin, role)
+    text = f"Delete the {kin.of(most.resource) if kin else most.resource} that are not needed."
+    is_object = not resource.startswith(("(", "-"))
+    if armed and is_object and resource not in ("events", "pods") and not facts.is_stopped:
+        text += _FINALIZERS
+    if has_command and is_object and (selected := _selected(facts, most, text, role)):
+        return [selected]
+    return [Step(text + _hint(facts, most), role=role, effect=Effect.DELETES, gain=_gain(most))]
+
+
+def kubectl(facts: Facts, *words: str) -> str:
+    """A command for the API server that `storage purge` asks."""
+    own = [f"--kubeconfig={facts.host_kubeconfig}"] * bool(facts.host_kubeconfig)
+    return shlex.join(("kubectl", *words, *own, *facts.api_flags))
+
+
+def _hint(facts: Facts, most: Evidence) -> str:
+    if most.is_of_helm or (facts.has_helm and most.resource.rpartition("/")[2] == "secrets"):
+        return (
+            " Of Helm's sh.helm.release.v1.*, delete only those with the label status=superseded, and none "
+            "of a release that is failed or pending."
+        )
+    if most.resource.rpartition("/")[2] == "pods" and most.kin and most.kin.phases:
+        flags = " or ".join(f"--field-selector=status.phase={each}" for each in most.kin.phases)
+        return f" kubectl selects them with {flags}. Each is written again first, so delete a few at a time."
+    return ""
+
+
+def _gain(most: Evidence) -> int | None:
+    return most.bytes and most.bytes * (most.kin.percent if most.kin else 100) // 100
+
+
+def _namespace(most: Evidence) -> str:
+    return most.namespace or (most.kin.namespace if most.kin else "")
+
+
+def _where(most: Evidence) -> str:
+    return f"in namespace {name}" if (name := _namespace(most)) else "in any namespace"
+
+
+def _purge(facts: Facts, most: Evidence, text: str, role: Role, *selection: str) -> Step:
+    prefix, _, resource = most.resource.rpartition("/")
+    flags = [f"--namespace={name}"] if (name := _namespace(most)) else []
+    flags += selection
+    if prefix := prefix or facts.storage_prefix:
+        flags.append(f"--storage-prefix={prefix}")
+    # Each deletion takes room until it is compacted. Pods are deleted only after a rescue.
+    if AlarmKind.NOSPACE not in facts.alarms or resource == "pods":
+        flags.append(f"--history={MIN_HISTORY:g}s")
+    flags += () if facts.connection else facts.api_flags
+    if (seconds := most.objects // _PURGED_A_SECOND) > HOUR:
+        text += f" Without a higher --rate, {most.objects} objects take {rough_duration(seconds // 60 * 60)}."
+        text += " By default, Events expire within an hour anyway." * (resource == "events")
+    return Step(
+        f"{text} It needs the API server. It counts them first, and asks:",
+        facts.command("storage", "purge", resource, *flags),
+        Call(Verb.PURGE, resource=resource),
+        role=role,
+        effect=Effect.DELETES,
+        gain=_gain(most),
+    )
+
+
+def _of_helm(facts: Facts, most: Evidence, role: Role) -> Step:
+    """Helm supersedes a revision before it stores the next as deployed, and also if a rollback fails."""
+    selector, listed = "--selector=owner=helm,status=superseded", kubectl(facts, *_LIST_RELEASES)
+    whose, spare = "", "add ,name!=RELEASE to the selector for each that has"
+    if release := most.kin and most.kin.helm_release:
+        selector += f",name={release}"
+        whose, spare = f" of {release}", "skip this if it has"
+    text = (
+        f"Delete Helm's superseded revisions{whose} {_where(most)}. You can then no longer roll back to them. "
+        f"A release that is failed or pending may lose its last good revision: {spare} no deployed revision "
+        f"in `{listed}`. If Secrets are encrypted, add --encryption-config."
+    )
+    return _purge(facts, most, text, role, selector)
+
+
+def _of_pods(facts: Facts, most: Evidence, kin: Kin, role: Role) -> list[Step]:
+    """Only kubectl selects by phase, and only purge keeps the deletions from filling etcd."""
+    labels, name = ",".join(kin.labels), _namespace(most)
+    others = ",".join(f"status.phase!={each}" for each in kin.phases)
+    mark = kubectl(
+        facts,
+        *("label", "pods", f"--namespace={name}" if name else "--all-namespaces"),
+        *(f"--selector={labels}", f"--field-selector={others}", f"{_KEEP}=true"),
+    )
+    text, flags = "Only if that gave no error, delete the rest.", [f"--selector={labels},!{_KEEP}"]
+    if kin.created_by and facts.taken_at - kin.created_by > _A_WHILE:
+        flags.append(f"--older-than={format_duration(_A_WHILE)}")
+    else:
+        text += " That includes any that was created since."
+    first = f"If the {kin.of(most.resource)} are not needed, delete them. First mark those that must stay:"
+    return [
+        Step(first, mark, role=role, effect=Effect.DELETES, gain=_gain(most)),
+        replace(_purge(facts, most, text, Role.SEQUEL, *flags), gain=0),
+    ]
+
+
+def _selected(facts: Facts, most: Evidence, text: str, role: Role) -> Step | None:
+    """A purge of Events or custom resources. Nothing tells which of the other built-in objects are in use."""
+    resource, kin = most.resource.rpartition("/")[2], most.kin or Kin(100)
+    plural = resource.partition(".")[0]
+    if (plural in BUILT_IN and plural != "events") or resource in _NEVER_PURGED:
+        return None
+    if kin.phases and not kin.phase_label:
+        return None  # It would also delete those that still run.
+    labels = ",".join(dict.fromkeys(filter(None, (kin.phase_label, *kin.labels))))
+    flags = [f"--writer={most.writer}"] * bool(most.writer) + [f"--selector={labels}"] * bool(
+        labels
+    )
+    if not (flags or _namespace(most)):
+        return None
+    which = " with these labels" * bool(labels) + f" {_where(most)}"
+    which += f" that {most.writer} wrote" if most.writer else ""
+    more = "more labels to its selector" if labels else "--selector=LABEL=VALUE"
+    text += (
+        f" To keep some, add --older-than=DURATION or {more}. Without those, this command deletes all "
+        f"{plural if most.kin else 'of them'}{which}, needed or not."
+    )
+    return _purge(facts, most, text, role, *flags)

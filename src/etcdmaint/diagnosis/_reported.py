@@ -1,0 +1,53 @@
+"""Fills the gaps of a diagnosis with what the operator has written into its EtcdConnection. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import datetime
+
+from etcdmaint.api.conditions import find_condition
+from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus
+from etcdmaint.api.protection import BrakeState, Incident, IncidentType
+from etcdmaint.diagnosis._pace import HOUR
+from etcdmaint.diagnosis.findings import Evidence, Facts
+from etcdmaint.quantities import rough_duration
+
+OF_LIVE_DATA = ("LiveDataGrows", "LiveDataTooLarge")
+"""Reasons of the condition Protected."""
+
+
+def with_reported(facts: Facts, status: EtcdConnectionStatus, now: datetime) -> Facts:
+    """What the diagnosis has measured itself is newer, and stays."""
+    if facts.live is None:
+        protected = find_condition(status.conditions, ConnectionCondition.PROTECTED) or {}
+        told = [f"The operator reports: {protected.get('message')}"]
+        braked = (each.scope for each in status.brakes if each.state == BrakeState.IN_FORCE)
+        told = told if protected.get("reason") in OF_LIVE_DATA else []
+        told += (f"The operator has braked new {each}." for each in braked)
+        facts = replace(facts, reported=tuple(told))
+    if last := max(status.incidents, key=lambda each: each.last_seen_at, default=None):
+        facts = _with_incident(facts, last, max((now - last.last_seen_at).total_seconds(), 0.0))
+    return facts
+
+
+def _with_incident(facts: Facts, incident: Incident, ago: float) -> Facts:
+    if incident.type == IncidentType.EARLY_COMPACTION:
+        facts = replace(facts, compacted_early_ago=ago)
+    # A rescue drops the history that names its writer.
+    is_missing = not facts.rewritten and (facts.old is None or facts.rescuing)
+    if not ((cause := incident.cause) and is_missing and ago < HOUR):
+        return facts
+    found = Evidence(
+        cause.resource,
+        cause.namespace or "",
+        writer=cause.writer or "",
+        objects=1,
+        percent=cause.percent,
+        sampled=True,
+    )
+    by = f", written by {found.who}" if found.writer else ""
+    told = (
+        f"The operator found {rough_duration(max(round(ago), 1))} ago that {found.percent}% of the latest "
+        f"revisions were of {found.place}{by}."
+    )
+    return replace(facts, rewritten=(found,), reported=(*facts.reported, told))

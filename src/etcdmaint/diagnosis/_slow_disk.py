@@ -1,0 +1,33 @@
+"""The one finding for a slow disk, with the figure of the worst member. The checks have all figures. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
+from etcdmaint.health.result import Check, CheckName
+
+_ADVICE = (
+    "Find what else uses that disk (`iostat -x 1`), or move etcd's data directory to a fast disk of its own. "
+    "A defragmentation does not help."
+)
+
+
+def slow_now(facts: Facts) -> Iterator[Finding]:
+    """The finding for a disk that is slow, as far as the latest measurements show."""
+    worst = facts.slow_disk
+    if (failed := _failed(facts)) and not (worst and worst.is_over):
+        state = State.AT_RISK if any(each.urgent for each in failed) else State.WORKS
+        yield Finding(state, f"slow disk. {worst or failed[0].message}.", steps=(Step(_ADVICE),))
+
+
+def slow_earlier(facts: Facts) -> Iterator[Finding]:
+    """The finding for a disk with no recent slow operation. It goes after all others."""
+    if _failed(facts) and (worst := facts.slow_disk) and worst.is_over:
+        step = Step(f"If it returns: {_ADVICE}", role=Role.DETAIL)
+        yield Finding(State.WORKS, f"slow disk in the past. {worst}.", steps=(step,))
+
+
+def _failed(facts: Facts) -> list[Check]:
+    of_disk = CheckName.WAL_FSYNC, CheckName.BACKEND_COMMIT
+    return [each for each in facts.checks if each.name in of_disk and each.has_failed]
