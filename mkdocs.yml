@@ -147,6 +147,7 @@ nav:
       - decisions/0405-the-raft-log.md
       - decisions/0500-reading-a-whole-etcd.md
       - decisions/0501-finding-the-cause.md
+      - decisions/0502-the-plan.md
       - decisions/0600-publishing-a-policy.md
       - decisions/0700-a-relay-that-compresses.md
       - decisions/0800-an-ordinary-job.md

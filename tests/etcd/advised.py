@@ -34,7 +34,9 @@ OF_THE_MACHINE = (
 )
 # Steps for a case that does not apply, unless the scene says so.
 _CONDITIONAL = r"Or, if|Only after a deletion|Delete the|Turn on quota protection"
-_ANSWERS = {"top": ["--for=1s"]} | {each: ["--yes"] for each in ("rescue", "storage", "defrag")}
+_ANSWERS = {"top": ["--for=1s"]} | {
+    each: ["--yes"] for each in ("rescue", "purge", "rewrite", "defrag")
+}
 _UNITS = {"h": 3600, "m": 60, "s": 1}
 
 
@@ -116,7 +118,7 @@ class Advised(ExitStack):
         """Carry out each command and setting. A step that asks to stop a client is not followed."""
         for finding in self.findings:
             for text, command in ((each["text"], each["command"]) for each in finding["steps"]):
-                enough = re.match(r"Skip the other steps .* is (\w+) or less", text)
+                enough = re.match(r"Skip these steps .* is (\w+) or less", text)
                 if enough and self.retention and _seconds(self.retention) <= _seconds(enough[1]):
                     break
                 if not re.match(skip, text) and self._carry_out(text, command):
@@ -187,7 +189,7 @@ class Advised(ExitStack):
                 command.replace("=USER", f"={self.user}") if "Replace USER" in text else command
             )
             words = shlex.split(command)[1:]
-            said = self.etcdmaint(*words, *_ANSWERS.get(words[0], []))
+            said = self.etcdmaint(*words, *_ANSWERS.get(words[words[0] == "storage"], []))
             # A rescue may say what remains.
             assert said.code == 0 or (words[0], said.code) == ("rescue", 4), said.everything
         elif settings:
@@ -206,7 +208,7 @@ class Advised(ExitStack):
             words = learner[2].replace("DIR", str(member.data_dir)).split()
             subprocess.run([build.program("etcdutl"), *words], check=True, capture_output=True)
             member.start()
-        elif promote := re.search(r"`etcdctl (member promote \w+)`", text):
+        elif promote := re.search(r"`etcdctl (member promote \w+) --endpoints=", text):
             self.etcdctl(promote[1])
         else:
             return False

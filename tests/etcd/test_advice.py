@@ -8,6 +8,7 @@ from itertools import count
 
 import pytest
 
+from etcdmaint.cli.commands import diagnose
 from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import wait_until
@@ -204,6 +205,27 @@ def test_a_learner_is_promoted_where_that_gives_an_odd_number(start):
     scene.diagnose()
     scene.follow()
     assert (scene.diagnose(), "vote" in scene.text) == ("WORKS", False)
+
+
+def test_what_was_not_counted_is_measured_first(start, monkeypatch):
+    scene = start(quota=8, arguments=["--backend-batch-limit=1"])
+    numbers = count()
+    while scene.first.status().db_size_in_use < 6.6 * MIB:
+        create(60_000)(scene.first.gateway, next(numbers))
+    monkeypatch.setattr(diagnose, "COUNTING_SECONDS", 0)
+    assert scene.diagnose() == "AT RISK"
+    assert re.findall(r"etcdmaint (\w+)", scene.text) == ["storage"]
+    scene.step("Count what etcd holds")
+
+
+def test_without_all_the_defragmentation_takes_what_the_compaction_has_freed(start):
+    """An idle etcd counts freed pages as in use until its next commit."""
+    scene = start(quota=64, arguments=["--backend-batch-limit=1"])
+    while scene.first.status().db_size < 53 * MIB:
+        scene.first.gateway.put(b"/mill/state", b"x" * 500_000)
+    assert (scene.diagnose(), "--all" in scene.text) == ("AT RISK", False)
+    scene.follow(skip="(?!Drop|Give)")
+    assert scene.first.status().db_size < 5 * MIB
 
 
 def test_what_was_given_is_told_as_it_is(start, tmp_path):

@@ -145,7 +145,9 @@ def test_a_member_with_other_data_is_named_and_removed(start, deep):
         assert "SameData failed: etcd-2" in scene.etcdmaint("status", endpoints(scene.cluster)).out
     worst = scene.diagnose(*deep)
     assert (worst["state"], worst["summary"][:14]) == ("DAMAGED", "etcd-2 differs")
-    scene.remove(member, re.search(r"`etcdctl (member remove \w+)`", scene.advice)[1].split())
+    scene.remove(
+        member, re.search(r"`etcdctl (member remove \w+) --endpoints=", scene.advice)[1].split()
+    )
     scene.assert_works("--deep")
     assert scene.checks["SameHashes"] == "passed"
 
@@ -326,7 +328,9 @@ def test_a_second_member_that_never_starts_costs_the_majority(start):
         scene.gateway.post("/v3/cluster/member/add", {"peerURLs": [peer], "isLearner": True})
         assert re.search("never started.*no other learner can join", scene.diagnose()["summary"])
         assert "member promote" not in scene.said.out
-        scene.cluster.etcdctl(*re.search(r"`etcdctl (member remove \w+)`", scene.advice)[1].split())
+        scene.cluster.etcdctl(
+            *re.search(r"`etcdctl (member remove \w+) --endpoints=", scene.advice)[1].split()
+        )
         scene.assert_works()
 
         peer = f"http://127.0.0.1:{ports.take()}"

@@ -99,7 +99,7 @@ def test_a_member_that_was_removed_is_brought_back(start):
 def test_a_member_with_a_damaged_log_is_replaced(start):
     scene = start(size=3)
     damage_log(scene, member := scene.cluster.members[2])
-    scene.etcdctl(scene.step(r"nothing is lost. Run `etcdctl (member remove \w+)`")[1])
+    scene.etcdctl(scene.step(r"nothing is lost. Run `etcdctl (member remove \w+) --endpoints=")[1])
     scene.add_again(member)
     scene.assert_works()
 

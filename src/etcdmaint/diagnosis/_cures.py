@@ -9,13 +9,24 @@ import math
 from collections.abc import Iterator
 
 from etcdmaint.api.protection import MIN_HISTORY, MIN_HISTORY_WHEN_CRITICAL
+from etcdmaint.diagnosis import _volume
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._etcdctl import api_flags
 from etcdmaint.diagnosis._pace import USUAL_INTERVAL
-from etcdmaint.diagnosis._volume import instead_of_quota
+from etcdmaint.diagnosis._quotas import (
+    LARGEST_QUOTA,
+    ROOMY,
+    Files,
+    amount,
+    raised_quota,
+    shared_has_room,
+    shared_quota,
+)
 from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._filling import seconds_that_fit
 from etcdmaint.health.quota import NEARLY_FULL
-from etcdmaint.quantities import format_duration, format_size, rough_duration
+from etcdmaint.quantities import format_duration, format_list, format_size, rough_duration
 
 _CONFIG_FILE = (
     "With --config-file, etcd ignores flags: change that file instead. If an ETCD_ variable has the setting, "
@@ -26,7 +37,8 @@ _WHERE_FLAGS_ARE = {"kubeadm": "", "k3s": _ETCD_ARG, "rke2": _ETCD_ARG}
 _RETENTIONS = (MIN_HISTORY_WHEN_CRITICAL, 15, 20, 30, 45, 60, 120, 180, USUAL_INTERVAL)
 # History peaks at two intervals. The third is for the compaction itself, and for a rate that varies.
 _INTERVALS = 3
-_LARGEST_QUOTA = 8 << 30
+_RAISES = Effect.RAISES_QUOTA | Effect.RECONFIGURES
+_HOW_TO_RAISE = "(docs/how-to/raise-the-quota.md)"
 _PATCH = '{"spec":{"quotaProtection":{"earlyCompaction":true,"rescue":true}}}'
 
 
@@ -35,8 +47,13 @@ def where_flags_are(profile: str) -> str:
     return _WHERE_FLAGS_ARE.get(profile, _CONFIG_FILE)
 
 
-def _prevention(text: str) -> Step:
-    return Step(text, role=Role.PREVENTION)
+def files_of(facts: Facts) -> Files:
+    """The members' sizes and quotas, where both are known."""
+    return [(each.db_size or 0, each.quota) for each in facts.measured if each.quota]
+
+
+def _prevention(text: str, effect: Effect = Effect.LIMITS_HISTORY) -> Step:
+    return Step(text, role=Role.PREVENTION, effect=effect)
 
 
 def _rate(facts: Facts) -> float:
@@ -92,7 +109,8 @@ def compaction(facts: Facts) -> Step:
         lead = f"Unless kube-apiserver compacts this etcd, or the members {guard}"
     return _prevention(
         f"{lead} restart the members one at a time with --auto-compaction-mode=periodic and "
-        f"--auto-compaction-retention={interval}.{at}"
+        f"--auto-compaction-retention={interval}.{at}",
+        Effect.LIMITS_HISTORY | Effect.RECONFIGURES,
     )
 
 
@@ -104,7 +122,7 @@ def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
     if 4 * retention < 3 * present and not (burst and pace and pace.kept.regular):
         yield compaction(facts)
     # Quota protection acts near the quota, which a smaller volume never reaches.
-    if enlarge := instead_of_quota(facts, "If the writes must go on", Role.PREVENTION):
+    if enlarge := _volume.instead_of_quota(facts, "If the writes must go on", Role.PREVENTION):
         yield enlarge
         return
     if pace and pace.history_rate and _needed(facts) > NEARLY_FULL * _quota(facts):
@@ -114,31 +132,49 @@ def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
     if AlarmKind.NOSPACE in facts.alarms and not facts.file:
         yield _prevention(
             "Run `diagnose` again after the rescue. It can then measure the writes, and says which retention "
-            "or quota they need."
+            "or quota they need.",
+            Effect.MEASURES,
         )
+
+
+def _only_volume_lacks(facts: Facts, history: int) -> bool:
+    """Whether a volume ends first, and live data and so much history would have room in the quota."""
+    unknown = 0 if AlarmKind.NOSPACE in facts.alarms else math.inf
+    quota = min((amount(each) for _, each in files_of(facts)), default=unknown)
+    in_use = min((each.db_size_in_use or 0 for each in facts.measured), default=0)
+    live = in_use if facts.live is None else _live(facts)
+    return bool(_volume.limiting(facts)) and live + history <= ROOMY * quota
+
+
+def _smallest_quota(facts: Facts) -> int:
+    return min((each for _, each in files_of(facts) if each > 0), default=_quota(facts))
 
 
 def larger_quota(facts: Facts) -> int:
     """Twice the quota, or more if data and history would nearly fill that; 0 if no size can be advised."""
-    present, quotas = _quota(facts), [each.quota or 0 for each in facts.measured]
     # Without the real quota, any size could be below it: the file may have shrunk.
-    if not all(quotas) or instead_of_quota(facts, "", Role.CURE):
+    if not all(each.quota for each in facts.measured):
         return 0
-    least = max(_needed(facts) / NEARLY_FULL, *quotas)
-    larger = min(2 * present, _LARGEST_QUOTA) if present < _LARGEST_QUOTA else 1.5 * present
-    return math.ceil(max(larger, least) / (1 << 20)) << 20
+    return raised_quota(files_of(facts), _smallest_quota(facts), _needed(facts))
 
 
-def quota(facts: Facts, condition: str, role: Role) -> Step:
-    """Raise the quota to `larger_quota`."""
-    if enlarge := instead_of_quota(facts, condition, role):
+def quota(facts: Facts, condition: str, role: Role, history: int = 0) -> Step:
+    """Raise the quota to `larger_quota`, or enlarge the volume if only that is too small.
+
+    So many bytes of `history` are to be kept.
+    """
+    if _only_volume_lacks(facts, history) and (
+        enlarge := _volume.instead_of_quota(facts, condition, role)
+    ):
         return enlarge
     if not (size := larger_quota(facts)):
+        live = "it" if facts.live is None else format_size(_live(facts))
         return Step(
-            f"{condition}, and {format_size(_live(facts))} is over 80% of the members' quota, double their "
-            "--quota-backend-bytes (docs/how-to/raise-the-quota.md).",
+            f"{condition}, and {live} is over 80% of the members' quota, double their "
+            f"--quota-backend-bytes {_HOW_TO_RAISE}.",
             raises_quota=True,
             role=role,
+            effect=_RAISES,
         )
     how = "and restart the members one at a time. Each needs"
     if facts.is_stopped:
@@ -147,30 +183,59 @@ def quota(facts: Facts, condition: str, role: Role) -> Step:
         how = "and restart etcd. It needs"
     text = (
         f"{condition}, raise --quota-backend-bytes to {size} ({format_size(size)}) {how} "
-        f"{format_size(2 * size)} on its disk, beside the write-ahead log (docs/how-to/raise-the-quota.md)."
+        f"{format_size(2 * size)} on its disk, beside the write-ahead log {_HOW_TO_RAISE}."
     )
-    if size > _LARGEST_QUOTA:
+    if size > LARGEST_QUOTA:
         text += " etcd warns of a quota above 8Gi."
     if facts.pace and facts.pace.live_rate:
         gained = rough_duration(60 * math.ceil((size - _quota(facts)) / facts.pace.live_rate / 60))
         text += f" While live data grows as it does now, that gains at most {gained}."
-    return Step(text, raises_quota=True, role=role)
+    return _setting_quota(facts, text, size, role)
+
+
+def same_quota(facts: Facts) -> Step:
+    """Give all members one quota."""
+    files = files_of(facts)
+    size = shared_quota(files)
+    if not shared_has_room(files):
+        size = raised_quota(files, _smallest_quota(facts), _needed(facts))
+    names = sorted(
+        each.name for each in facts.measured if each.quota and amount(each.quota) != amount(size)
+    )
+    how = "" if len(names) == 1 else ", one at a time"
+    who = format_list(names or ["the members"])
+    text = f"Restart {who} with --quota-backend-bytes={size}{how} {_HOW_TO_RAISE}."
+    return _setting_quota(facts, text, size, Role.CURE)
+
+
+def _setting_quota(facts: Facts, text: str, size: int, role: Role) -> Step:
+    """A quota that a volume cannot hold would trade NOSPACE for a member that exits."""
+    effect = _RAISES
+    if size > 0 and (names := _volume.too_small_for(facts, size)):
+        text += f" First enlarge the volume of {names}: it is too small for that quota."
+        effect |= Effect.FREES_VOLUME
+    gain = size - _smallest_quota(facts) if size > 0 else None
+    return Step(text, raises_quota=True, role=role, effect=effect, gain=gain)
 
 
 def _protection(facts: Facts) -> Step:
     if facts.protected:
         return _prevention(
-            "Quota protection was set up for this etcd. Check that it runs: its log says what holds it back."
+            "Quota protection was set up for this etcd. Check that it runs: its log says what holds it back.",
+            Effect.MEASURES,
         )
     lead = "Turn on quota protection"
     if facts.protected is None:
         lead = "Quota protection has run here before. If it no longer runs, turn it on"
     lead += ". It compacts early when etcd nears its quota, and drops all history if it is full."
+    chart = "If the chart made this connection, set its value connect.mode=protect instead."
     if facts.connection:
         namespace, _, name = facts.connection.partition("/")
         patch = f"kubectl patch --namespace {namespace} ec {name} --type merge --patch '{_PATCH}'"
-        chart = "If the chart made this connection, set its value connect.mode=protect instead."
-        return _prevention(f"{lead} Run `{patch}`. {chart}")
+        return _prevention(f"{lead} Run `{patch}{api_flags(facts)}`. {chart}")
+    if facts.has_operator:
+        fields = "earlyCompaction and rescue in spec.quotaProtection"
+        return _prevention(f"{lead} Set {fields} of this etcd's EtcdConnection. {chart}")
     keep = f"--keep={MIN_HISTORY:g}s", f"--keep-when-critical={MIN_HISTORY_WHEN_CRITICAL:g}s"
     operator = ", or set spec.quotaProtection of its EtcdConnection" if facts.kubernetes else ""
     return _prevention(f"{lead} Run `{facts.command('protect', *keep)}` as a service{operator}.")
@@ -181,10 +246,12 @@ def policy(facts: Facts) -> Step:
     if facts.defrag_policy:
         return _prevention(
             f"The EtcdDefragPolicy {facts.defrag_policy} covers this etcd. Check its schedule and its rule, "
-            "and that it is neither suspended nor set to dry runs."
+            "and that it is neither suspended nor set to dry runs.",
+            Effect.MEASURES,
         )
     return _prevention(
         "If free pages keep returning and nothing defragments regularly, run `defrag` from a timer, or give "
         "the operator an EtcdDefragPolicy (`etcdmaint connect --policy`). If the chart made the connection, "
-        "set its value connect.mode=protect instead, which also turns on quota protection."
+        "set its value connect.mode=protect instead, which also turns on quota protection.",
+        Effect.NONE,
     )

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.result import Result, Verdict
 from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
 from etcdmaint.defrag._duration.turn_limit import predict
-from etcdmaint.defrag.rule import DEFAULT_FREE_SPACE_ABOVE, MemberSizes, Rule, effective_quota
+from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
 from etcdmaint.diagnosis._calls import SPARSE, Call, Verb
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
@@ -24,10 +25,20 @@ def run_of(facts: Facts, verb: Verb, rule: Rule | None = None, *, accept_down: b
     return Call(verb, rule, facts.down if accept_down else (), ",".join(releases))
 
 
-def due_rule(due: Iterable[MemberReport]) -> Rule | None:
-    """The rule that takes these members; None if the default does."""
-    small = any((each.reclaimable or 0) <= DEFAULT_FREE_SPACE_ABOVE for each in due)
-    return SPARSE if small else None
+def due_rule(due: Collection[MemberReport], freed: int = 0) -> Rule | None:
+    """The narrowest rule that takes these members after a compaction of so many bytes; None for the default."""
+
+    def takes(rule: Rule, member: MemberReport) -> bool:
+        in_use = member.db_size_in_use or 0
+        # Old revisions may share their pages with live ones, and bbolt keeps a page that is a quarter full.
+        in_use = min(in_use, 4 * max(in_use - freed, 0))
+        sizes = MemberSizes(member.db_size or 0, in_use, effective_quota(member.quota or 0))
+        return evaluate(rule, sizes)[0]
+
+    for rule in (None, SPARSE):
+        if all(takes(rule or Rule(), each) for each in due):
+            return rule
+    return Rule(all=True)
 
 
 def learners_of(facts: Facts) -> list[MemberReport]:
@@ -45,18 +56,20 @@ def shrink_learners(
             "`etcdutl defrag --data-dir DIR` on its host, and start it again. The majority does not "
             "depend on it.",
             role=role,
+            effect=Effect.SHRINKS_LEARNER,
         )
         if AlarmKind.NOSPACE not in facts.alarms:
             how = "is to vote, promote it"
             if len(facts.voters) % 2:
                 how = "is to replace a voter, promote it and remove that voter"
-            yield facts.step(
+            other = facts.step(
                 f"Or, if {name} {how}. Only after that:",
                 run_of(
                     facts, Verb.DEFRAG, Rule(all=True, members=frozenset([name])), accept_down=False
                 ),
                 Role.ALTERNATIVE,
             )
+            yield replace(other, effect=Effect.SHRINKS_LEARNER)
 
 
 def sparing_leases(
@@ -81,7 +94,7 @@ def sparing_leases(
         ]
     if decision.verdict is Verdict.GO:
         why = Step(f"With the next command, {decision.message}.", role=Role.WARNING)
-        return [why, facts.step(step.text, replace(step.call, leader_may_stay=True), step.role)]
+        return [why, _running(facts, step, replace(step.call, leader_may_stay=True))]
     followers = frozenset(each.name for each in due if each.role == "follower")
     why = Step(
         f"Leave the leader {leader.name} as it is: {decision.message}. A leader that is defragmented in "
@@ -89,7 +102,11 @@ def sparing_leases(
         role=Role.WARNING if followers else step.role,
     )
     call = replace(step.call, rule=Rule(all=True, members=followers))
-    return [why, facts.step(step.text, call, step.role)] if followers else [why]
+    return [why, _running(facts, step, call)] if followers else [why]
+
+
+def _running(facts: Facts, step: Step, call: Call) -> Step:
+    return replace(step, command=facts.command(call.verb, *call.run_flags), call=call)
 
 
 def _decision(facts: Facts, leader: MemberReport, freed: int) -> Result:

@@ -1,7 +1,8 @@
-"""Leads the commands of other programs to the cluster that was diagnosed. Their default may be another. Pure."""
+"""Leads other programs to the cluster that was diagnosed. Their default may be another. Pure."""
 
 from __future__ import annotations
 
+import re
 import shlex
 
 from etcdmaint.diagnosis.findings import Facts
@@ -23,9 +24,10 @@ def etcdctl(facts: Facts, *words: str, at: MemberReport | None = None) -> str:
 
 
 def api_flags(facts: Facts, context: str = "--context") -> str:
-    """The flags that chose the Kubernetes API; "" if none did. A blank leads. Helm calls `context` otherwise."""
-    chosen = [context + each.removeprefix("--context") for each in _given(facts, "--context")]
-    return "".join(f" {shlex.quote(each)}" for each in (*_given(facts, "--kubeconfig"), *chosen))
+    """The flags that chose the Kubernetes API; "" if none did. A blank leads. Helm has another `context`."""
+    own = [f"--kubeconfig={facts.host_kubeconfig}"] * bool(facts.host_kubeconfig)
+    flags = (re.sub("^--context", context, each) for each in (*own, *facts.api_flags))
+    return "".join(f" {shlex.quote(each)}" for each in flags)
 
 
 def _given(facts: Facts, *names: str) -> list[str]:

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._etcdctl import etcdctl
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.health.result import CheckName
 
@@ -25,13 +28,15 @@ def voters(facts: Facts) -> Iterator[Finding]:
     if learner is None:
         text = f"Run an odd number of voters. Add a member {_ADD}"
     elif number % 2 == 0:
-        text = f"When {learner.name} has caught up, run `etcdctl member promote {learner.member_id:x}`."
+        promote = etcdctl(facts, "member", "promote", f"{learner.member_id:x}")
+        text = f"When {learner.name} has caught up, run `{promote}`."
     else:
         text = (
             f"A learner that is meant to stay one needs nothing. {number + 1} voters survive no more failures "
             f"than {number}, so let {learner.name} vote only in place of a voter, or together with another."
         )
-    yield Finding(State.WORKS, f"{check.message}.", steps=(Step(text),))
+    step = Step(text, effect=Effect.NONE if learner else Effect.SETS_FLAG)
+    yield Finding(State.WORKS, f"{check.message}.", steps=(step,))
 
 
 def distant_leader(facts: Facts) -> Iterator[Finding]:
@@ -40,9 +45,11 @@ def distant_leader(facts: Facts) -> Iterator[Finding]:
         return
     names = {each.member_id: each.name for each in facts.members}
     leader, nearest = names[found.leader], names[found.nearest]
+    at = next(each for each in facts.members if each.member_id == found.leader)
+    move = etcdctl(facts, "move-leader", f"{found.nearest:x}", at=at)
     step = Step(
-        f"If {leader} is far away, and not just short of CPU, run `etcdctl move-leader {found.nearest:x}` with "
-        "its endpoint. A new leader gives every lease its whole time again. So check first that the quota has "
+        f"If {leader} is far away, and not just short of CPU, run `{move}`. "
+        "A new leader gives every lease its whole time again. So check first that the quota has "
         "room for twice the keys that expire, such as Events."
     )
     urgent = any(
@@ -62,14 +69,15 @@ def strays(facts: Facts) -> Iterator[Finding]:
     if not facts.strays or any(member.error for member in facts.members):
         return
     is_even = len(facts.voters) % 2 == 0
-    wrong = "If the address is wrong or out of date, leave it out."
-    removed = (
+    wrong = Step("If the address is wrong or out of date, leave it out.")
+    removed = Step(
         "A member that was removed exits at each start, and cannot rejoin with its old data. To bring it "
-        f"back, keep a copy of that data, add the member {_ADD}"
+        f"back, keep a copy of that data, add the member {_ADD}",
+        effect=Effect.SETS_FLAG,
     )
     # An even number of voters suggests that one is missing.
     first, second = (removed, wrong) if is_even else (wrong, removed)
-    steps = Step(first), Step(second, role=Role.ALTERNATIVE)
+    steps = first, replace(second, role=Role.ALTERNATIVE)
     yield Finding(
         State.AT_RISK if is_even else State.WORKS,
         f"no member of this cluster answers at {', '.join(facts.strays)}, and the member list does not "

@@ -133,24 +133,7 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     if not sizes:
         return None
     room, in_use, free = min(sizes)
-    groups = now.groups.values()
-    size = sum(each.bytes for each in groups)
-    pages = sum(each.writes * file_bytes(round(each.bytes / each.writes)) for each in groups)
-    written = now.scale * pages
-    # The size in use includes what no watch shows, but also the copies that a commit has not released yet.
-    if signs.in_use_growth > 2 * written:
-        written = signs.in_use_growth
-    # Without writes of keys, no compaction gives the growth back.
-    live_rate = written
-    if size:
-        grown, factor = float(now.grown), now.scale * pages / size
-        if isinstance(now, Watch):
-            grown = now.lasting(leased=factor * now.lasting(leased=True) * HOUR > room)
-        live_rate = factor * max(grown, 0)
-    rate = max(round(written - live_rate, 3), 0)
-    enough = now.counted >= _ENOUGH_WRITES or max(size, written * now.seconds) >= _ENOUGH_BYTES
-    if not enough and written * HOUR < room:
-        live_rate = rate = 0
+    size, written, live_rate, rate = _rates(now, signs, room)
     if 2 * signs.file_growth > written > 0 and signs.before.compactions == signs.after.compactions:
         # Free pages beside which the file grows are too scattered for these writes.
         room, free = room - free, 0
@@ -173,6 +156,29 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     if not (report.history and report.history.compacted_revision):
         put = min(put, signs.old)
     return Pace(room, live_rate, rate, history, kept, put / uptime, surge > 3 and not lasting)
+
+
+def _rates(now: Activity, signs: Signs, room: int) -> tuple[float, float, float, float]:
+    """Return the bytes that were seen, and those a second of all writes, of new keys and of history."""
+    groups = now.groups.values()
+    size = sum(each.bytes for each in groups)
+    pages = sum(each.writes * file_bytes(round(each.bytes / each.writes)) for each in groups)
+    written = now.scale * pages
+    # The size in use includes what no watch shows, but also the copies that a commit has not released yet.
+    if signs.in_use_growth > 2 * written:
+        written = signs.in_use_growth
+    # Without writes of keys, no compaction gives the growth back.
+    live_rate = written
+    if size:
+        grown, factor = float(now.grown), now.scale * pages / size
+        if isinstance(now, Watch):
+            grown = now.lasting(leased=factor * now.lasting(leased=True) * HOUR > room)
+        live_rate = factor * max(grown, 0)
+    rate = max(round(written - live_rate, 3), 0)
+    enough = now.counted >= _ENOUGH_WRITES or max(size, written * now.seconds) >= _ENOUGH_BYTES
+    if not enough and written * HOUR < room:
+        live_rate = rate = 0
+    return size, written, live_rate, rate
 
 
 def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float) -> Kept:

@@ -6,14 +6,15 @@ The roles of the steps decide their order, and what is left out unless all is as
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
-from etcdmaint.diagnosis._calls import Verb
+from etcdmaint.diagnosis._advice import AT_ONCE, Advice, grouped
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis.findings import Finding, Role, State, Step
+from etcdmaint.health.result import CheckName
 
-_ORDER = (Role.DO_NOT, Role.PREPARATION, Role.CURE, Role.FOLLOW_UP, Role.PREVENTION, Role.DETAIL)
-_AT_ONCE = (Role.PREPARATION, Role.CURE, Role.FOLLOW_UP)
-_CALM = (State.BUSY, State.WORKS, State.CHECKED)
+CALM = (State.BUSY, State.WORKS, State.CHECKED)
+_CHANGES = Effect.RESCUES | Effect.DELETES | Effect.RESTARTS_MEMBERS
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +27,7 @@ class PlannedStep:
     command: str = ""
     warnings: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    source: Step | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,39 +64,20 @@ class Plan:
         return [step for section in sections for step in section.steps]
 
 
-@dataclass(frozen=True, slots=True)
-class _Chain:
-    """A step with all that belongs to it: its warnings, notes, sequels and alternatives."""
-
-    role: Role
-    steps: tuple[Step, ...]
-
-    @property
-    def has_call(self) -> bool:
-        return any(step.call for step in self.steps)
-
-
-def in_order(steps: Iterable[Step]) -> tuple[Step, ...]:
-    """Sort the steps of one finding by their roles. Those of one role keep their order."""
-    return tuple(step for chain in _chains(steps) for step in chain.steps)
-
-
 def plan_of(findings: Sequence[Finding]) -> Plan:
     """Make the plan. The `findings` have the worst first."""
     worst = findings[0]
-    if worst.state is State.DAMAGED:
-        findings = [f if f.state is State.DAMAGED else replace(f, steps=()) for f in findings]
     shown = _shown(findings)
     minor = [each for each in findings if each not in shown]
     writer, parts = _Writer(worst.state), []
     for finding in shown:
-        first = _preparations(findings) if finding is shown[0] else []
-        parts.append(writer.part(finding, [*first, *_having([finding], Role.DO_NOT, *_AT_ONCE)]))
+        first = _having(findings, Role.PREPARATION) if _changes_etcd(finding) else []
+        parts.append(writer.part(finding, [*first, *_having([finding], Role.DO_NOT, *AT_ONCE)]))
     # It comes after every cure: a restart of the members needs all of them.
     parts += writer.shared("To prevent it", _having(shown, Role.PREVENTION))
-    news = [each for each in minor if not writer.has_told(each.summary)]
+    news = [each for each in minor if each.check not in writer.warned_of]
     details = writer.shared("More steps", _having(shown, Role.DETAIL))
-    details += [writer.part(each, _chains(each.steps)) for each in minor]
+    details += [writer.part(each, grouped(each.steps)) for each in minor]
     also = tuple(f"{_also(each)}: {each.summary.partition('. ')[0].rstrip('.')}." for each in news)
     return Plan(tuple(parts), also, tuple(details))
 
@@ -105,42 +88,26 @@ def _also(finding: Finding) -> str:
 
 def _shown(findings: Sequence[Finding]) -> list[Finding]:
     """The urgent findings, and what to wait for. Else the first, and the one for which most can be done."""
-    if urgent := [each for each in findings if each.state not in _CALM]:
+    if urgent := [each for each in findings if each.state not in CALM]:
         busy = (each for each in findings if each.state is State.BUSY)
         return urgent + [each for each in busy if _having([each], Role.PREPARATION)]
     cured = [each for each in findings if _having([each], Role.PREPARATION, Role.CURE)]
     best = [each for each in cured if any(step.call for step in each.steps)] or cured
     first = findings[0]
     alike = (step for each in best[:1] if each.state is first.state for step in each.steps)
-    if any(step.role is Role.WARNING and step.text.startswith(first.summary) for step in alike):
+    if first.check and any(step.tells_of is first.check for step in alike):
         return best[:1]  # Its warning says what the first one does.
     return [each for each in findings if each is first or each in best[:1]]
 
 
-def _preparations(findings: Sequence[Finding]) -> list[_Chain]:
-    """What other findings need done before the first one's commands change etcd."""
-    changes = any(each.has_call for each in _having(findings[:1], *_AT_ONCE))
-    return _having(findings, Role.PREPARATION) if changes else []
+def _changes_etcd(finding: Finding) -> bool:
+    """Whether its steps have to wait for what other findings need done first."""
+    steps = (step for each in _having([finding], *AT_ONCE) for step in each.steps)
+    return any(step.call or step.effect & _CHANGES for step in steps)
 
 
-def _having(findings: Iterable[Finding], *roles: Role) -> list[_Chain]:
-    return [chain for each in findings for chain in _chains(each.steps) if chain.role in roles]
-
-
-def _chains(steps: Iterable[Step]) -> list[_Chain]:
-    chains: list[_Chain] = []
-    waiting: list[Step] = []
-    for step in steps:
-        waiting.append(step)
-        if step.role is Role.WARNING:
-            continue
-        if step.role in _ORDER or not chains:
-            chains.append(_Chain(step.role if step.role in _ORDER else Role.CURE, tuple(waiting)))
-        else:
-            chains[-1] = _Chain(chains[-1].role, (*chains[-1].steps, *waiting))
-        waiting = []
-    chains += [_Chain(Role.CURE, tuple(waiting))] if waiting else []
-    return sorted(chains, key=lambda chain: _ORDER.index(chain.role))
+def _having(findings: Iterable[Finding], *roles: Role) -> list[Advice]:
+    return [advice for each in findings for advice in grouped(each.steps) if advice.role in roles]
 
 
 class _Writer:
@@ -149,79 +116,57 @@ class _Writer:
     def __init__(self, state: State) -> None:
         self._state = state
         self._number = 0
-        self._told: set[tuple[str, str]] = set()
+        self._told: set[Step] = set()
         self._run: set[str] = set()
+        self.warned_of: set[CheckName] = set()
 
-    def part(self, finding: Finding, chains: Sequence[_Chain]) -> Part:
+    def part(self, finding: Finding, groups: Sequence[Advice]) -> Part:
         """Write a finding with these steps."""
-        banned = (step for each in chains if each.role is Role.DO_NOT for step in each.steps)
+        banned = (step for each in groups if each.role is Role.DO_NOT for step in each.steps)
         do_not = tuple(step.text for step in banned if self._is_new(step))
-        first = "What helps" if finding.state in _CALM else "Then" if self._number else "Do now"
-        sections = self._sections(first, [each for each in chains if each.role is not Role.DO_NOT])
-        is_true = finding.state not in _CALM or finding.state is self._state
+        first = "What helps" if finding.state in CALM else "Then" if self._number else "Do now"
+        sections = self._sections(first, [each for each in groups if each.role is not Role.DO_NOT])
+        is_true = finding.state not in CALM or finding.state is self._state
         return Part(finding, finding.state if is_true else _also(finding), do_not, sections)
 
-    def shared(self, heading: str, chains: Sequence[_Chain]) -> list[Part]:
+    def shared(self, heading: str, groups: Sequence[Advice]) -> list[Part]:
         """Write steps of several findings, if any is new."""
-        sections = self._sections(heading, chains, later=heading)
+        sections = self._sections(heading, groups, later=heading)
         return [Part(None, sections=sections)] if sections else []
 
-    def has_told(self, text: str) -> bool:
-        """Whether a step or its warning has said this."""
-        return any(told.startswith(text) for told, _ in self._told)
-
     def _sections(
-        self, first: str, chains: Sequence[_Chain], later: str = "Then"
+        self, first: str, groups: Sequence[Advice], later: str = "Then"
     ) -> tuple[Section, ...]:
         sections: list[Section] = []
         heading = first
-        for chain in chains:
-            if sections and (heading == "Or" or chain.role not in (Role.PREPARATION, Role.CURE)):
+        for advice in groups:
+            if sections and (heading == "Or" or advice.role not in (Role.PREPARATION, Role.CURE)):
                 heading = later
-            for place, step in enumerate(self._numbered(chain)):
+            for place, step in enumerate(self._numbered(advice)):
                 is_other = step.role is Role.ALTERNATIVE and place > 0
                 heading = "Or" if is_other else heading
                 if is_other or not sections or sections[-1].heading != heading:
                     sections.append(Section(heading, ()))
                 sections[-1] = Section(heading, (*sections[-1].steps, step))
         # One finding may need a command twice. Another finding's run of it is the same step.
-        self._run |= {
-            name for chain in chains for step in chain.steps if step.call for name in _names(step)
-        }
+        self._run |= {step.command for each in groups for step in each.steps if step.call}
         return tuple(sections)
 
-    def _numbered(self, chain: _Chain) -> Iterator[PlannedStep]:
-        for warnings, step, notes in _attached(chain.steps):
-            if self._run.isdisjoint(_names(step)) and self._is_new(step):
-                self._number += 1
-                before, after = (
-                    tuple(each.text for each in told if self._is_new(each))
-                    for told in (warnings, notes)
-                )
-                yield PlannedStep(self._number, step.role, step.text, step.command, before, after)
+    def _numbered(self, advice: Advice) -> Iterator[PlannedStep]:
+        if advice.lead.command in self._run or not self._is_new(advice.lead):
+            return
+        self.warned_of |= {each.tells_of for each in advice.steps if each.tells_of}
+        for item in advice.items:
+            self._number += 1
+            before, after = (
+                tuple(each.text for each in filter(self._is_new, told))
+                for told in (item.warnings, item.notes)
+            )
+            step = item.step
+            yield PlannedStep(self._number, step.role, step.text, step.command, before, after, step)
 
     def _is_new(self, step: Step) -> bool:
-        is_new = (step.text, step.command) not in self._told
-        self._told.add((step.text, step.command))
+        same = replace(step, role=Role.CURE)  # A step that was moved forward has another role.
+        is_new = same not in self._told
+        self._told.add(same)
         return is_new
-
-
-def _names(step: Step) -> set[str]:
-    """What a step's run is known by. One cure by defragmentation is enough, whatever its rule."""
-    defragments = step.role is Role.CURE and step.call and step.call.verb is Verb.DEFRAG
-    return {step.command, Verb.DEFRAG} if defragments else {step.command}
-
-
-def _attached(steps: Sequence[Step]) -> list[tuple[list[Step], Step, list[Step]]]:
-    """Return each step with its warnings and its notes. A warning without a step is one itself."""
-    found: list[tuple[list[Step], Step, list[Step]]] = []
-    warnings: list[Step] = []
-    for step in steps:
-        if step.role is Role.WARNING:
-            warnings.append(step)
-        elif step.role is Role.NOTE and found:
-            found[-1][2].append(step)
-        else:
-            found.append((warnings, step, []))
-            warnings = []
-    return found + [([], each, []) for each in warnings]

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from etcdmaint.diagnosis._calls import Verb
 from etcdmaint.diagnosis._defrag_steps import learners_of, run_of, shrink_learners
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis.brake import brake_in_rescue
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 from etcdmaint.diagnosis.fragmentation import unsafe_warning
@@ -18,46 +19,32 @@ _PROBE = Step(
     "Change the probe to /health?exclude=NOSPACE&serializable=true.",
     role=Role.NOTE,
 )
-_MAY_RUN = Step(
-    "Look again in a minute: a rescue may be running. Another client holds the lock that a rescue takes.",
-    role=Role.PREPARATION,
-)
+_LOCK_IS_HELD = "Another client holds the lock that a rescue takes."
 
 
-def rescue_steps(facts: Facts, flood: Evidence | None) -> Iterator[Step]:
+def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) -> Iterator[Step]:
     """The command that disarms NOSPACE, and what its flags accept."""
     flags, learners = facts.accept_down, full_learners(facts)
-    call = run_of(facts, Verb.RESCUE)
+    # A member that is named as down, and comes back, would be left full.
+    call = run_of(facts, Verb.RESCUE, accept_down=not facts.restarted)
     if facts.is_stopped:
         yield from _plain_etcd(facts)
-    notes = []
-    if flags and facts.restarted:
-        # A member that is named there, and comes back, would be left full.
-        notes.append(
-            f"The rescue waits for members that restart. If one stays down, add {' '.join(flags)}."
-        )
-        call = replace(call, accept_down=())
-    elif flags:
-        notes.append("Leave out --accept-down for each member that you can bring back first.")
-    if not (facts.file or all(each.quota for each in facts.measured)):
-        notes.append(
-            "The quota is not known. If NOSPACE stays armed for that reason, add --quota-backend-bytes with "
-            "the members' own value (2Gi if they set none)."
-        )
-    elif facts.raised_quota and not facts.is_stopped and "--quota" in " ".join(facts.run_flags):
-        notes.append("If you have not raised the quota, give the present one instead.")
     # A learner's file can shrink only once history is dropped.
     compacted = all(has_room(each.db_size_in_use, each.quota) for each in learners)
     yield from shrink_learners(facts, learners if compacted else [], Role.PREPARATION)
     lead = "Make etcd accept writes again"
-    if facts.ticket_held:
-        yield _MAY_RUN
+    running = facts.rescuing or _LOCK_IS_HELD * facts.ticket_held
+    if running and facts.held:  # Quota protection does not end its hold.
+        yield Step(f"Make sure that no other person runs a rescue. {running}", role=Role.WARNING)
+    elif running:
+        text = f"Look again in a minute: a rescue may be running. {running}"
+        yield Step(text, role=Role.PREPARATION, effect=Effect.WAITS)
         lead = "If etcd is still full then, make it accept writes again"
     if facts.silent and not flags:
         yield Step("Make every member reachable from here first.", role=Role.WARNING)
     yield from unsafe_warning(facts)
-    yield facts.step(f"{lead}. Only old revisions are lost:", call)
-    yield from (Step(text, role=Role.NOTE) for text in notes)
+    yield replace(facts.step(f"{lead}. Only old revisions are lost:", call), gain=gain)
+    yield from (Step(text, role=Role.NOTE) for text in _notes(facts))
     if facts.silent or facts.restarted or facts.is_stopped:
         yield replace(_PROBE, role=Role.DETAIL) if facts.is_stopped else _PROBE
     if not compacted:
@@ -69,6 +56,22 @@ def rescue_steps(facts: Facts, flood: Evidence | None) -> Iterator[Step]:
     yield from brake_in_rescue(facts, flood, rescue=call) if flood else ()
 
 
+def _notes(facts: Facts) -> Iterator[str]:
+    if facts.held:
+        yield "Keep the writer stopped: a rescue does not shorten the raft log."
+    if (flags := facts.accept_down) and facts.restarted:
+        yield f"The rescue waits for members that restart. If one stays down, add {' '.join(flags)}."
+    elif flags:
+        yield "Leave out --accept-down for each member that you can bring back first."
+    if not (facts.file or all(each.quota for each in facts.measured)):
+        yield (
+            "The quota is not known. If NOSPACE stays armed for that reason, add --quota-backend-bytes with "
+            "the members' own value (2Gi if they set none)."
+        )
+    elif facts.raised_quota and not facts.is_stopped and "--quota" in " ".join(facts.run_flags):
+        yield "If you have not raised the quota, give the present one instead."
+
+
 def _plain_etcd(facts: Facts) -> Iterator[Step]:
     """The steps from a member's files to an etcd that can be rescued."""
     lead = "etcd starts while it is full, but an application that embeds it, such as k3s or Milvus, may exit."
@@ -78,7 +81,8 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
             f"Start a majority of the members. {lead} If yours does, on each member's host, stop the "
             "application, and back up etcd's data directory. As the owner of that directory, start a plain "
             "etcd of the same minor release with that member's --data-dir, name, URLs, certificates and "
-            f"{quota}."
+            f"{quota}.",
+            effect=Effect.RESTORES_MEMBER,
         )
         return
     size, url = facts.raised_quota or facts.members[0].quota, "http://127.0.0.1:23790"
@@ -89,6 +93,7 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
         f"owner of DIR, start a plain etcd of the same minor release{own}:",
         f"etcd --data-dir=DIR{log} --quota-backend-bytes={size or 'BYTES'} "
         f"--listen-peer-urls=http://127.0.0.1:23800 --listen-client-urls={url} --advertise-client-urls={url}",
+        effect=Effect.RESTORES_MEMBER,
     )
     yield Step(
         f"It has no TLS, so other users of the host can reach it. Add --endpoints={url} to the next command.",

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._growth import NOISE_BYTES
 from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR, rough_deadline
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
@@ -97,9 +98,11 @@ def ending(facts: Facts, member: MemberReport) -> tuple[Step, ...]:
         "and repeat it later to a local disk. On that host, `ss -tn` shows the connections. If another member "
         "reads the snapshot to catch up, let it finish. Do not compact or defragment meanwhile.",
         role=Role.PREPARATION,
+        effect=Effect.ENDS_SNAPSHOT,
     )
     again = Step(
         "Run `diagnose` again after the snapshot. It says whether the file should shrink.",
         role=Role.FOLLOW_UP,
+        effect=Effect.MEASURES,
     )
     return (stop,) if full else (stop, again)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from etcdmaint.diagnosis._advice import flat, grouped, without
 from etcdmaint.diagnosis._calls import Verb
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd._local_disk import SEGMENT
@@ -19,6 +21,7 @@ _COPYING = (Verb.COMPACT, Verb.DEFRAG, Verb.RESCUE)
 _AGAIN = Step(
     "Run `diagnose` again after that. Until then, do not compact, defragment or rescue: each needs room on the "
     "volume first.",
+    effect=Effect.MEASURES,
 )
 _CANNOT_GROW = Step(
     "If the volume cannot grow, stop the writer. Then follow the last section of docs/runbooks/VolumeFull.md "
@@ -46,9 +49,20 @@ def _ending_first(facts: Facts) -> _Volumes:
     return [(member, disk) for member, disk in _known(facts) if member.quota and disk.limit(quota)]
 
 
+def limiting(facts: Facts) -> _Volumes:
+    """The volumes that are nearly full, or else those that end before a quota."""
+    return nearly_full(facts) or _ending_first(facts)
+
+
+def too_small_for(facts: Facts, quota: int) -> str:
+    """Name the members whose volume would end before this quota, but is not nearly full yet."""
+    small = (each for each in _known(facts) if each not in nearly_full(facts))
+    return ", ".join(sorted(member.name for member, disk in small if disk.ends_before(quota)))
+
+
 def described(facts: Facts) -> str:
     """Name the volume that ends first, if one does. A blank leads."""
-    for member, disk in nearly_full(facts) or _ending_first(facts):
+    for member, disk in limiting(facts):
         is_first = 0 < member.usage < 1 and disk.ends_before(member.quota)
         first = " The volume is full before the quota is." if is_first else ""
         return f" {member.name} has {disk.shortage}.{first} A member whose volume is full exits."
@@ -57,7 +71,7 @@ def described(facts: Facts) -> str:
 
 def instead_of_quota(facts: Facts, condition: str, role: Role) -> Step | None:
     """The step that takes the place of a larger quota, where that would gain nothing."""
-    if not (volumes := nearly_full(facts) or _ending_first(facts)):
+    if not (volumes := limiting(facts)):
         return None
     return replace(_enlarge(volumes, f"{condition}, enlarge"), raises_quota=True, role=role)
 
@@ -68,6 +82,7 @@ def _enlarge(volumes: _Volumes, verb: str = "Enlarge") -> Step:
     return Step(
         f"{verb} the volume of {names}, {also} (docs/runbooks/VolumeFull.md).",
         role=Role.PREPARATION,
+        effect=Effect.FREES_VOLUME,
     )
 
 
@@ -91,6 +106,7 @@ def taken_by_others(facts: Facts) -> Finding | None:
         f"Remove other programs' files from the volume of {names}, such as old backups, or enlarge it. "
         "`du -x` finds them. Delete nothing in etcd's data directory (docs/runbooks/VolumeFull.md).",
         role=Role.PREPARATION,
+        effect=Effect.FREES_VOLUME,
     )
     summary = f"a volume is nearly full.{described(facts)}"
     steps = (*_delete_leftovers(volumes), remove, _AGAIN)
@@ -100,8 +116,8 @@ def taken_by_others(facts: Facts) -> Finding | None:
 def with_room_first(facts: Facts, finding: Finding) -> Finding:
     """Begin the finding on space with the volumes that are nearly full, or too small for its rescue."""
     volumes = nearly_full(facts)
-    steps = [each for each in finding.steps if not (volumes and each.raises_quota)]
-    if not volumes and any(each.call and each.call.verb is Verb.RESCUE for each in steps):
+    steps = finding.steps
+    if not volumes and any(Effect.DISARMS in each.effect for each in steps):
         volumes = [each for each in _known(facts) if _copy(facts, each[1]) > each[1].free]
         for member, disk in volumes[:1]:
             copy = format_size(_copy(facts, disk))
@@ -111,12 +127,14 @@ def with_room_first(facts: Facts, finding: Finding) -> Finding:
         return finding
     if others := of_other_files(facts, volumes):
         finding = replace(finding, cause=f"{finding.cause} Besides, {others}")
+    steps = without(steps, lambda each: each.effect is Effect.FREES_VOLUME)
     if any(disk.leftovers and _copy(facts, disk) > disk.free for _, disk in volumes):
-        steps = [_AGAIN]
+        stop = (each for each in grouped(steps) if each.lead.effect is Effect.STOPS_WRITER)
+        steps = (*flat(stop), _AGAIN)
     elif any(map(_copies, steps)) and any(
         _most_copied(facts, disk) > disk.free for _, disk in _known(facts)
     ):
-        steps = [_CANNOT_GROW, *_once_there_is_room(steps)]
+        steps = (_CANNOT_GROW, *_once_there_is_room(steps))
     return replace(finding, steps=(*_delete_leftovers(volumes), _enlarge(volumes), *steps))
 
 
@@ -130,6 +148,7 @@ def after_failed_copy(facts: Facts, finding: Finding) -> Finding:
         f"The last defragmentation of {names} has filled the volume. Unless that is mended, delete "
         "member/snap/db.tmp.* in the data directory, and enlarge the volume (docs/runbooks/VolumeFull.md).",
         role=Role.PREPARATION,
+        effect=Effect.FREES_VOLUME,
     )
     return replace(finding, steps=(first, *_once_there_is_room(finding.steps)))
 
@@ -148,10 +167,14 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
         )
         # A locked database is not read, but not every file system has locks.
         text = "Unless etcd or etcdutl is running on this directory, delete member/snap/db.tmp.* in it."
-        steps.append(Step(text, role=Role.PREPARATION))
+        steps.append(Step(text, role=Role.PREPARATION, effect=Effect.FREES_VOLUME))
     if is_full or steps:
         text = "If the member's own volume is full, make room on it (docs/runbooks/VolumeFull.md)."
-        yield Finding(State.AT_RISK if is_full else State.CHECKED, told, steps=(*steps, Step(text)))
+        yield Finding(
+            State.AT_RISK if is_full else State.CHECKED,
+            told,
+            steps=(*steps, Step(text, effect=Effect.FREES_VOLUME)),
+        )
 
 
 def on_full_directory(facts: Facts, finding: Finding) -> Finding:
@@ -161,6 +184,7 @@ def on_full_directory(facts: Facts, finding: Finding) -> Finding:
     first = Step(
         "If the member runs on this volume, make room on it first (docs/runbooks/VolumeFull.md).",
         role=Role.PREPARATION,
+        effect=Effect.FREES_VOLUME,
     )
     return replace(finding, steps=(first, *finding.steps))
 
@@ -177,6 +201,7 @@ def _delete_leftovers(volumes: _Volumes) -> Iterator[Step]:
                 f"Delete {disk.leftover_names}, which a failed defragmentation of {member.name} has left. "
                 "etcd does not use it.",
                 role=Role.PREPARATION,
+                effect=Effect.FREES_VOLUME,
             )
 
 

@@ -9,6 +9,9 @@ from typing import TYPE_CHECKING
 from etcdmaint.api.brake import BRAKE_POLICY, INSTALL_POLICY, BrakeScope
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis._calls import Call, Verb
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._etcdctl import api_flags
+from etcdmaint.diagnosis._writers import acts_for_others
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 
 if TYPE_CHECKING:
@@ -40,14 +43,15 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
     if not facts.brake_policy:
         yield Step(
             "If you cannot stop the writer, install the admission policy for brakes:",
-            INSTALL_POLICY,
+            INSTALL_POLICY + api_flags(facts, "--kube-context"),
             role=Role.ALTERNATIVE,
         )
     lead = "If you cannot stop the writer, deny" if facts.brake_policy else "Then deny"
     text = f"{lead} its new objects for an hour.{_USER * scope.lacks_user} Nothing is deleted:"
     # Its checks need the policy.
     call = Call(Verb.BRAKE, brake=scope) if facts.brake_policy else None
-    yield Step(text, scope.command, call, role=Role.ALTERNATIVE if call else Role.SEQUEL)
+    role = Role.ALTERNATIVE if call else Role.SEQUEL
+    yield Step(text, scope.command + api_flags(facts), call, role=role, effect=Effect.STOPS_WRITER)
 
 
 def brake_in_rescue(
@@ -59,7 +63,11 @@ def brake_in_rescue(
         call = replace(rescue or Call(Verb.RESCUE), brake=scope)
         command = facts.command(call.verb, *call.run_flags, *flags)
         yield Step(
-            f"{text}{_USER * scope.lacks_user}"[:-1] + ":", command, call, role=Role.FOLLOW_UP
+            f"{text}{_USER * scope.lacks_user}"[:-1] + ":",
+            command,
+            call,
+            role=Role.FOLLOW_UP,
+            effect=call.effect,
         )
 
 
@@ -70,6 +78,8 @@ def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
         or cause.resource.startswith(("(", "-"))
     )
     if facts.brake_policy is None or not is_object or cause.percent <= 50:
+        return None
+    if acts_for_others(cause):  # A brake on it would deny every workload.
         return None
     scope = BrakeScope.of_writer(cause.resource, cause.namespace, cause.writer)
     return None if scope.is_exempt else scope

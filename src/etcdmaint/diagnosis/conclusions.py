@@ -5,7 +5,6 @@ Every check that failed gives a finding. "Nothing is wrong" is said only of chec
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -22,8 +21,9 @@ from etcdmaint.diagnosis import (
     space,
     values,
 )
+from etcdmaint.diagnosis._across import reconciled
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._pace import HOUR
-from etcdmaint.diagnosis._plan import in_order
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.health.configuration import MANY_REVISIONS, judge_compaction
 from etcdmaint.health.result import OPTIONAL, Check, CheckName, CheckResult
@@ -82,19 +82,15 @@ _ADVICE = {
             "--mark-compacted."
         ),
     ),
-    CheckName.SAME_QUOTA: (
-        "",
-        (
-            "The smallest quota stops the writes of all. Give every member the largest one with "
-            "--quota-backend-bytes, and restart them one at a time."
-        ),
-    ),
     CheckName.SAME_RELEASE: ("", "Finish the upgrade or downgrade, one member at a time."),
     CheckName.KNOWN_DEFECTS: ("", "Upgrade to the latest patch release, one member at a time."),
 }
-_ETCD_FLAG = re.compile(
-    "--(quota-backend|auto-compaction|election-timeout|snapshot-count|advertise|initial-cluster|force-new)"
-)
+_EFFECTS = {
+    CheckName.PEER_LATENCY: Effect.RECONFIGURES,
+    CheckName.LEADER_CHANGES: Effect.RECONFIGURES,
+    CheckName.SAME_RELEASE: Effect.RESTARTS_MEMBERS,
+    CheckName.KNOWN_DEFECTS: Effect.RESTARTS_MEMBERS,
+}
 # What the all-clear calls the checks.
 _AREAS = {
     "members": (CheckName.QUORUM, CheckName.MEMBERS, CheckName.VOTERS),
@@ -143,26 +139,7 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
     found = [*(found or [_healthy(facts)]), *gateways.in_use(facts), *gateways.in_file(facts)]
     found += _slow_disk.slow_earlier(facts)
     found = [file_findings.never_working(facts, finding) for finding in found]
-    found = [replace(each, steps=tuple(_with_caveats(facts, each))) for each in found]
-    return tuple(sorted(found, key=lambda each: list(State).index(each.state)))
-
-
-def _with_caveats(facts: Facts, finding: Finding) -> Iterator[Step]:
-    """Order the steps. Add once what a command's checks have against it, and where etcd's flags are set."""
-    told, where = {""}, _cures.where_flags_are(facts.profile)
-    for step in in_order(finding.steps):
-        if step.call and (obstacle := facts.obstacles.get(step.call, "")) not in told:
-            told.add(obstacle)
-            yield Step(obstacle, role=Role.WARNING)
-        if step.raises_quota and "restart" in step.text.lower():
-            yield from members.before_restart(facts, step.role)
-        yield step
-        sets_flag = _ETCD_FLAG.search(step.text) and step.role not in (Role.NOTE, Role.WARNING)
-        # That page says where the flag goes, with any installer.
-        is_linked = not facts.profile and "raise-the-quota.md" in step.text
-        if sets_flag and not (step.command or is_linked) and where not in told:
-            told.add(where)
-            yield Step(where, role=Role.NOTE)
+    return reconciled(facts, found)
 
 
 def unknown_of(facts: Facts) -> Iterator[str]:
@@ -190,9 +167,8 @@ def _unchecked(facts: Facts) -> list[Check]:
 
 
 def _finding(check: Check, lead: str, *steps: Step) -> Finding:
-    return Finding(
-        State.AT_RISK if check.urgent else State.WORKS, f"{lead}{check.message}.", steps=steps
-    )
+    state = State.AT_RISK if check.urgent else State.WORKS
+    return Finding(state, f"{lead}{check.message}.", steps=steps, check=check.name)
 
 
 def _failed_checks(facts: Facts) -> Iterator[Finding]:
@@ -200,9 +176,16 @@ def _failed_checks(facts: Facts) -> Iterator[Finding]:
     if facts.silent and facts.majority is False:
         explained |= {CheckName.LEADER, CheckName.PROPOSALS}
     for check in facts.checks:
-        if check.has_failed and check.name in _ADVICE.keys() - explained:
+        if check.has_failed and check.name is CheckName.SAME_QUOTA:
+            finding = _finding(check, "", _cures.same_quota(facts))
+            yield replace(
+                finding, summary=f"{finding.summary} The smallest stops the writes of all."
+            )
+        elif check.has_failed and check.name in _ADVICE.keys() - explained:
             lead, advice = _ADVICE[check.name]
-            finding = _finding(check, lead, Step(advice))
+            finding = _finding(
+                check, lead, Step(advice, effect=_EFFECTS.get(check.name, Effect.NONE))
+            )
             if check.name is CheckName.LEADER and facts.majority:
                 finding = replace(finding, summary=f"{finding.summary} {_MAJORITY_REMAINS}")
             yield finding
@@ -216,8 +199,9 @@ def _uncompacted(facts: Facts) -> Iterator[Finding]:
             kept, facts.compacted_seconds_ago, never=bool(facts.never_compacted)
         )
     if check.has_failed:
-        steps = [Step("See who should, and why it does not:", facts.command("status"))]
-        steps += [] if facts.alarms else [space.compact_now(facts)]
+        steps = [] if facts.alarms else [space.compact_now(facts)]
+        text, command = "See who should compact it, and why it does not:", facts.command("status")
+        steps.append(Step(text, command, role=Role.FOLLOW_UP, effect=Effect.MEASURES))
         yield _finding(check, "", *steps, space.lasting_compaction(facts))
 
 
@@ -231,7 +215,7 @@ def _busy(facts: Facts) -> Iterator[Finding]:
         State.BUSY,
         f"{rates} a second, {whose} of them by one writer.",
         evidence=facts.writers,
-        steps=(Step("See who writes what, live:", facts.command("top")),),
+        steps=(Step("See who writes what, live:", facts.command("top"), effect=Effect.MEASURES),),
     )
 
 

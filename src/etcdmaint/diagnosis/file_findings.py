@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._etcdctl import etcdctl
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.majority import ways_out
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
@@ -60,9 +62,11 @@ def _ways_out(facts: Facts, files: MemberFiles) -> tuple[Step, ...]:
     if len(files.members) == 1:
         return (_RESTORE,)
     own = f"{files.wal.member_id:x}" if files.wal and files.wal.member_id else "ID"
+    remove = etcdctl(facts, "member", "remove", own)
     replace_member = Step(
-        f"If the other members have a majority, nothing is lost. Run `etcdctl member remove {own}`, add the "
-        f"member again, and {_REJOIN}"
+        f"If the other members have a majority, nothing is lost. Run `{remove}`, add the "
+        f"member again, and {_REJOIN}",
+        effect=Effect.SETS_FLAG,
     )
     return replace_member, _COMPARE, *ways_out(facts)
 
@@ -85,7 +89,10 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
             f"member {files.wal.member_id:x} was removed from its cluster, and cannot rejoin with this "
             "data directory.",
             steps=(
-                Step(f"If it is needed, add it again with `etcdctl member add`, and {_REJOIN}"),
+                Step(
+                    f"If it is needed, add it again with `etcdctl member add`, and {_REJOIN}",
+                    effect=Effect.SETS_FLAG,
+                ),
             ),
         )
     if files.is_behind and files.replacement:

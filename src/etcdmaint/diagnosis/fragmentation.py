@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from fractions import Fraction
 
 from etcdmaint.defrag._duration.turn_limit import predict
@@ -25,6 +26,7 @@ from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.health.result import CheckName
 from etcdmaint.health.versions import find_hazards, parse_version
 from etcdmaint.quantities import format_size, rough_duration
 
@@ -67,7 +69,7 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
     call = run_of(facts, Verb.DEFRAG, due_rule(voters), accept_down=False)
     steps = [
         *unsafe_warning(facts),
-        *sparing_leases(facts, facts.step(advice, call), voters),
+        *sparing_leases(facts, replace(facts.step(advice, call), gain=worst.reclaimable), voters),
         _cures.policy(facts),
     ]
     yield Finding(
@@ -101,7 +103,9 @@ def _is_sparse(member: MemberReport) -> bool:
 
 def defrag_command(facts: Facts, *flags: str) -> str:
     """The command that defragments each member that is due, with options only where the defaults do not."""
-    call = run_of(facts, Verb.DEFRAG, due_rule(filter(is_due, facts.measured)), accept_down=False)
+    call = run_of(
+        facts, Verb.DEFRAG, due_rule(list(filter(is_due, facts.measured))), accept_down=False
+    )
     return facts.command(call.verb, *flags, *call.run_flags)
 
 
@@ -117,7 +121,8 @@ def unsafe_warning(facts: Facts) -> list[Step]:
     releases = sorted({each.version for each in facts.members if each.version})
     known = [text for each in releases if parse_version(each) for _, text in find_hazards(each)]
     upgrade = "" if AlarmKind.NOSPACE in facts.alarms else " If this can wait, upgrade first."
-    return [Step(f"{'. '.join(known)}.{upgrade}", role=Role.WARNING)] if known else []
+    text = f"{'. '.join(known)}.{upgrade}"
+    return [Step(text, role=Role.WARNING, tells_of=CheckName.KNOWN_DEFECTS)] if known else []
 
 
 def blocking(facts: Facts) -> str:

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
 
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.access import Access
@@ -31,6 +32,7 @@ WAYS_OUT = (
         "--cluster-reset). The latest writes may be lost, also some that clients saw succeed. The others must "
         "never start with their old data.",
         role=Role.SEQUEL,
+        effect=Effect.SETS_FLAG,
     ),
     Step(
         "Or restore a snapshot with `etcdutl snapshot restore --bump-revision=1000000000 --mark-compacted`. "
@@ -101,7 +103,7 @@ def serves_nothing(error: EtcdError, *, leaderless: bool = False) -> Finding | N
             else " The cause is not known. A member does that if it is at its limit of open files, hangs, is "
             "still starting, or has started without a majority."
         )
-    start = Step(_START.format("each missing member"))
+    start = Step(_START.format("each missing member"), effect=Effect.RESTORES_MEMBER)
     checks = (
         Step(
             "Give `diagnose` the endpoints of all other members, from their own hosts if need be. If most of "

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 
 from etcdmaint.diagnosis._calls import Verb
 from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, sparing_leases
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._etcdctl import etcdctl
 from etcdmaint.diagnosis._snapshots import ending
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.fragmentation import (
@@ -31,12 +34,14 @@ CHECK_PEERS = (
 _REJOIN = Step(
     "If a member was restored or started anew on its own, its clients see other data. Stop it and keep a copy "
     "of its data. Remove it from the right cluster with `etcdctl member remove`, add it again, and start it "
-    "with an empty data directory and --initial-cluster-state=existing."
+    "with an empty data directory and --initial-cluster-state=existing.",
+    effect=Effect.SETS_FLAG,
 )
 _OWN_ADDRESS = Step(
     "Clients that take their addresses from the member list reach the wrong member too. If there are such "
     "clients, give each member its own --advertise-client-urls, and restart them one at a time.",
     role=Role.FOLLOW_UP,
+    effect=Effect.RECONFIGURES,
 )
 # 150 is etcd's reservedInternalFDNum.
 _OPEN_FILES = Step(
@@ -71,7 +76,9 @@ def damaged(facts: Facts) -> Iterator[Finding]:
             "Compare the members again:", facts.command("diagnose", "--deep"), role=Role.FOLLOW_UP
         )
         yield Finding(
-            State.DAMAGED, f"{each.message}.", steps=(_CHANGE_NOTHING, Step(each.advice), again)
+            State.DAMAGED,
+            f"{each.message}.",
+            steps=(_CHANGE_NOTHING, Step(each.advice_with(partial(_removal, facts))), again),
         )
     if AlarmKind.CORRUPT in facts.alarms:
         # etcd's periodic check compares only with the leader, which may be the one that differs.
@@ -79,6 +86,7 @@ def damaged(facts: Facts) -> Iterator[Finding]:
         differ = {each for found in facts.differences for each in found.member_ids}
         names = ", ".join(each.name for each in facts.members if each.member_id in differ)
         names = names or ", ".join(filter(None, suspects))
+        hashes = etcdctl(facts, "endpoint", "hashkv", "--cluster")
         which = f"If it confirms that {names}" if names else "If it shows a member that"
         yield Finding(
             State.DAMAGED,
@@ -87,12 +95,12 @@ def damaged(facts: Facts) -> Iterator[Finding]:
             steps=(
                 _CHANGE_NOTHING,
                 Step(
-                    "Save a snapshot of each member, and run `etcdctl endpoint hashkv --cluster`. "
+                    f"Save a snapshot of each member, and run `{hashes}`. "
                     f"{which} differs from the majority, remove it and add it again empty: "
                     "https://etcd.io/docs/v3.6/op-guide/data_corruption/"
                 ),
                 Step(
-                    "When `etcdctl endpoint hashkv --cluster` shows one hash, run `etcdctl alarm disarm`."
+                    f"When that command shows one hash, run `{etcdctl(facts, 'alarm', 'disarm')}`."
                 ),
             ),
         )
@@ -136,37 +144,16 @@ def not_connected(
 
 def silent(facts: Facts) -> Iterator[Finding]:
     """Some members do not answer. The advice follows what each connection showed."""
-    again = Step("See whether every member answers:", facts.command("status"), role=Role.FOLLOW_UP)
+    again = Step(
+        "See whether every member answers:",
+        facts.command("status"),
+        role=Role.FOLLOW_UP,
+        effect=Effect.MEASURES,
+    )
     blocked = sum(bool(member.defragmenting) for member in facts.voters)
     if missing := facts.silent:
         state, consequence = _majority(facts)
-        # A rescue goes on without members that are down, but not without others that it cannot reach.
-        role = Role.CURE if facts.accept_down else Role.PREPARATION
-        steps = _advice(missing, role, removable=state is State.AT_RISK and bool(facts.accept_down))
-        if state is State.NO_MAJORITY:
-            if 2 * len(missing) < len(facts.voters) or not all(
-                each.may_be_down for each in missing
-            ):
-                steps.append(Step(CHECK_PEERS))
-            # They lose data, so a read that has timed out is not evidence enough.
-            down = sum(each.may_be_down for each in missing)
-            if 2 * down >= len(facts.voters) and not facts.has_leader:
-                steps += ways_out(facts)
-        elif facts.accept_down and not facts.alarms and any(map(is_due, facts.measured)):
-            text = "If it stays down, and the others must give space back now (each one stalls for {}):"
-            steps += unsafe_warning(facts)
-            due = [each for each in facts.measured if is_due(each)]
-            call = run_of(facts, Verb.DEFRAG, due_rule(due))
-            step = facts.step(text.format(defrag_duration(facts)), call, Role.FOLLOW_UP)
-            steps += sparing_leases(facts, step, due)
-        names = ", ".join(member.name for member in missing)
-        summary = f"{names} cannot be reached from here. {consequence}"
-        if all(member.unreachable is Unreachable.OTHER_CLUSTER for member in missing):
-            summary = f"another cluster answers at the address of {names}. {consequence}"
-        if all(member.unreachable is Unreachable.OTHER_MEMBER for member in missing):
-            summary = f"another member answers at the address of {names}. {consequence}"
-        if all(member.role == "unstarted" for member in missing):
-            summary = f"member {names} was added and has never started. {consequence}"
+        steps, summary = _while_missing(facts, state), f"{_how_missing(missing)}. {consequence}"
         cause = " ".join(filter(None, map(_why_silent, missing)))
         yield Finding(state, summary, cause, steps=(*steps, again))
     # If the majority needs a blocked member, it is back when that defragmentation ends.
@@ -177,7 +164,7 @@ def silent(facts: Facts) -> Iterator[Finding]:
     for member in facts.members:
         if member.defragmenting:
             text = f"Wait for {member.name}, and do not restart it:"
-            wait = Step(text, facts.command("status"), role=Role.PREPARATION)
+            wait = Step(text, facts.command("status"), role=Role.PREPARATION, effect=Effect.WAITS)
             yield Finding(
                 State.BUSY,
                 f"{member.name} is being defragmented, and does not answer until that has ended.",
@@ -191,8 +178,47 @@ def silent(facts: Facts) -> Iterator[Finding]:
                 f"learner {member.name} {fault}. It does not count for the majority, but by default "
                 "no other learner can join while it is listed."
             )
-            steps = _advice([member], Role.CURE, removable=facts.majority is not False)
+            steps = _advice(facts, [member], Role.CURE, removable=facts.majority is not False)
             yield Finding(State.AT_RISK, summary, _why_silent(member), steps=(*steps, again))
+
+
+def _how_missing(missing: list[MemberReport]) -> str:
+    names = ", ".join(member.name for member in missing)
+    if all(member.role == "unstarted" for member in missing):
+        return f"member {names} was added and has never started"
+    if all(member.unreachable is Unreachable.OTHER_CLUSTER for member in missing):
+        return f"another cluster answers at the address of {names}"
+    if all(member.unreachable is Unreachable.OTHER_MEMBER for member in missing):
+        return f"another member answers at the address of {names}"
+    return f"{names} cannot be reached from here"
+
+
+def _while_missing(facts: Facts, state: State) -> list[Step]:
+    missing = facts.silent
+    # A rescue goes on without members that are down, but not without others that it cannot reach.
+    steps = _bring_back(facts, Role.CURE if facts.accept_down else Role.PREPARATION)
+    if state is State.NO_MAJORITY:
+        if 2 * len(missing) < len(facts.voters) or not all(each.may_be_down for each in missing):
+            steps.append(Step(CHECK_PEERS))
+        # They lose data, so a read that has timed out is not evidence enough.
+        down = sum(each.may_be_down for each in missing)
+        if 2 * down >= len(facts.voters) and not facts.has_leader:
+            steps += ways_out(facts)
+    elif facts.accept_down and not facts.alarms and (due := list(filter(is_due, facts.measured))):
+        text = "If it stays down, and the others must give space back now (each one stalls for {}):"
+        call = run_of(facts, Verb.DEFRAG, due_rule(due))
+        step = facts.step(text.format(defrag_duration(facts)), call, Role.FOLLOW_UP)
+        steps += [*unsafe_warning(facts), *sparing_leases(facts, step, due)]
+    return steps
+
+
+def _bring_back(facts: Facts, role: Role) -> list[Step]:
+    removable = _majority(facts)[0] is State.AT_RISK and bool(facts.accept_down)
+    return _advice(facts, facts.silent, role, removable=removable)
+
+
+def _removal(facts: Facts, member_id: int) -> str:
+    return etcdctl(facts, "member", "remove", f"{member_id:x}")
 
 
 def _why_silent(member: MemberReport) -> str:
@@ -209,7 +235,7 @@ def before_restart(facts: Facts, role: Role) -> Iterator[Step]:
     if facts.silent and 2 * (answering - 1) <= len(facts.voters) < 2 * answering:
         # Members that are not known to be down come before every cure anyway.
         if facts.accept_down and role in (Role.CURE, Role.FOLLOW_UP):
-            yield from _advice(facts.silent, role, removable=False)
+            yield from _bring_back(facts, role)
         names = ", ".join(each.name for each in facts.silent)
         text = f"Without {names}, etcd may have no majority during each restart."
         yield Step(text, role=Role.WARNING)
@@ -236,7 +262,9 @@ def _majority(facts: Facts) -> tuple[State, str]:
     return State.AT_RISK, f"{counted}: there is a majority, and if the rest is down, {more}."
 
 
-def _advice(members: list[MemberReport], role: Role, *, removable: bool = True) -> list[Step]:
+def _advice(
+    facts: Facts, members: list[MemberReport], role: Role, *, removable: bool
+) -> list[Step]:
     names: dict[Unreachable, list[str]] = {}
     steps = []
     for member in members:
@@ -247,24 +275,27 @@ def _advice(members: list[MemberReport], role: Role, *, removable: bool = True) 
                     f"{member.name}: Start it with --initial-cluster-state=existing, and check that the "
                     f"others reach it at {', '.join(member.peer_urls) or 'its peer URL'}.",
                     role=role,
+                    effect=Effect.RESTORES_MEMBER | Effect.SETS_FLAG,
                 )
             )
         else:
             names.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(member.name)
     for why, them in names.items():
-        steps.append(Step(f"{', '.join(them)}: {why.advice}", role=role))
+        flag = Effect.SETS_FLAG if why is Unreachable.BAD_ADDRESS else Effect.NONE
+        text = f"{', '.join(them)}: {why.advice}"
+        steps.append(Step(text, role=role, effect=Effect.RESTORES_MEMBER | flag))
         steps += [_RESTARTS] if why is Unreachable.REFUSED else []
     if Unreachable.OTHER_CLUSTER in names:
         steps.append(_REJOIN)
     if Unreachable.OTHER_MEMBER in names:
         steps.append(_OWN_ADDRESS)
     if gone := [each for each in members if each.may_be_down and removable]:
-        commands = ", ".join(f"`etcdctl member remove {each.member_id:x}`" for each in gone)
+        commands = ", ".join(f"`{_removal(facts, each.member_id)}`" for each in gone)
         steps.append(
             Step(
-                f"Only if it or its data is gone for good, run {commands} against a member that answers. "
-                "Then add its replacement.",
+                f"Only if it or its data is gone for good, run {commands}. Then add its replacement.",
                 role=Role.ALTERNATIVE,
+                effect=Effect.RESTORES_MEMBER,
             )
         )
     return steps

@@ -46,13 +46,17 @@ class Difference:
     @property
     def advice(self) -> str:
         """What to do about it, in whole sentences."""
+        return self.advice_with(lambda member_id: f"etcdctl member remove {member_id:x}")
+
+    def advice_with(self, removal: Callable[[int], str]) -> str:
+        """The `advice`, with the command that `removal` gives for a member's ID."""
         if self.reason == MIXED_CLUSTERS:
             return "Give only the endpoints of one cluster."
         save = "Save a snapshot of each member"
         again = "again with an empty data directory."
         if self.reason == SPLIT_CLUSTER or not self.member_ids:
             return f"{save}, decide which has the right data, stop the others and add them {again}"
-        remove = ", ".join(f"`etcdctl member remove {each:x}`" for each in self.member_ids)
+        remove = ", ".join(f"`{removal(each)}`" for each in self.member_ids)
         return (
             f"{save}. If the majority has the right data, run {remove} and add the member {again}"
         )

@@ -61,6 +61,8 @@ def test_a_learner_is_blamed_by_its_size_and_not_by_its_name(swept, full, blamed
     ("quotas", "advice"),
     [
         ((3, 2, 4), f"the quotas differ: give every member --quota-backend-bytes={4 << 30},"),
+        ((2, 2, 100), f"live data fills the quota: raise --quota-backend-bytes to {4 << 30},"),
+        ((2, 100, 100), f"the quotas differ: give every member --quota-backend-bytes={100 << 30},"),
         ((2.05, 2, 2.1), "live data fills the quota"),
         ((2, 2, 2.3), "live data fills the quota"),  # The largest would be nearly full.
         ((2, 2, 2), "live data fills the quota"),

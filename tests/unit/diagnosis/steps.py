@@ -49,6 +49,7 @@ UNSTARTED = Followed("test_a_second_member_that_never_starts_costs_the_majority"
 DIFFERENT = Followed("test_a_member_with_other_data_is_named_and_removed")
 SMALLER = Followed("test_a_smaller_quota_and_then_an_alarm_that_outlives_its_member")
 HISTORY = Followed("test_history_is_blamed_on_its_bytes_and_not_on_the_latest_writer")
+UNCOUNTED = Followed("test_what_was_not_counted_is_measured_first", "storage scan")
 STOPPED = Followed("test_endpoints_of_two_clusters_and_of_none")
 NO_READER = Followed("test_an_unreadable_frame_is_reported_until_the_advice_is_followed")
 FRAMES = Followed("test_compressed_values_without_a_gateway_are_written_back")
@@ -69,18 +70,20 @@ STEPS = {
     "_cures._prevention": ["Its callers are listed."],
     "_cures.compaction": [API_SERVER, filling("--auto-compaction-retention=")],
     "_cures.of_history": [filling()],
-    "_cures.quota": [
-        Followed("test_a_quota_that_a_file_does_not_tell_is_doubled", "double their"),
+    "_cures.quota": [Followed("test_a_quota_that_a_file_does_not_tell_is_doubled", "double their")],
+    "_cures._setting_quota": [
         Followed(filling().test.replace("history", "new keys"), r"raise --quota-backend-bytes to \d+"),
     ],
-    "_cures._protection": [LOOK, API_SERVER, protected("Turn on.*If it no longer runs")],
+    "_cures._protection": [
+        LOOK, API_SERVER, "It is the patch before it, in words.", protected("Turn on.*If it no longer runs"),
+    ],
     "_cures.policy": [
         LOOK,
         Followed("test_with_a_policy_it_is_looked_after_and_to_renew_changes_nothing_of_that"),
     ],
     "_defrag_steps.sparing_leases": [
         "It states a cost of the next step, so there is nothing to carry out.",
-        *[Followed("test_the_advice_of_diagnose_keeps_the_leader")] * 4,
+        *[Followed("test_the_advice_of_diagnose_keeps_the_leader")] * 2,
     ],
     "_membership.voters": [
         Followed("test_a_learner_is_promoted_where_that_gives_an_odd_number", "member promote")
@@ -129,19 +132,22 @@ STEPS = {
         DIFFERENT, DIFFERENT, corrupt("add it again empty"), corrupt("one hash"), only_member("another backup"),
     ],
     "members.not_connected": [anew("only the endpoints of one"), STOPPED, only_member("does not start")],
-    "members.silent": [EXPIRED, LOOK, down("If it stays down"), LOOK, waiting("Wait for etcd")],
+    "members.silent": [EXPIRED, LOOK, waiting("Wait for etcd")],
+    "members._while_missing": [LOOK, down("If it stays down")],
     "members._advice": [removed("Start it with"), EXPIRED, UNSTARTED],
     "overload._step": ["See TABLES."],
     "overload._unexplained": [LOOK],
     "_slow_disk.slow_now": [MACHINE],
     "_slow_disk.slow_earlier": [MACHINE],
-    "space._RESCUE_AGAIN": [AGAIN],
-    "space._IS_IT_A_BURST": [AGAIN],
-    "_rescue_steps._MAY_RUN": [AGAIN],
+    "_causes._RESCUE_AGAIN": [AGAIN],
+    "_space_steps._IS_IT_A_BURST": [AGAIN],
     "_rescue_steps._PROBE": [down("Change the probe")],
-    "space._by_contents": [Followed("test_a_healthy_cluster_gets_no_deadline_and_no_harm")],
-    "space._explain": [SMALLER, "See TABLES."],
+    "_space_steps._with_doubts": [Followed("test_a_healthy_cluster_gets_no_deadline_and_no_harm")],
+    "_causes._against_part": ["See TABLES."] * 2,
+    "_causes._not_counted": [UNCOUNTED, HISTORY],
     "_rescue_steps.rescue_steps": [
+        WARNING,
+        AGAIN,
         address("Make every member reachable"),
         filling("etcdmaint rescue"),
         down("Leave out --accept-down.*The rescue waits"),
@@ -159,11 +165,12 @@ STEPS = {
         "It needs the provider of a managed cluster.",
         STOPPED,
     ],
-    "space._reclaim": [learner("etcdmaint defrag"), HISTORY, leak("etcdmaint top")],
-    "space._compaction": [AGAIN, HISTORY],
+    "_reclaim._defragmentation": [learner("etcdmaint defrag")],
+    "_space_steps.while_writable": [leak("etcdmaint top")],
+    "_reclaim.compaction": [AGAIN, HISTORY],
     "_snapshots.ending": [backup("stop the backup"), AGAIN],
     "members.before_restart": ["It says why the step before it comes first."],
-    "conclusions._with_caveats": [backup("cannot begin now"), "It says where a flag is set."],
+    "_across._with_caveats": [backup("cannot begin now"), "It says where a flag is set."],
     "findings.Facts": ["Its callers are listed."],
     "_writers.stop_before_rescue": ["It is the next step, before the rescue."] * 2,
     "_writers.stop": [flood("Stop scanner")],
@@ -220,7 +227,6 @@ TABLES = {
     corrupt("whose data differs"): "CorruptAlarm",
     removed(): "NotStarted",
     API_SERVER: "Paused",
-    SMALLER: "SameQuota",
     EXPIRED: "CertificateExpired",
     STOPPED: "ConnectionRefused",
     Followed("test_the_limit_of_open_files_is_raised", "or raise the limit"): "OpenFiles",

@@ -26,6 +26,7 @@ from tests.unit.diagnosis.diagnosing import (
 )
 
 RULE = "--quota-usage-above=80% --fragmentation-above=50%"
+UNCOMPACTED = [f"etcdmaint compact --interval=5s {FLAGS}", f"etcdmaint status {FLAGS}"]
 
 
 CASES = {
@@ -77,6 +78,8 @@ CASES = {
         ),
         State.AT_RISK, "m1 cannot be reached",
         [
+            f"etcdmaint status {FLAGS}",
+            f"etcdmaint compact --interval=5s {FLAGS}",
             f"etcdmaint defrag --accept-down=m1 {RULE} {FLAGS}",
         ],
     ),
@@ -117,11 +120,11 @@ CASES = {
     ),
     "never compacted": (
         diagnosed(never_compacted=250_000, live=MIB), State.AT_RISK,
-        "this etcd has never been compacted: all 250000 revisions are kept", [f"etcdmaint status {FLAGS}"],
+        "this etcd has never been compacted: all 250000 revisions are kept", UNCOMPACTED,
     ),
     "not compacted any more": (
         diagnosed(compacted_seconds_ago=86_400.0, live=MIB), State.AT_RISK,
-        "nothing has compacted this etcd for 24h", [f"etcdmaint status {FLAGS}"],
+        "nothing has compacted this etcd for 24h", UNCOMPACTED,
     ),
 }  # fmt: skip
 

@@ -43,7 +43,11 @@ def test_an_etcd_that_does_not_tell_when_it_was_compacted_is_not_taken_for_uncom
 def test_a_young_etcd_gets_no_deadline_and_is_told_which_retention_is_enough():
     found, full_in, _ = seen(5, 200, uptime=40)
     assert (found.state, full_in) == (State.AT_RISK, None)
-    assert found.findings[0].steps[0].text.endswith("interval is 2m3s or less, and not 0.")
+    assert (
+        found.plan.steps[0]
+        .warnings[0]
+        .endswith("--auto-compaction-retention is 2m3s or less, and not 0.")
+    )
 
 
 def test_a_long_retention_may_not_have_had_its_first_round():
@@ -53,9 +57,15 @@ def test_a_long_retention_may_not_have_had_its_first_round():
 @pytest.mark.parametrize(("minutes", "doubt"), [(15, False), (180, True)])
 def test_the_writer_of_a_leak_is_named(minutes, doubt):
     pace = Pace(1500 * MIB, 25 * MIB / minutes, 0, 0, Kept(600, 600, ""))
-    found = diagnosed(live=15 * MIB, pace=pace, full_in=60.0 * minutes, growing=(EVENTS,))
-    steps = [each.text for each in found.findings[0].steps]
-    assert ("burst" in steps[0], steps[doubt][:16]) == (doubt, "Stop acme-scaler")
+    found = diagnosed(
+        member(size=548, in_use=548),
+        live=540 * MIB,
+        pace=pace,
+        full_in=60.0 * minutes,
+        growing=(EVENTS,),
+    )
+    first = found.plan.steps[0]
+    assert ("burst" in str(first.warnings), first.text[:16]) == (doubt, "Stop acme-scaler")
 
 
 def test_a_member_that_has_just_restarted_is_not_taken_for_uncompacted():

@@ -20,7 +20,7 @@ from etcdmaint.diagnosis._growth import MemberGrowth
 from etcdmaint.diagnosis._pace import Kept, Pace, Watch
 from etcdmaint.diagnosis._plan import plan_of
 from etcdmaint.diagnosis._writers import next_fill
-from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, Role, State, Step
+from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State, Step
 from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
@@ -108,6 +108,10 @@ SCENES = {
     "full-with-a-long-log": replace(
         HISTORY, next_fill="member etcd-0 could fill its volume of 8Gi with its write-ahead log"
     ),
+    "full-and-left-to-a-person": replace(HISTORY, held=True, protected=True),
+    "runaway-writer": kubeadm(three(900, 890), 500, 390, has_operator=True, **writes(3, new=False)),
+    "flood-into-free-pages": kubeadm(three(1700, 548), 540, brake_policy=True, **writes(3, new=True)),
+    "nothing-was-counted": replace(NEARLY, live=None, old=None, largest=()),
     "full-of-live-data": LIVE,
     "full-and-stopped": replace(
         LIVE, members=LIVE.members[:1], file=files(), flags="", profile="",
@@ -142,6 +146,10 @@ FIRST = {
     "full-and-stopped": ("to 4294967296", "etcd --data-dir=DIR --quota-backend-bytes=4294967296"),
     "full-of-live-data-and-a-member-is-down": ("Start the member", "etcdmaint storage purge"),
     "helm-history": ("raise --quota-backend-bytes", "etcdmaint storage purge secrets"),
+    "full-and-left-to-a-person": ("Stop price-syncer first", "etcdmaint rescue"),
+    "runaway-writer": ("Stop price-syncer", "etcdmaint compact"),
+    "flood-into-free-pages": ("Stop scanner", "etcdmaint brake"),
+    "nothing-was-counted": ("Count what etcd holds", "etcdmaint storage scan"),
     "no-majority": ("Start the member", ""),
     "damaged": ("Save a snapshot", ""),
     "flood": ("Stop scanner", "etcdmaint brake"),
@@ -210,10 +218,10 @@ def test_another_findings_run_of_a_command_is_no_second_step():
     assert [each.text for each in plan.steps] == ["Shrink it:"]
 
 
-def test_free_pages_get_no_second_defragmentation_after_that_of_all_members(screen):
+def test_free_pages_get_no_second_defragmentation_after_that_of_a_nearly_full_file(screen):
     text = screen(kubeadm(three(2040, 1734), 1400, 330), wide=True)
     assert "306Mi of etcd-0's" in text
-    assert re.findall("etcdmaint defrag.*", text) == ["etcdmaint defrag --all --profile=kubeadm"]
+    assert re.findall("etcdmaint defrag.*", text) == ["etcdmaint defrag --profile=kubeadm"]
 
 
 def test_no_member_is_restarted_before_a_missing_one_is_back():
@@ -223,8 +231,8 @@ def test_no_member_is_restarted_before_a_missing_one_is_back():
 
 
 def test_under_damaged_there_is_no_other_plan():
-    full = Finding(State.READ_ONLY, "full", steps=(Step("Make room", role=Role.PREPARATION),))
-    assert plan_of([Finding(State.DAMAGED, "differs"), full]).steps == []
+    damaged, full = conclude(SCENES["damaged"], 1.0).plan.parts
+    assert (bool(damaged.sections), full.label, full.sections) == (True, State.READ_ONLY, ())
 
 
 @pytest.mark.parametrize("file", [None, files()], ids=["running", "stopped"])
@@ -251,7 +259,7 @@ def test_later_steps_use_the_raised_quota(screen):
     ("profile", "caveat"), [("", ["--config-file"]), ("kubeadm", []), ("k3s", ["etcd-arg"])]
 )
 def test_where_flags_are_set_is_said_once_and_only_where_it_applies(screen, profile, caveat):
-    checks = (CheckName.SAME_QUOTA.failed("the quotas differ"),)
+    checks = (CheckName.PEER_LATENCY.failed("a round trip takes 1s"),)
     text = screen(replace(LIVE, profile=profile, checks=checks), wide=True)
     assert re.findall("--config-file|etcd-arg", text) == caveat
 
@@ -310,7 +318,8 @@ def test_the_history_of_other_writers_does_not_displace_the_cure_for_live_data(r
         replace(HELD, pace=pace, growing=(PRICES,), rewriting=rewriting), 1.0
     ).plan.steps
     assert "example.com/seal" in steps[0].text
-    assert not re.search("Skip|Stop", str(steps))
+    assert "Skip" not in str(steps)
+    assert steps[3].text == "Stop price-syncer, or etcd may fill up."
 
 
 @pytest.mark.parametrize(("new", "place"), [(True, 0), (False, 3)])

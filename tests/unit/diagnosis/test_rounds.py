@@ -91,7 +91,7 @@ def test_history_that_fits_never_gets_a_deadline_and_no_advice_once_it_has_level
         if moment["uptime"] > 0.85 * len(moments):
             assert (found.state, advice) == (State.WORKS, ""), moment
         elif "Stop " in advice:
-            assert "Skip the other steps" in found.findings[0].steps[0].text, moment
+            assert "Skip these steps" in found.plan.steps[0].warnings[0], moment
 
 
 @pytest.mark.parametrize("shape", FILLING)
@@ -113,9 +113,10 @@ def test_a_burst_gets_quota_protection_and_no_setting_that_outlasts_it(shape):
         found, _, advice = seen(**moment)
         assert "far more than usual" in found.findings[0].summary
         assert "Turn on quota protection" in advice
-        if "nearly full" not in found.findings[0].summary:
-            assert advice.index("may be a short burst") < advice.index("Stop ")
-        assert "--etcd-compaction-interval" not in advice
+        assert found.plan.steps[0].text.startswith("Stop ")
+        if moment["uptime"] > 3 * HOUR + 2 * MINUTE:
+            assert "short burst" not in advice
+        assert "--etcd-compaction-interval=" not in advice
         assert ("retention=5m. " in advice) is not moment["kubernetes"]
 
 
@@ -142,7 +143,7 @@ def test_a_retention_of_hours_that_fits_gets_no_deadline_and_loses_no_history():
         if moment["count"]:
             assert "Drop all history" not in advice, moment
         elif advice:
-            assert int(re.match(r"Skip the other steps .* is (\d+)h", advice)[1]) >= 8, moment
+            assert int(re.match(r"Skip these steps .*? is (\d+)h", advice)[1]) >= 8, moment
 
 
 def test_a_retention_of_hours_is_at_risk_when_the_load_has_risen():

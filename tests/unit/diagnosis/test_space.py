@@ -238,18 +238,19 @@ def test_a_file_that_is_nearly_all_live_is_not_defragmented_first(live, first):
     assert any("purge" in command for command in commands(diagnosis)) is (live == 79)
 
 
-@pytest.mark.parametrize(("in_use", "old"), [(78, 0), (81, 3)], ids=["free pages", "history"])
-def test_nothing_is_deleted_if_a_few_percent_end_the_risk(in_use, old):
-    filled = member(size=81, in_use=in_use, quota=100)
+@pytest.mark.parametrize("is_history", [False, True])
+@pytest.mark.parametrize(("size", "leads"), [(81, False), (95, True)])
+def test_space_is_given_back_first_only_if_that_gains_much(is_history, size, leads):
+    old = (size - 78) * is_history
+    filled = member(size=size, in_use=78 + old, quota=100)
     diagnosis = diagnosed(filled, live=78 * MIB, old=old * MIB, largest=(EVENTS,))
-    assert not any("purge" in command for command in commands(diagnosis))
-    assert any("defrag" in command for command in commands(diagnosis))
-    assert any("compact" in command for command in commands(diagnosis)) is bool(old)
+    wanted = ["compact"] * is_history if leads else ["storage", "compact"]
+    assert [command.split()[1] for command in commands(diagnosis)] == [*wanted, "defrag"]
 
 
 @pytest.mark.parametrize(
     ("file", "least", "advised"),
-    [(91, 76, ["defrag"]), (84, 76, []), (91, 81, ["storage", "compact", "defrag"])],
+    [(91, 66, ["defrag"]), (84, 66, []), (91, 81, ["storage", "compact", "defrag"])],
     ids=["free pages", "no free pages", "certainly too much"],
 )
 def test_no_step_waits_for_a_deletion_that_is_not_advised(file, least, advised):
@@ -287,7 +288,7 @@ def test_no_step_waits_for_a_deletion_if_the_keys_fit(members, facts):
 
 
 def test_no_member_is_blocked_for_old_revisions_that_nothing_compacts_first():
-    size = ByteRange(1600 * MIB, 1750 * MIB, 1900 * MIB)
+    size = ByteRange(1400 * MIB, 1750 * MIB, 1900 * MIB)
     diagnosis = diagnosed(
         member(size=1950, in_use=1945), live=size.likely, live_range=size, estimated=True,
         old=190 * MIB, largest=(EVENTS,),

@@ -84,7 +84,7 @@ def test_diagnose_names_it_and_advises_a_transfer_unless_something_is_urgent(slo
     assert finding.state == "WORKS"
     assert "the leader m1 is distant" in finding.summary
     assert "61 ms to it, and 1 ms to m2" in finding.summary
-    assert any("move-leader 2`" in step.text for step in finding.steps) != slow_disk
+    assert any("move-leader 2 --endpoints=" in step.text for step in finding.steps) != slow_disk
 
 
 def test_it_is_the_probable_cause_of_slow_reads_without_a_load():
@@ -93,7 +93,7 @@ def test_it_is_the_probable_cause_of_slow_reads_without_a_load():
     (finding,) = findings_of(replace(facts, distant_leader=found))
     assert finding.state == "AT RISK"
     assert finding.cause.startswith("probably that the leader m1 is distant")
-    assert "move-leader 2`" in finding.steps[0].text
+    assert "move-leader 2 --endpoints=" in finding.steps[0].text
 
 
 @pytest.mark.parametrize(("reads", "distant"), [((130, 3, 90), False), ((130, 62, 90), True)])

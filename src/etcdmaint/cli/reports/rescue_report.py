@@ -20,7 +20,8 @@ from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.reports._certificates import for_wrong_name
 from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
 from etcdmaint.diagnosis._cures import where_flags_are
-from etcdmaint.health.quota import HEADROOM_LIMIT, has_room
+from etcdmaint.diagnosis._quotas import Files, raised_quota, shared_has_room, shared_quota
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_count, format_duration, format_size
 
 if TYPE_CHECKING:
@@ -190,6 +191,14 @@ def _full_files(rescued: Rescued) -> list[tuple[int, int]]:
     return [(size, quota) for size, quota in known if size > HEADROOM_LIMIT * quota]
 
 
+def _files(rescued: Rescued) -> Files:
+    """Return size and quota of all files. A member that was skipped may have the largest quota."""
+    rows = rescued.sweeps[-1].state.rows
+    return [
+        (r.db_size_after or r.db_size_before or 0, r.quota_bytes) for r in rows if r.quota_bytes
+    ]
+
+
 def _other_cause_advice(rescued: Rescued) -> str:
     """Say what to do if something other than live data keeps NOSPACE armed; else ""."""
     from etcdmaint.defrag._presence import CUT_OFF_CURE
@@ -206,16 +215,18 @@ def _other_cause_advice(rescued: Rescued) -> str:
         return "correct that and run this again; `etcdmaint diagnose` checks the cluster"
     if not full:
         return ""
-    # A member that was skipped because it has room may have the largest quota.
-    largest = max(r.quota_bytes or 0 for r in rescued.sweeps[-1].state.rows)
-    if all(quota < largest and has_room(size, largest) for size, quota in full):
-        return f"the quotas differ: give every member --quota-backend-bytes={largest}, then run this again"
+    if shared_has_room(files := _files(rescued)):
+        flag = f"--quota-backend-bytes={shared_quota(files)}"
+        return f"the quotas differ: give every member {flag}, then run this again"
     return ""
 
 
 def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool) -> str:
     full = _full_files(rescued)
-    larger = f" to {2 * max(quota for _, quota in full)}" if full else ""
+    larger = ""
+    if full:
+        sizes, quotas = zip(*full, strict=True)
+        larger = f" to {raised_quota(_files(rescued), min(quotas), max(sizes))}"
     advice = (
         f"live data fills the quota: raise --quota-backend-bytes{larger}, or delete what is not needed "
         "(Events and plain ConfigMaps can be deleted now; Pods, Namespaces and objects with a "

@@ -1,0 +1,106 @@
+"""The rules that hold across findings. They read only the effects of the steps. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from etcdmaint.diagnosis import _cures, members
+from etcdmaint.diagnosis._advice import Advice, grouped
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._plan import CALM
+from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
+
+_Lists = list[list[Advice]]
+
+
+def reconciled(facts: Facts, findings: Sequence[Finding]) -> tuple[Finding, ...]:
+    """Make the findings' steps fit together, and put the worst finding first."""
+    findings = sorted(findings, key=_urgency)
+    lists = [grouped(each.steps) for each in findings]
+    # The finding on space has weighed the most, so its steps are those that stay.
+    ranked = [lists[n] for n in sorted(range(len(lists)), key=lambda n: _rank(findings[n]))]
+    for effect in (Effect.DEFRAGMENTS, Effect.RAISES_QUOTA):
+        _only_in_one(ranked, effect)
+    _compact_first(ranked)
+    return tuple(
+        replace(
+            finding,
+            steps=tuple(_with_caveats(facts, _majority_first(facts, _writer_first(advice)))),
+        )
+        for finding, advice in zip(findings, lists, strict=True)
+    )
+
+
+def _urgency(finding: Finding) -> tuple[int, bool]:
+    """Of two risks, a writer that fills etcd cannot wait."""
+    stops = any(
+        each.role is Role.CURE and Effect.STOPS_WRITER in each.effect for each in finding.steps
+    )
+    return list(State).index(finding.state), not stops
+
+
+def _rank(finding: Finding) -> tuple[bool, bool]:
+    return finding.state in CALM, not finding.of_space
+
+
+def _having(advice: list[Advice], effect: Effect) -> list[Advice]:
+    return [each for each in advice if each.role is not Role.DETAIL and each.does(effect)]
+
+
+def _only_in_one(ranked: _Lists, effect: Effect) -> None:
+    """Each defragmentation blocks the members, and each quota restarts them."""
+    for advice in [each for each in ranked if _having(each, effect)][1:]:
+        for each in _having(advice, effect):
+            advice.remove(each)
+
+
+def _compact_first(ranked: _Lists) -> None:
+    """One compaction is enough. After the defragmentation, its pages would stay in the file."""
+    ranked = sorted(ranked, key=lambda each: not _having(each, Effect.DEFRAGMENTS))
+    compactions = [each for advice in ranked for each in _having(advice, Effect.COMPACTS)]
+    own = ranked[0]
+    if not (compactions and (shrinking := _having(own, Effect.DEFRAGMENTS))):
+        return
+    if not _having(own, Effect.COMPACTS):
+        own.insert(own.index(shrinking[0]), compactions[0].as_role(shrinking[0].role))
+
+
+def _writer_first(advice: list[Advice]) -> list[Advice]:
+    """A writer whose log may not fit is stopped before any other preparation."""
+    first = [
+        each for each in advice if each.role is Role.PREPARATION and each.does(Effect.STOPS_WRITER)
+    ]
+    return first + [each for each in advice if each not in first]
+
+
+def _majority_first(facts: Facts, advice: list[Advice]) -> Iterator[Step]:
+    """Bring missing members back before the others restart or are blocked. Only a rescue cannot wait."""
+    is_back = is_warned = False
+    for each in advice:
+        is_back |= each.does(Effect.RESTORES_MEMBER)
+        stalls = each.does(Effect.RESTARTS_MEMBERS) or each.lead.effect is Effect.DEFRAGMENTS
+        before = list(members.before_restart(facts, each.role)) if stalls else []
+        if before and not is_back:
+            is_back = True
+            yield from (step for step in before if step.role is not Role.WARNING)
+        for step in each.steps:
+            if Effect.RESTARTS_MEMBERS in step.effect and not is_warned:
+                is_warned = True
+                yield from (warning for warning in before if warning.role is Role.WARNING)
+            yield step
+
+
+def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
+    """Add once what a command's checks have against it, and where etcd's flags are set."""
+    told, where = {""}, _cures.where_flags_are(facts.profile)
+    for step in steps:
+        if step.call and (obstacle := facts.obstacles.get(step.call, "")) not in told:
+            told.add(obstacle)
+            yield Step(obstacle, role=Role.WARNING)
+        yield step
+        # A step that raises the quota links a page that says it.
+        is_linked = not facts.profile and Effect.RAISES_QUOTA in step.effect
+        if Effect.SETS_FLAG in step.effect and not is_linked and where not in told:
+            told.add(where)
+            yield Step(where, role=Role.NOTE)

@@ -1,0 +1,210 @@
+"""Why etcd is full, or fills, and the steps that remove that cause. Pure."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from etcdmaint.diagnosis import _cures, _snapshots, _writers
+from etcdmaint.diagnosis._deletion import room_for_live_data, why_undeletable
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._fill import RECLAIMABLE, SURPLUS, Fill
+from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
+from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.quantities import format_size
+from etcdmaint.storage.account import FREE, LEASES, LIVE, OLD, REVOKE_LEASES, UNEXPLAINED, USERS
+
+_RESCUE_AGAIN = Step("If NOSPACE is still armed then, run the rescue again.", role=Role.NOTE)
+_ADVICE = {
+    LEASES: REVOKE_LEASES,
+    USERS: "Find the client that creates users or roles (`etcdctl user list`, `etcdctl role list`), and "
+    "delete those that are not needed.",
+    UNEXPLAINED: "To see what these bytes are, save a snapshot with `etcdctl snapshot save` and give it to "
+    "`diagnose --file`, which reads all of it.",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Cause:
+    """The cause in words, whose it is, and what removes it. `part` is that of the file, if one is blamed."""
+
+    text: str
+    evidence: tuple[Evidence, ...] = ()
+    steps: tuple[Step, ...] = ()
+    part: str = ""
+
+
+def cause_of(fill: Fill) -> Cause:
+    """Take the first that applies. A writer that floods etcd is named beside any other."""
+    cause = next(filter(None, (each(fill) for each in _CAUSES)), None) or _by_part(fill)
+    growing = fill.facts.growing
+    named = [(each.resource, each.writer) for each in cause.evidence[:1]]
+    if fill.is_flooded and (growing[0].resource, growing[0].writer) not in named:
+        text = f"{cause.text} Besides, {_writes(fill.facts)}"
+        return replace(cause, text=text, evidence=cause.evidence or growing)
+    return cause
+
+
+def _dropped_by_rescue(fill: Fill) -> Cause | None:
+    """A rescue turns the evidence into free pages."""
+    facts = fill.facts
+    is_gone = fill.all_have_room or fill.blamed in (FREE, UNEXPLAINED)
+    is_rescued = fill.armed and (facts.ticket_held or facts.rescuing)
+    if not (is_rescued and is_gone) or facts.live is None or fill.has_smaller_quota:
+        return None
+    whose = _writers.named(facts.rewritten, "of")
+    return Cause(f"probably old revisions{whose}, which a rescue drops.", facts.rewritten, part=OLD)
+
+
+def _outlived_alarm(fill: Fill) -> Cause | None:
+    if not (fill.armed and fill.all_have_room):
+        return None
+    if any(each.alarms for each in fill.facts.members if each.error):
+        return Cause("not known: the member that raised the alarm does not answer.")
+    return Cause("no member that answers is full now. etcd keeps an alarm until it is disarmed.")
+
+
+def _smaller_quota(fill: Fill) -> Cause | None:
+    if not fill.has_smaller_quota:
+        return None
+    others = format_size(int(fill.quota)) if fill.quota < math.inf else "none"
+    text = f"{fill.member.name} has a smaller quota than another member, which has {others}."
+    return Cause(text, steps=(_cures.same_quota(fill.facts),))
+
+
+def _present_writer(fill: Fill) -> Cause | None:
+    if fill.armed or fill.left == math.inf or not fill.facts.growing:
+        return None
+    if fill.is_nearly_full and not (fill.is_flooded and fill.blamed == FREE):
+        return None
+    return Cause(_writes(fill.facts), fill.facts.growing)
+
+
+def _writes(facts: Facts) -> str:
+    rate = format_size(round(facts.bytes_per_second))
+    return f"{rate} are written a second{_writers.named(facts.growing, 'to', ' by')}."
+
+
+def _not_counted(fill: Fill) -> Cause | None:
+    """A compaction and a defragmentation would only block the members, if it is live data."""
+    if fill.facts.live is not None or fill.armed:
+        return None
+    if fill.is_nearly_full and fill.reclaiming_suffices:
+        # etcd itself reports these parts.
+        part = max((FREE, SURPLUS), key=lambda name: fill.parts.get(name, 0))
+        return Cause(_surplus(fill) if part == SURPLUS else f"{FREE}.", part=part)
+    steps = (
+        Step(
+            "Count what etcd holds. This only reads, and takes as long as it needs:",
+            fill.facts.command("storage", "scan"),
+            effect=Effect.MEASURES,
+        ),
+        Step(
+            "If live data takes much less than is in use, `compact` and then `defrag` give the rest back.",
+            role=Role.NOTE,
+        ),
+        _cures.quota(fill.facts, "If it is live data that is needed", Role.FOLLOW_UP),
+    )
+    return Cause("not known: what etcd holds could not be counted.", steps=steps, part=UNEXPLAINED)
+
+
+def _unknown_quota(fill: Fill) -> Cause | None:
+    if not (fill.armed and fill.blamed == LIVE) or fill.quota or fill.facts.file:
+        return None
+    text = (
+        "live data, or an alarm that has outlived its cause. Run `diagnose` with the members' own "
+        "--quota-backend-bytes to see which."
+    )
+    more = _cures.quota(fill.facts, "If all of it is needed", Role.FOLLOW_UP)
+    return Cause(text, fill.facts.largest, (more, _RESCUE_AGAIN))
+
+
+_CAUSES = (
+    _dropped_by_rescue,
+    _outlived_alarm,
+    _smaller_quota,
+    _present_writer,
+    _not_counted,
+    _unknown_quota,
+)
+
+
+def _by_part(fill: Fill) -> Cause:
+    evidence = {LIVE: fill.facts.largest, OLD: fill.facts.rewritten}.get(fill.blamed, ())
+    text = " ".join((_part_in_words(fill, evidence), *_remarks(fill)))
+    return Cause(text, evidence, tuple(_against_part(fill)), fill.blamed)
+
+
+def _part_in_words(fill: Fill, evidence: tuple[Evidence, ...]) -> str:
+    facts, most = fill.facts, fill.blamed
+    if most == UNEXPLAINED:
+        return _unexplained(fill)
+    if most == SURPLUS:
+        return _surplus(fill)
+    if most == LEASES:
+        return f"{LEASES}. etcd holds {facts.leases} leases."
+    if fill.armed and most == FREE and fill.parts[LIVE] > fill.parts[FREE]:
+        # Free pages name nobody, and whoever wrote the rest may go on after the rescue.
+        return f"{FREE}. Most of the rest is live data{_writers.named(facts.largest, 'in')}."
+    return f"{most}{_writers.named(evidence, 'in' if most == LIVE else 'of')}."
+
+
+def _unexplained(fill: Fill) -> str:
+    if fill.is_compacting:
+        return (
+            f"probably old revisions that are being removed. {fill.member.name} has not finished a "
+            "compaction, and what that has not reached yet cannot be counted. Run `diagnose` again after it."
+        )
+    if fill.facts.just_compacted and fill.facts.live is not None:
+        return (
+            "not known. These may be free pages that a defragmentation gives back: history is compacted, and "
+            "etcd counts its pages as in use until it writes again."
+        )
+    return "not known."
+
+
+def _surplus(fill: Fill) -> str:
+    facts, member = fill.facts, fill.member
+    leaner = _snapshots.leanest(facts, member) or member
+    lacks = f"{member.name} lacks a defragmentation"
+    why = {
+        True: _snapshots.cause(facts, member),
+        False: lacks,
+        None: f"{lacks}, unless a snapshot is being read from it. Check that no backup runs",
+    }[facts.growth_of(member).snapshot]
+    return f"{SURPLUS}. {leaner.name} needs only {format_size(leaner.db_size_in_use or 0)}: {why}."
+
+
+def _remarks(fill: Fill) -> Iterator[str]:
+    facts, live = fill.facts, fill.live
+    if fill.member.role == "learner":
+        yield f"{fill.member.name} is a learner, whose file only etcdutl can shrink."
+    if facts.estimated and 10 * (live.most - live.least) > live.likely:
+        yield f"By a sample, live data takes {format_size(live.least)} to {format_size(live.most)}."
+    if 0 < HEADROOM_LIMIT * fill.quota <= live.least + fill.beside_keys // 2:
+        yield "Dropping history will not suffice."
+    elif fill.armed and fill.quota and not fill.rescue_suffices:
+        yield "Dropping history may not suffice: the rescue shows it."
+    if fill.excess and facts.undeletable:
+        yield why_undeletable(facts.undeletable)
+
+
+def _against_part(fill: Fill) -> Iterator[Step]:
+    facts, most = fill.facts, fill.blamed
+    if most in (LEASES, USERS):
+        yield Step(_ADVICE[most], effect=Effect.DELETES, gain=fill.parts[most])
+    elif most == UNEXPLAINED and not fill.is_compacting:
+        yield Step(_ADVICE[most], role=Role.FOLLOW_UP, effect=Effect.MEASURES)
+    may_not_fit = fill.armed and not fill.rescue_suffices
+    if fill.excess:
+        yield from room_for_live_data(
+            facts, fill.excess, Role.CURE, rescue_suffices=fill.rescue_suffices
+        )
+    elif most not in RECLAIMABLE:
+        # To rescue a stopped member takes long, so it is not tried first.
+        leads = may_not_fit and facts.is_stopped
+        leads |= not (fill.armed or fill.reclaiming_suffices) and most == LIVE
+        yield _cures.quota(facts, "If all of it is needed", Role.CURE if leads else Role.FOLLOW_UP)
+        if may_not_fit and not leads:
+            yield _RESCUE_AGAIN

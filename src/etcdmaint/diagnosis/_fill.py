@@ -1,0 +1,215 @@
+"""How full the fullest member is, with what, and for how long it has room. Pure.
+
+The summary, the cause and the steps of the finding on space all read these answers, so they cannot disagree.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from fractions import Fraction
+from functools import cached_property
+
+from etcdmaint.diagnosis import _snapshots, _volume
+from etcdmaint.diagnosis._cures import files_of
+from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR
+from etcdmaint.diagnosis._quotas import ROOMY, amount, shared_has_room, shared_quota
+from etcdmaint.diagnosis.findings import Evidence, Facts
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.diagnosis.time_left import BY_OPERATOR, HISTORY_SECONDS
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL, has_room
+from etcdmaint.storage.account import FREE, LIVE, OLD, UNEXPLAINED, divide
+from etcdmaint.storage.footprint import ByteRange
+
+SLACK, SURPLUS = "unused space in pages", "surplus pages"
+RECLAIMABLE = (OLD, FREE, SLACK, SURPLUS, UNEXPLAINED)
+"""The parts that a compaction and a defragmentation are expected to give back."""
+
+
+def account(facts: Facts, member: MemberReport) -> dict[str, int]:
+    """Divide a member's file into parts that add up to its size. No part gets more than was measured."""
+    in_use = member.db_size_in_use or 0
+    old = sum(each.bytes or 0 for each in facts.rewritten) if facts.old is None else facts.old
+    # A running etcd tells only the number of its leases, whose pages are between half full and full.
+    certain = {name: size if facts.file else size // 2 for name, size in facts.other.items()}
+    parts = divide(in_use, {LIVE: facts.live or 0, **certain, OLD: old, SLACK: facts.slack})
+    left = parts.pop(UNEXPLAINED)
+    possible = {name: size - certain[name] for name, size in facts.other.items()}
+    if leaner := _snapshots.leanest(facts, member):
+        possible[SURPLUS] = in_use - (leaner.db_size_in_use or 0)
+    more = divide(left, possible)
+    parts[FREE] = member.reclaimable or 0
+    return parts | {name: parts.get(name, 0) + size for name, size in more.items()}
+
+
+@dataclass(frozen=True)
+class Fill:
+    """Each question on space, answered once. Sizes are in bytes, and times in seconds."""
+
+    facts: Facts
+    member: MemberReport
+
+    @property
+    def armed(self) -> bool:
+        """Whether NOSPACE is."""
+        return AlarmKind.NOSPACE in self.facts.alarms
+
+    @property
+    def size(self) -> int:
+        """That of the file."""
+        return self.member.db_size or 0
+
+    @property
+    def is_nearly_full(self) -> bool:
+        """Whether the file is, by its quota."""
+        return self.member.usage > NEARLY_FULL
+
+    @property
+    def all_have_room(self) -> bool:
+        """Whether every member that answers is known to be well below its quota."""
+        return all(has_room(each.db_size, each.quota) for each in self.facts.measured)
+
+    @cached_property
+    def quota(self) -> float:
+        """The one that counts for the data: 0 if it is not known, and infinite for none."""
+        own, shared = amount(self.member.quota), amount(shared_quota(files_of(self.facts)))
+        return own if own and not self.has_smaller_quota else shared
+
+    @property
+    def room(self) -> float:
+        """The `quota`. An unknown one is at least about as large as the file that has reached it."""
+        return self.quota or self.armed * self.size
+
+    @cached_property
+    def has_smaller_quota(self) -> bool:
+        """Whether its quota is what limits this member, and that of the others would not."""
+        files = files_of(self.facts)
+        is_limit = self.is_nearly_full or not _volume.limiting(self.facts)
+        is_smaller = 0 < amount(self.member.quota) < amount(shared_quota(files))
+        return is_limit and is_smaller and shared_has_room(files)
+
+    @cached_property
+    def parts(self) -> dict[str, int]:
+        """What the file consists of."""
+        return account(self.facts, self.member)
+
+    @cached_property
+    def live(self) -> ByteRange:
+        """What live data takes after a defragmentation. It takes no more than is in use now."""
+        live = self.facts.live or 0
+        sizes = self.facts.live_range or (live, live, live)
+        return ByteRange(*sizes).within(self.member.db_size_in_use or 0)
+
+    @property
+    def beside_keys(self) -> int:
+        """What leases, users and roles take."""
+        return sum(self.parts[name] for name in self.facts.other)
+
+    @property
+    def stays(self) -> int:
+        """What a compaction and a defragmentation leave. What was not counted may all be live."""
+        if self.facts.live is None:
+            return self.size - self.parts[FREE] - self.parts.get(SURPLUS, 0)
+        return self.parts[LIVE] + self.beside_keys // 2  # The pages of leases may be half empty.
+
+    def is_enough(self, gain: int) -> bool:
+        """Whether so many bytes end the finding, and are two thirds of what is missing."""
+        quota = amount(self.member.quota) or math.inf
+        return self.size - gain <= NEARLY_FULL * quota and 1.5 * gain >= self.size - ROOMY * quota
+
+    @property
+    def reclaiming_suffices(self) -> bool:
+        """Whether a nearly full file needs no more than a compaction and a defragmentation."""
+        return not self.is_nearly_full or self.is_enough(self.size - self.stays)
+
+    @property
+    def rescue_suffices(self) -> bool:
+        """Whether a rescue certainly leaves the headroom that it needs to disarm NOSPACE."""
+        return self.live.most + self.beside_keys < HEADROOM_LIMIT * self.room
+
+    @property
+    def is_compacting(self) -> bool:
+        """Whether a running compaction may hold what is not explained, after all the rest was counted."""
+        return self.member.name in self.facts.compacting and self.facts.old is not None
+
+    @cached_property
+    def blamed(self) -> str:
+        """The part that is the cause: the largest, unless that is live data for which etcd has room."""
+        most = max(self.parts, key=self.parts.__getitem__)
+        # Live data that grows would take the free pages.
+        spare = (OLD, FREE) if self.armed or self.left == math.inf else (OLD,)
+        fits = 0 < self.live.most <= NEARLY_FULL * self.room < math.inf and not self.excess
+        if most == LIVE and fits and 5 * sum(self.parts[name] for name in spare) > self.room:
+            return max(spare, key=self.parts.__getitem__)
+        return most
+
+    @cached_property
+    def excess(self) -> Evidence | None:
+        """The largest part of the live data, if there is certainly too much of that."""
+        if self.armed:
+            # A rescue that finds no history to drop leaves etcd as full as it is.
+            helps = self.facts.held or 20 * self.parts[OLD] > self.quota
+            too_much = self.exceeds(self.live.least, HEADROOM_LIMIT if helps else NEARLY_FULL)
+        else:
+            lacks_room = not self.reclaiming_suffices or self.leak < FAR_SECONDS
+            too_much = self.is_nearly_full and lacks_room and self.exceeds(self.live.least, ROOMY)
+        return self.facts.largest[0] if too_much and self.facts.largest else None
+
+    def exceeds(self, live: int, share: Fraction = NEARLY_FULL) -> bool:
+        """Whether so much `live` data takes more than a `share` of the quota, or packs a nearly full file."""
+        is_packed = 20 * self.live.least > 19 * self.size
+        in_use = (self.member.db_size_in_use or 0) - (self.facts.old or 0)
+        return 0 < share * self.quota < live or (
+            is_packed and 0 < NEARLY_FULL * self.quota <= in_use
+        )
+
+    @cached_property
+    def left(self) -> float:
+        """Until etcd is full, or may be if history is kept longer than could be seen."""
+        pace = self.facts.pace
+        possible = pace.full_in(pace.kept.most) if pace else math.inf
+        certain = math.inf if self.facts.full_in is None else self.facts.full_in
+        return min(certain, possible if possible < FAR_SECONDS else math.inf)
+
+    @property
+    def leak(self) -> float:
+        """Until new keys alone fill etcd. No compaction helps against them."""
+        return self.facts.pace.full_in(0) if self.facts.pace else math.inf
+
+    @cached_property
+    def history_fills(self) -> bool:
+        """Whether etcd would last much longer without the history of the present writes."""
+        if self.left == math.inf:
+            return False
+        if self.facts.pace is None:
+            return self.facts.rewriting or bool(self.facts.never_compacted)
+        return self.facts.pace.history_rate > 0 and self.leak > 1.5 * self.left
+
+    @property
+    def has_much_history(self) -> bool:
+        """Whether old revisions take over a quarter of the file."""
+        return 4 * self.parts[OLD] > self.size
+
+    @property
+    def has_just_begun(self) -> bool:
+        """Whether seconds of writes are all that speaks against an etcd with nine tenths of its room.
+
+        A first sync looks like that. Writes that go on end this while an hour is still left.
+        """
+        is_small = 10 * (self.member.db_size_in_use or 0) < (self.member.limit or 0)
+        return is_small and self.left > HOUR and self.facts.full_by != BY_OPERATOR
+
+    @property
+    def is_flooded(self) -> bool:
+        """Whether the writers that were seen have to be stopped, however large the file is."""
+        is_soon = self.left < HOUR or self.leak < FAR_SECONDS
+        return is_soon and bool(self.facts.growing) and not self.armed
+
+    @property
+    def has_levelled_off(self) -> bool:
+        """Whether much history stays as it is, at a retention that someone chose."""
+        pace = self.facts.pace
+        steady = pace and pace.kept.regular and pace.history_rate and self.left == math.inf
+        grows = self.armed or self.member.usage >= 1 or self.facts.file_growth(HISTORY_SECONDS)
+        return bool(steady and self.has_much_history and not grows)

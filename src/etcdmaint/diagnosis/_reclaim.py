@@ -1,0 +1,117 @@
+"""The compaction and the one defragmentation that make room while etcd still takes writes. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from etcdmaint.diagnosis import _snapshots, _volume
+from etcdmaint.diagnosis._calls import Call, Verb
+from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, shrink_learners, sparing_leases
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._fill import Fill
+from etcdmaint.diagnosis._quotas import amount
+from etcdmaint.diagnosis._rescue_steps import full_learners
+from etcdmaint.diagnosis.findings import Facts, Role, Step
+from etcdmaint.diagnosis.fragmentation import blocking, is_due, unsafe_warning
+from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.diagnosis.time_left import HISTORY_SECONDS
+from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.storage.account import FREE, LEASES, OLD, UNEXPLAINED, USERS
+
+_AFTER_DELETION = "Only after a deletion: "
+
+
+def reclaim(fill: Fill) -> Iterator[Step]:
+    """They are the cure only if they gain enough. Otherwise they follow the step that does."""
+    facts, history = fill.facts, _drops_history(fill)
+    deleted = _is_deleted(fill)
+    leads = fill.reclaiming_suffices and not (deleted or fill.has_smaller_quota)
+    role = Role.CURE if leads else Role.FOLLOW_UP
+    after = _AFTER_DELETION if deleted and not history else ""
+    is_under_way = (
+        fill.is_compacting and not _is_pressing(fill) and 10 * fill.parts[OLD] <= fill.size
+    )
+    if deleted or (history and not is_under_way):
+        yield replace(compaction(facts, after, role), gain=droppable(fill))
+    gain = fill.size - fill.stays - (0 if history or deleted else fill.parts[OLD])
+    # A member that may run out of reach would be left full.
+    can_begin = facts.accept_down or not facts.silent
+    if can_begin and (leads or deleted or 20 * gain >= fill.size):
+        yield from _defragmentation(
+            fill, role, gain, "" if 10 * fill.parts[FREE] > fill.size else after
+        )
+    yield from shrink_learners(facts, full_learners(facts), role)
+
+
+def _defragmentation(fill: Fill, role: Role, gain: int, condition: str) -> list[Step]:
+    if not (due := _due(fill)):
+        return []
+    facts, freed = fill.facts, droppable(fill) if _drops_history(fill) else 0
+    rule = due_rule(due, min(freed, fill.parts[OLD]))
+    call = run_of(facts, Verb.DEFRAG, rule, accept_down=bool(facts.silent))
+    step = replace(facts.step(condition + _give_back(fill), call, role), gain=gain)
+    # What a deletion leaves is not known yet. The command warns by what it finds then.
+    if _is_deleted(fill):
+        return [*unsafe_warning(facts), step]
+    taken = [each for each in facts.measured if freed or (rule and rule.all) or is_due(each)]
+    return [*unsafe_warning(facts), *sparing_leases(facts, step, taken, freed)]
+
+
+def droppable(fill: Fill) -> int:
+    """The bytes that a compaction is expected to free. Keys that were deleted long ago are not explained."""
+    return 0 if fill.facts.live is None else fill.parts[OLD] + fill.parts[UNEXPLAINED]
+
+
+def _is_pressing(fill: Fill) -> bool:
+    return fill.facts.rewriting and fill.left < HISTORY_SECONDS
+
+
+def _drops_history(fill: Fill) -> bool:
+    """Whether there is much history, or the room depends on it."""
+    in_use, old = fill.member.db_size_in_use or 0, fill.parts[OLD]
+    decides = in_use - old < NEARLY_FULL * amount(fill.member.quota) < in_use
+    decides |= not fill.is_enough(fill.size - fill.stays - old)
+    is_needed = decides and fill.is_nearly_full and fill.reclaiming_suffices
+    return is_needed or _is_pressing(fill) or 10 * droppable(fill) > fill.size
+
+
+def _is_deleted(fill: Fill) -> bool:
+    """Whether a deletion is advised, and the room depends on it."""
+    if fill.blamed in (LEASES, USERS):
+        return fill.exceeds(fill.live.likely + sum(fill.facts.other.values()))
+    return fill.excess is not None
+
+
+def _due(fill: Fill) -> list[MemberReport]:
+    """The voters whose files have to shrink. Below a limit, the writes use free pages again."""
+    facts, member = fill.facts, fill.member
+    if full := [each for each in facts.voters if each.usage > NEARLY_FULL]:
+        return full
+    # The room of a pace leaves out free pages that the writes cannot use.
+    scattered = facts.pace and facts.pace.room <= (member.limit or 0) - fill.size
+    return list(filter(is_due, facts.measured)) if scattered or _volume.nearly_full(facts) else []
+
+
+def _give_back(fill: Fill) -> str:
+    give, starts = "Give", "starts without asking"
+    if fill.facts.silent:
+        give, starts = "If the missing members cannot be brought back first, give", "asks first"
+    if fill.is_compacting:
+        starts = "waits for the running compaction"
+    return f"{give} free space back to the disk. This {starts}, and {blocking(fill.facts)}:"
+
+
+def compaction(facts: Facts, condition: str = "", role: Role = Role.CURE) -> Step:
+    """Compact once, unless that would take room and free none."""
+    if _snapshots.holders(facts):
+        return Step(
+            "A compaction frees no page while a snapshot is read. Run `diagnose` again after that.",
+            role=role,
+            effect=Effect.WAITS,
+        )
+    text = (
+        "Drop all history but the last 5 seconds. Watchers that are further behind must list again:"
+    )
+    command, call = facts.command("compact", "--interval=5s"), Call(Verb.COMPACT)
+    return Step(condition + text, command, call, role=role, effect=call.effect)

@@ -1,0 +1,197 @@
+"""The steps of the finding on space: stop the writer, remove the cause, make room, and prevent it. Pure."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from etcdmaint.diagnosis import _cures, _volume, _writers
+from etcdmaint.diagnosis._advice import does_at_once, flat, grouped, without
+from etcdmaint.diagnosis._causes import Cause
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._fill import Fill
+from etcdmaint.diagnosis._pace import FAR_SECONDS, HOUR
+from etcdmaint.diagnosis._reclaim import droppable, reclaim
+from etcdmaint.diagnosis._rescue_steps import rescue_steps
+from etcdmaint.diagnosis.brake import brake_now
+from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
+from etcdmaint.diagnosis.time_left import BY_OPERATOR, HISTORY_SECONDS
+from etcdmaint.quantities import rough_duration
+from etcdmaint.storage.account import FREE, LIVE, OLD
+
+_IS_IT_A_BURST = Step(
+    "This may be a short burst. Run `diagnose` again to see whether it lasts.",
+    effect=Effect.MEASURES,
+)
+_SHORT_SECONDS = 60
+
+
+def while_full(fill: Fill, cause: Cause) -> tuple[Step, ...]:
+    """The steps under NOSPACE, where no writes can be seen."""
+    facts = fill.facts
+    # The log of a hold comes from values that were written again and again.
+    writers = facts.rewritten if facts.held and not fill.excess else cause.evidence
+    steps = list(stop_before_rescue(facts, writers))
+    # Helm's history grows over months.
+    if cause.part and writers and not steps and not (cause.part == LIVE and writers[0].is_of_helm):
+        steps.append(_writers.stop(facts, writers, Role.FOLLOW_UP))
+    steps += cause.steps
+    raises = any(Effect.RAISES_QUOTA in each.effect and each.role is Role.CURE for each in steps)
+    # A member with a smaller quota gets that of the others instead.
+    raises &= len({each.quota for each in facts.measured}) == 1
+    then = replace(facts, raised_quota=_cures.larger_quota(facts) if raises else 0)
+    too_large = fill.exceeds(fill.live.likely)
+    flood = facts.largest[0] if facts.largest and too_large else None
+    steps += rescue_steps(then, flood, gain=None if facts.live is None else fill.size - fill.stays)
+    # etcd compacts under NOSPACE too, and the history that has filled it is then free pages.
+    was_history = fill.is_nearly_full and 4 * (fill.parts[OLD] + fill.parts[FREE]) > fill.size
+    # No retention shortens the raft log.
+    if was_history and not (too_large or facts.held or fill.has_smaller_quota):
+        steps += _cures.of_history(facts, pressing=True)
+    return _with_one_limit(steps)
+
+
+def stop_before_rescue(facts: Facts, writers: tuple[Evidence, ...]) -> Iterator[Step]:
+    """Quota protection has counted the log, so its hold counts also where one reading shows no risk."""
+    if facts.held and not facts.next_fill:
+        facts = replace(facts, next_fill="its raft log could fill a member's disk or memory")
+    return _writers.stop_before_rescue(facts, writers)
+
+
+def while_writable(fill: Fill, cause: Cause, *, is_urgent: bool) -> tuple[Step, ...]:
+    """The steps before NOSPACE."""
+    facts = fill.facts
+    if fill.has_levelled_off and not fill.has_smaller_quota:
+        condition = "If it stays this full, and its clients need this much history"
+        return (_cures.quota(facts, condition, Role.CURE, fill.size - fill.stays),)
+    lasting = list(_lasting(fill, cause))
+    stop = list(_stop(fill, cause, lasting, is_urgent=is_urgent))
+    # The writer cannot wait for a restart or a deletion.
+    is_first = any(each.role is Role.CURE for each in stop)
+    own = (
+        each.as_role(Role.FOLLOW_UP) if is_first and each.role is Role.CURE else each
+        for each in grouped(cause.steps)
+    )
+    steps = [*stop, *flat(own), *reclaim(fill), *lasting]
+    if fill.left < math.inf:
+        text, command = "See who writes what, live:", facts.command("top")
+        steps.append(Step(text, command, role=Role.DETAIL, effect=Effect.MEASURES))
+    steps += _more_room(fill, steps, is_urgent=is_urgent)
+    if not is_urgent:
+        return _with_one_limit([_IS_IT_A_BURST] * bool(facts.growing) + steps)
+    return _with_doubts(fill, _with_a_cure(_with_one_limit(steps)))
+
+
+def stop_now(facts: Facts, role: Role, otherwise: str = "") -> Iterator[Step]:
+    """Stop the present writer, or else brake it."""
+    yield _writers.stop(facts, facts.growing, role, otherwise)
+    yield from brake_now(facts, facts.growing[0])
+
+
+def _stop(fill: Fill, cause: Cause, lasting: list[Step], *, is_urgent: bool) -> Iterator[Step]:
+    facts = fill.facts
+    if not is_urgent:
+        yield from [_writers.stop(facts, facts.growing, Role.DETAIL)] if fill.is_flooded else ()
+    elif fill.is_flooded and fill.history_fills:
+        yield from _stop_history(fill, lasting)
+    elif fill.is_flooded:
+        yield from stop_now(facts, Role.CURE)
+    elif cause.part == OLD and cause.evidence:
+        yield _writers.stop(facts, cause.evidence, Role.FOLLOW_UP)
+    elif cause.part == LIVE and cause.evidence and not (facts.pace or facts.growing):
+        # The writes were not watched, so the writer of the live data may go on.
+        yield from stop_now(replace(facts, growing=cause.evidence), Role.CURE)
+    elif cause.part == LIVE and facts.growing and fill.left < math.inf and not fill.history_fills:
+        grows = facts.pace.live_rate > 0 if facts.pace else not facts.rewriting
+        yield from stop_now(facts, Role.CURE) if grows else ()
+
+
+def _stop_history(fill: Fill, lasting: list[Step]) -> Iterator[Step]:
+    """A writer of history comes first if there is no time to change a setting."""
+    facts = fill.facts
+    can_wait = fill.left >= HISTORY_SECONDS
+    if (
+        can_wait
+        and fill.leak >= FAR_SECONDS
+        and any(Effect.LIMITS_HISTORY in each.effect for each in lasting)
+    ):
+        return stop_now(facts, Role.FOLLOW_UP, "unless history is kept shorter from now on.")
+    # A compaction gains the time that it takes to find a writer.
+    can_wait |= not _writers.stoppable(facts.growing) and 10 * droppable(fill) > fill.size
+    # Beside too much live data, the history of any writer would fill the rest.
+    role = Role.FOLLOW_UP if can_wait or fill.excess else Role.CURE
+    return stop_now(facts, role, "or etcd may fill up." if facts.full_in is None else "")
+
+
+def _lasting(fill: Fill, cause: Cause) -> Iterator[Step]:
+    if fill.history_fills or (fill.has_much_history and cause.part):
+        pressing = fill.history_fills and fill.left < HISTORY_SECONDS
+        yield from _cures.of_history(fill.facts, pressing=pressing)
+    elif cause.part == FREE and fill.is_nearly_full and fill.member.role != "learner":
+        yield _cures.policy(fill.facts)
+
+
+def _more_room(fill: Fill, steps: list[Step], *, is_urgent: bool) -> Iterator[Step]:
+    """A larger quota or volume, where the `steps` would not end the finding, or only by stopping a client."""
+    facts = fill.facts
+    is_stopped = does_at_once(steps, Effect.STOPS_WRITER)
+    is_limited = fill.history_fills and any(Effect.LIMITS_HISTORY in each.effect for each in steps)
+    if not (fill.reclaiming_suffices or does_at_once(steps, Effect.DELETES | Effect.RAISES_QUOTA)):
+        yield _cures.quota(facts, "To make room", Role.CURE)
+    elif facts.pace and fill.leak < FAR_SECONDS:
+        # In a flood, twice the quota gains only minutes.
+        is_futile = is_stopped and facts.pace.live_rate * HOUR > (fill.member.quota or 0) > 0
+        role = Role.FOLLOW_UP if is_urgent and not is_futile else Role.DETAIL
+        yield _cures.quota(facts, "If the new keys are needed", role)
+    elif is_urgent and fill.left < math.inf and not (is_stopped or is_limited):
+        yield _cures.quota(facts, "If the writes must go on", Role.FOLLOW_UP)
+    if is_urgent and _volume.limiting(facts):
+        yield _cures.quota(facts, "To keep the member from exiting", Role.PREVENTION)
+
+
+def _with_one_limit(steps: Sequence[Step]) -> tuple[Step, ...]:
+    """One larger quota or volume serves every reason for it."""
+    first = next((each for each in flat(grouped(steps)) if each.raises_quota), None)
+    return without(steps, lambda each: each.raises_quota and each is not first)
+
+
+def _with_a_cure(steps: tuple[Step, ...]) -> tuple[Step, ...]:
+    """Where nothing can be given back yet, the setting that prevents it is the cure."""
+    advice = grouped(steps)
+    if any(each.role is Role.CURE for each in advice):
+        return steps
+    for effect in (
+        Effect.LIMITS_HISTORY,
+        Effect.STOPS_WRITER,
+        Effect.RAISES_QUOTA | Effect.FREES_VOLUME,
+    ):
+        if cure := next((each for each in advice if each.does(effect)), None):
+            return flat([cure.as_role(Role.CURE), *(each for each in advice if each is not cure)])
+    return steps
+
+
+def _with_doubts(fill: Fill, steps: tuple[Step, ...]) -> tuple[Step, ...]:
+    """Say with the first step why it may not be needed. What is nearly full needs its cure in any case."""
+    facts, pace = fill.facts, fill.facts.pace
+    if (
+        not (pace and steps)
+        or fill.left == math.inf
+        or fill.is_nearly_full
+        or _volume.nearly_full(facts)
+    ):
+        return steps
+    if facts.full_in is None and pace.history_rate >= 1 and fill.leak > FAR_SECONDS:
+        # The administrator knows the setting. History peaks at twice that, or for etcd's own at an hour more.
+        holds = (pace.room + pace.history) // pace.history_rate
+        fits = rough_duration(max(holds // 2.5, 1 if facts.kubernetes else holds - 1.5 * HOUR, 1))
+        setting = "the members' --auto-compaction-retention"
+        if facts.kubernetes:
+            setting = "the API servers' --etcd-compaction-interval"
+        text = f"Skip these steps if {setting} is {fits} or less, and not 0."
+        return (Step(text, role=Role.WARNING), *steps)
+    is_a_handful = 0 < facts.writes_per_second < 1  # Too few were seen to give a rate.
+    is_new = pace.burst and pace.history < _SHORT_SECONDS * pace.history_rate
+    if (is_a_handful or is_new or fill.left >= HOUR) and facts.full_by != BY_OPERATOR:
+        return (replace(_IS_IT_A_BURST, role=Role.WARNING), *steps)
+    return steps

@@ -1,0 +1,144 @@
+"""Draws the state of an etcd from a seed: what is true of it, and what `diagnose` sees."""
+
+import math
+import random
+from dataclasses import dataclass, replace
+from types import SimpleNamespace
+
+from etcdmaint.diagnosis._growth import MemberGrowth
+from etcdmaint.diagnosis._pace import Kept, Pace
+from etcdmaint.diagnosis.findings import Evidence, Facts
+from etcdmaint.diagnosis.time_left import _deadline
+from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.health.result import CheckName
+from etcdmaint.storage._undeletable import Undeletable
+from etcdmaint.storage.footprint import ByteRange
+from tests.unit.diagnosis.diagnosing import FULL, MIB, down, member
+from tests.unit.diagnosis.volumes import on
+from tests.unit.health.volumes import LEFTOVER, volume
+
+QUOTA = 2048
+REWRITTEN = Evidence("configmaps", "default", "prices", "price-syncer", 1, None, 100)
+CREATED = Evidence("jobs.example.com", "ci", "", "spawner", 90, None, 97)
+STORED = (
+    Evidence("reports.example.com", "shop", "", "scanner", 90_000, None, 94),
+    Evidence("pods", "ci", "", "runner", 90_000, None, 94),
+    Evidence("secrets", "shop", "", "helm", 4000, None, 94),
+    CREATED,
+)
+STUCK = (
+    Undeletable(98, ("example.com/seal",)),
+    Undeletable(orphaned=True, prefix="/registry/example.com/reports/"),
+)
+USUAL = Kept(300, 600, "it is compacted about every 5m", regular=True)
+NEVER = Kept(math.inf, math.inf, "nothing has compacted it yet")
+UNSURE = Kept(0, math.inf, "it is not known how often it is compacted")
+
+
+@dataclass(frozen=True)
+class Drawn:
+    """The true sizes are in MiB."""
+
+    facts: Facts
+    size: int
+    live: int
+    old: int
+    leases: int
+
+
+def drawn(seed):
+    draw = random.Random(seed)
+    size = draw.choice([100, 300, 900, 1500, 1660, 1700, 1900, 2000, QUOTA, QUOTA, QUOTA])
+    in_use = round(size * draw.choice([0.3, 0.6, 0.8, 0.9, 0.96, 0.99]))
+    live = round(in_use * draw.choice([0.1, 0.5, 0.7, 0.85, 0.92, 0.99, 1]))
+    old, leases = in_use - live, live * 4 // 5 * (draw.random() < 0.08)
+    live -= leases
+    members = _members(draw, size, in_use)
+    checks = [CheckName.SAME_RELEASE.failed("the releases differ")] * (draw.random() < 0.05)
+    if len({each.quota for each in members if each.db_size}) > 1:
+        checks.append(CheckName.SAME_QUOTA.failed("the quotas differ"))
+    facts = Facts(
+        members=members,
+        majority=True,
+        checks=tuple(checks),
+        kubernetes=draw.random() < 0.8,
+        brake_policy=draw.choice([True, False]),
+        has_operator=draw.random() < 0.3,
+        growth={"etcd-0": MemberGrowth(5, 0, 0, snapshot=True)} if draw.random() < 0.04 else {},
+        **draw.choice(
+            [
+                {"flags": "--profile=kubeadm", "profile": "kubeadm"},
+                {
+                    "flags": "--connection=ops/main --context=prod",
+                    "connection": "ops/main",
+                    "api_flags": ("--context=prod",),
+                },
+            ]
+        ),
+    )
+    if draw.random() < 0.9:
+        facts = _counted(draw, facts, live, old, leases)
+    if draw.random() < (0.9 if size == QUOTA else 0.02):
+        held, running = draw.random() < 0.25, draw.random() < 0.1
+        facts = replace(facts, alarms=FULL, held=held, protected=held, ticket_held=running)
+    elif members[0].quota:
+        facts = _written(draw, facts, in_use, old)
+    return Drawn(facts, size, live, old, leases)
+
+
+def _members(draw, size, in_use):
+    number = draw.choice([1, 3, 3, 3, 5])
+    free = draw.choice([None] * 6 + [12, 600, 9000])
+    leftovers = LEFTOVER if draw.random() < 0.1 else ()
+    disk = free and on(volume(free=free, leftovers=leftovers), size, in_use).disk
+    members = [
+        replace(
+            member(f"etcd-{n}", size, in_use), member_id=n + 1, endpoint=f"https://etcd-{n}:2379",
+            role="follower" if n else "leader", version="3.5.35", disk=disk,
+        )
+        for n in range(number)
+    ]  # fmt: skip
+    if draw.random() < 0.12:
+        members = [replace(each, quota=None) for each in members]
+    elif number > 1 and draw.random() < 0.15:
+        members[1] = replace(members[1], quota=draw.choice([4 << 30, 100 << 30, -1]))
+    if number > 1 and draw.random() < 0.25:
+        gone = replace(down(members[-1].name), member_id=number, quota=None)
+        members[-1] = replace(gone, unreachable=Unreachable.REFUSED)
+    if draw.random() < 0.05:
+        members.append(replace(members[0], name="new", member_id=9, role="learner"))
+    return tuple(members)
+
+
+def _counted(draw, facts, live, old, leases):
+    error = draw.choice([0, 0, 0.03, 0.2])
+    return replace(
+        facts,
+        live=live * MIB,
+        live_range=ByteRange(*(round(live * MIB * (1 + each)) for each in (-error, 0, error))),
+        estimated=bool(error),
+        old=old * MIB,
+        largest=(replace(draw.choice(STORED), bytes=round(0.94 * live * MIB)),),
+        rewritten=(replace(REWRITTEN, bytes=old * MIB),) if old > 5 else (),
+        other={"leases": leases * MIB} if leases else {},
+        leases=leases * 13_000,
+        undeletable=draw.choice(STUCK) if draw.random() < 0.15 else None,
+    )
+
+
+def _written(draw, facts, in_use, old):
+    new, history = draw.choice([(0, 0), (0, 0), (1, 0), (0, 1), (0, 1), (0.3, 0.7)])
+    rate, kept = draw.choice([0.02, 0.4, 3]) * MIB, draw.choice([USUAL, USUAL, NEVER, UNSURE])
+    room = min(each.limit for each in facts.measured if each.limit) - in_use * MIB
+    burst = bool(history) and draw.random() < 0.2
+    pace = Pace(room, rate * new, rate * history, old * MIB, kept, burst=burst)
+    full_in, full_by = _deadline(SimpleNamespace(forecast=None), pace, 5.0)
+    facts = replace(facts, pace=pace, full_in=full_in, full_by=full_by)
+    if kept is NEVER and old > 100:
+        facts = replace(facts, never_compacted=500_000)
+    if not new + history:
+        return facts
+    return replace(
+        facts, bytes_per_second=rate, writes_per_second=20, rewriting=history > new,
+        growing=(REWRITTEN if history else CREATED,),
+    )  # fmt: skip

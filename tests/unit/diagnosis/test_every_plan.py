@@ -1,0 +1,312 @@
+"""The rules for every plan. To see one: `conclude(drawn(SEED).facts, 1).tell(wide=True)`."""
+
+import ast
+import os
+import re
+from collections import Counter, defaultdict
+from itertools import pairwise
+from pathlib import Path
+
+from etcdmaint import diagnosis
+from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.defrag.rule import MemberSizes, Rule, evaluate
+from etcdmaint.diagnosis._calls import SPARSE, Verb
+from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis.findings import Role, State
+from tests.unit.diagnosis.diagnosing import MIB
+from tests.unit.diagnosis.drawn import QUOTA, drawn
+
+STATES = max(1500, 10 * int(os.environ.get("ETCDMAINT_EXAMPLES", "0")))
+MORE_ROOM = Effect.RAISES_QUOTA | Effect.FREES_VOLUME
+# The other rules trust the effects, so these words must not come without them.
+WORDS = {
+    r"restart the members|restart etcd|^Restart |double their|one member at a time\.": Effect.RESTARTS_MEMBERS,
+    r"raise --quota|double their|with --quota-backend-bytes=": Effect.RAISES_QUOTA,
+    r"^Stop |etcdmaint brake|--brake=": Effect.STOPS_WRITER,
+    r"storage purge|etcdctl del|Delete the|Revoke": Effect.DELETES,
+    r"etcdmaint (compact|rescue)": Effect.COMPACTS,
+    r"etcdmaint (defrag(?! --member=new)|rescue)": Effect.DEFRAGMENTS,
+    r"nlarge the volume": Effect.FREES_VOLUME,
+    r"compaction-(interval|retention)=|Turn on quota": Effect.LIMITS_HISTORY,
+}
+# How an alternative begins, and what the step before it does.
+REPLACES = {
+    "Only if it or its data": Effect.RESTORES_MEMBER,
+    "If you cannot stop": Effect.STOPS_WRITER,
+    "If the volume cannot": Effect.FREES_VOLUME,
+    "Or, if new": Effect.SHRINKS_LEARNER,
+    "": MORE_ROOM | Effect.DELETES,
+}
+
+
+class Case:
+    """A drawn state and its plan. `shown` are the steps that need no -o wide."""
+
+    def __init__(self, seed):
+        self.true = drawn(seed)
+        self.facts = self.true.facts
+        found = conclude(self.facts, 1.0)
+        self.plan = found.plan
+        self.steps = self.plan.steps
+        self.shown = [step for part in self.plan.parts for step in steps_of(part)]
+        self.is_urgent = found.state in (State.AT_RISK, State.READ_ONLY)
+        parts = (each for each in self.plan.parts if each.label in (State.AT_RISK, State.READ_ONLY))
+        part = next((each for each in parts if each.finding.of_space), None)
+        self.space, self.own = (part.finding, steps_of(part)) if part else (None, [])
+        self.armed = bool(self.facts.alarms)
+        self.nearly_full = self.facts.fullest.usage > 0.8 and not self.armed
+        # These plans end with a second diagnosis.
+        self.is_blocked = bool(self.facts.growth) or "Until then, do not" in str(self.shown)
+
+    def doing(self, effect, steps=None):
+        return [each for each in (self.steps if steps is None else steps) if does(each, effect)]
+
+    def running(self, verb):
+        calls = (each for each in self.steps if each.source.call)
+        return [
+            each for each in calls if each.source.call.verb is verb and does(each, Effect.RESCUES)
+        ]
+
+
+def steps_of(part):
+    return [step for section in part.sections for step in section.steps]
+
+
+def does(step, effect):
+    return bool(step.source.effect & effect)
+
+
+# Each rule yields a verdict wherever it applies.
+
+
+def effects_are_what_the_words_say(case):
+    for step in case.steps:
+        words = f"{step.text} {step.command}"
+        yield from (does(step, each) for said, each in WORDS.items() if re.search(said, words))
+
+
+def step_1_is_an_action(case):
+    if case.is_urgent and (case.armed or case.facts.live is not None):
+        is_under_way = case.facts.ticket_held or case.facts.growth
+        idle = Effect.MEASURES if is_under_way else Effect.MEASURES | Effect.WAITS
+        yield bool(case.shown) and does(case.shown[0], ~idle)
+        yield from (does(each, ~idle) or case.is_blocked for each in case.own[:1])
+
+
+def without_evidence_it_measures_and_does_not_guess(case):
+    true, facts = case.true, case.facts
+    in_use = true.live + true.old + true.leases
+    if facts.live is None and case.nearly_full and in_use > 0.8 * QUOTA and not case.is_blocked:
+        known = Effect.STOPS_WRITER | Effect.FREES_VOLUME
+        first = next(each for each in case.own if each.source.effect & ~known)
+        yield does(
+            first, Effect.RAISES_QUOTA if "smaller quota" in case.space.cause else Effect.MEASURES
+        )
+        yield facts.rewriting or facts.never_compacted or not case.doing(Effect.COMPACTS)
+
+
+def a_writer_that_fills_etcd_within_the_hour_is_named_and_stopped(case):
+    facts = case.facts
+    if facts.growing and facts.full_in is not None and facts.full_in < 3600:
+        writer, stops = facts.growing[0].writer, case.doing(Effect.STOPS_WRITER, case.shown)
+        yield writer in case.space.cause
+        yield bool(stops) and f"Stop {writer}" in stops[0].text
+        if not facts.rewriting:
+            slow = case.doing(Effect.RESCUES | Effect.DELETES | Effect.RESTARTS_MEMBERS, case.shown)
+            yield all(stops[0].number < each.number for each in slow)
+
+
+def the_majority_comes_before_a_restart(case):
+    if case.facts.silent and len(case.facts.voters) == 3:
+        for each in case.doing(Effect.RESTARTS_MEMBERS)[:1]:
+            yield case.doing(Effect.RESTORES_MEMBER)[0].number < each.number
+            yield "no majority" in str(each.warnings)
+
+
+def a_compaction_comes_before_the_one_defragmentation(case):
+    compactions, runs = case.running(Verb.COMPACT), case.running(Verb.DEFRAG)
+    if compactions or runs:
+        yield len(runs) <= 1 and len(compactions) <= 1 and not case.armed
+        yield all(first.number < then.number for first in compactions for then in runs)
+        yield all(each in case.shown for each in compactions if runs and runs[0] in case.shown)
+
+
+def an_alternative_stays_with_its_step(case):
+    for part in (*case.plan.parts, *case.plan.details):
+        for before, step in pairwise([None, *steps_of(part)]):
+            if step.role is Role.ALTERNATIVE:
+                effect = next(v for words, v in REPLACES.items() if step.text.startswith(words))
+                yield before is not None and does(before, effect)
+            if "still armed then" in str(step.notes):
+                yield does(step, MORE_ROOM)
+            if step.text.startswith("Only after a deletion"):
+                yield bool(case.doing(Effect.DELETES, case.steps[: step.number]))
+
+
+def the_plan_ends_the_finding(case):
+    """Carries out the steps on the true sizes: once with all data kept, and once with each deletion."""
+    true = case.true
+    if not (case.nearly_full or case.armed) or case.is_blocked or case.facts.live is None:
+        return
+    for deletes in {False, bool(case.doing(Effect.DELETES, case.shown)) and not case.armed}:
+        size, live, old, quota = true.size, true.live + true.leases / 2, true.old, QUOTA
+        armed = case.armed
+        for step in case.shown:
+            if step.text.startswith("Only after a deletion") and not deletes:
+                continue
+            if does(step, Effect.DELETES) and deletes:
+                live, old = 0.2 * live, old + 0.8 * live
+            if does(step, Effect.RAISES_QUOTA) and not deletes:
+                quota += QUOTA if step.source.gain is None else step.source.gain / MIB
+            old *= not does(step, Effect.COMPACTS)
+            size = live + old if does(step, Effect.DEFRAGMENTS) else size
+            if does(step, Effect.DISARMS) or "rescue again" in str(step.notes):
+                armed = size >= 0.9 * quota
+        yield not armed and size <= 0.8 * quota
+
+
+def the_plan_ends_the_growth(case):
+    if case.space and case.facts.full_in is not None and not case.is_blocked:
+        lasting = Effect.LIMITS_HISTORY if case.facts.rewriting else Effect.NONE
+        yield bool(case.doing(Effect.STOPS_WRITER | MORE_ROOM | lasting, case.shown))
+
+
+def a_step_that_gains_little_does_not_lead(case):
+    room = case.doing(Effect.RESCUES | Effect.DELETES | Effect.RAISES_QUOTA, case.own)
+    if case.nearly_full and room and does(room[0], Effect.RESCUES):
+        true, gain = case.true, case.running(Verb.DEFRAG)[0].source.gain / MIB
+        yield (true.size - 0.7 * QUOTA) / 1.5 <= gain <= true.size - true.live
+
+
+def live_data_that_nearly_fills_etcd_can_be_deleted(case):
+    live = case.facts.live_range
+    if case.nearly_full and live and live.least > 0.77 * QUOTA * MIB and case.true.size <= 1700:
+        is_other = case.is_blocked or "smaller quota" in case.space.cause
+        yield is_other or bool(case.doing(Effect.DELETES, case.shown))
+
+
+def prevention_concerns_the_cause(case):
+    true, facts = case.true, case.facts
+    if case.doing(Effect.LIMITS_HISTORY, case.shown):
+        history = true.size - true.live - true.leases if case.armed else true.old
+        yield facts.rewriting or facts.never_compacted or 4 * history > true.size
+    if "--history-max" in str(case.shown):
+        yield facts.largest[0].is_of_helm
+    if case.space and "EtcdDefragPolicy" in str(case.shown):
+        yield case.space.cause.startswith("free pages")
+    if facts.has_operator:
+        yield "etcdmaint protect" not in str(case.steps)
+
+
+def all_is_printed_only_where_the_rule_may_skip_a_member(case):
+    for step in case.running(Verb.DEFRAG) if case.nearly_full else ():
+        member, rule = case.facts.fullest, step.source.call.rule or Rule()
+        in_use = member.db_size_in_use
+        if case.running(Verb.COMPACT) or case.facts.growth:
+            # At worst, it leaves each page a quarter full.
+            in_use = min(in_use, 4 * (in_use - (case.facts.old or 0)))
+        sizes = MemberSizes(member.db_size, in_use, member.quota)
+        yield evaluate(rule, sizes)[0]
+        yield rule.all is not evaluate(SPARSE, sizes)[0]
+
+
+def a_command_names_its_cluster(case):
+    for step in case.steps:
+        for command in (step.command, *re.findall("`(.*?)`", f"{step.text} {step.notes}")):
+            if re.match(r"etcdctl (del|member (remove|promote)|alarm)", command):
+                yield "--endpoints=https://etcd-0:2379" in command
+            elif re.match(r"kubectl |helm upgrade .|etcdmaint brake", command):
+                yield ("context=prod" in command) is bool(case.facts.connection)
+            elif re.match(r"etcdmaint (?!connect)", command):
+                yield command.endswith(case.facts.flags)
+
+
+def there_is_one_quota_and_it_is_no_outlier(case):
+    if steps := case.doing(Effect.RAISES_QUOTA, case.shown):
+        sizes = re.findall(r"--quota-backend-bytes(?:=| to )(-?\d+)", str(steps))
+        yield len(set(sizes)) <= 1 and all(2 << 30 <= int(each) <= 8 << 30 for each in sizes)
+
+
+def a_volume_that_ends_first_is_enlarged(case):
+    if case.space and "volume is full before the quota" in case.space.summary and not case.armed:
+        yield bool(case.doing(Effect.FREES_VOLUME, case.shown))
+
+
+def a_hold_is_ended_by_a_person(case):
+    if case.facts.held:
+        yield "left etcd to a person" in case.space.summary
+        yield does(case.shown[0], Effect.STOPS_WRITER) and not case.shown[0].command
+        yield bool(case.running(Verb.RESCUE)) or case.is_blocked
+        yield not case.doing(Effect.WAITS) and "Check that it runs" not in str(case.steps)
+
+
+RULES = (
+    effects_are_what_the_words_say,
+    step_1_is_an_action,
+    without_evidence_it_measures_and_does_not_guess,
+    a_writer_that_fills_etcd_within_the_hour_is_named_and_stopped,
+    the_majority_comes_before_a_restart,
+    a_compaction_comes_before_the_one_defragmentation,
+    an_alternative_stays_with_its_step,
+    the_plan_ends_the_finding,
+    the_plan_ends_the_growth,
+    a_step_that_gains_little_does_not_lead,
+    live_data_that_nearly_fills_etcd_can_be_deleted,
+    prevention_concerns_the_cause,
+    all_is_printed_only_where_the_rule_may_skip_a_member,
+    a_command_names_its_cluster,
+    there_is_one_quota_and_it_is_no_outlier,
+    a_volume_that_ends_first_is_enlarged,
+    a_hold_is_ended_by_a_person,
+)
+
+
+def test_every_plan_keeps_every_rule():
+    broken, applied = defaultdict(list), Counter()
+    for seed in range(STATES):
+        case = Case(seed)
+        for rule in RULES:
+            verdicts = list(rule(case))
+            applied[rule] += bool(verdicts)
+            if not all(verdicts):
+                broken[rule.__name__].append(seed)
+    assert {name: seeds[:5] for name, seeds in broken.items()} == {}
+    assert [rule.__name__ for rule in RULES if applied[rule] < 5] == []
+
+
+def functions():
+    for path in Path(diagnosis.__file__).parent.rglob("*.py"):
+        for node in ast.walk(ast.parse(path.read_text())):
+            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+                yield f"{path.stem}.{node.name}", node
+
+
+def test_no_function_has_over_25_branches():
+    def branches(node):
+        if isinstance(node, ast.BoolOp):
+            return len(node.values) - 1
+        if isinstance(node, ast.comprehension):
+            return 1 + len(node.ifs)
+        loops = ast.For | ast.AsyncFor | ast.While
+        return isinstance(node, ast.If | ast.IfExp | ast.ExceptHandler | ast.match_case | loops)
+
+    counts = ((name, 1 + sum(map(branches, ast.walk(node)))) for name, node in functions())
+    assert [each for each in counts if each[1] > 25] == []
+
+
+def test_no_condition_reads_the_text_of_a_step():
+    """A text may only be passed on: into a sentence, a list, or a class that holds it."""
+
+    def passes_on(parent):
+        if isinstance(parent, ast.Call):
+            return ast.unparse(parent.func) in ("Step", "PlannedStep", "Finding")
+        return isinstance(parent, ast.FormattedValue | ast.GeneratorExp | ast.ListComp)
+
+    reading = [
+        f"{name}: {ast.unparse(parent)}"
+        for name, function in functions()
+        for parent in ast.walk(function)
+        for node in ast.iter_child_nodes(parent)
+        if isinstance(node, ast.Attribute) and node.attr == "text" and not passes_on(parent)
+    ]
+    assert reading == []
