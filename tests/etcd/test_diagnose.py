@@ -17,6 +17,7 @@ from etcdmaint.cli.commands import diagnose as command
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.defrag._locking.tickets import TICKETS_KEY
+from etcdmaint.diagnosis.examination import Examination
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.gateway import GatewayError, text
@@ -232,6 +233,37 @@ def test_a_held_ticket_may_be_a_running_rescue(etcd_cluster_factory, etcdmaint):
     assert "1. Look again in a minute" in screen
     assert "--break-lock" not in screen
     assert found["plan"][1]["command"].startswith("etcdmaint rescue")
+
+
+def test_a_rescue_that_ends_during_the_diagnosis_is_not_advised_again(
+    etcd_cluster_factory, etcdmaint, monkeypatch
+):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=2 * MIB)
+    fill(cluster, ((b"/mill/state", b"x" * 50_000) for _ in iter(int, 1)))
+    rescue = [
+        f"compact --physical {cluster.members[0].status().revision}",
+        "defrag",
+        "alarm disarm",
+    ]
+    gather = Examination.facts
+
+    async def slowly(*arguments):
+        facts = await gather(*arguments)
+        while rescue:
+            cluster.etcdctl(*rescue.pop(0).split())
+        return facts
+
+    monkeypatch.setattr(Examination, "facts", slowly)
+    screen, found = diagnose(etcdmaint, cluster)
+    assert (found["state"], "etcdmaint rescue" in screen) == ("WORKS", False)
+
+
+def test_a_rescue_without_tickets_is_known_by_its_compaction(etcd_cluster_factory, etcdmaint):
+    slow = ["--compaction-batch-limit=1", "--compaction-sleep-interval=10s"]
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=2 * MIB, extra_arguments=slow)
+    fill(cluster, ((b"/mill/state", b"x" * 50_000) for _ in iter(int, 1)))
+    cluster.etcdctl("compact", str(cluster.members[0].status().revision))
+    assert "is dropping all history" in diagnose(etcdmaint, cluster)[1]["plan"][0]["text"]
 
 
 def test_who_wrote_encrypted_values_is_told_with_their_keys(

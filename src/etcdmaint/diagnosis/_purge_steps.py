@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from dataclasses import replace
 
-from etcdmaint.api.protection import MIN_HISTORY
+from etcdmaint.api.protection import MIN_HISTORY_WHEN_CRITICAL
 from etcdmaint.compression.resources import BUILT_IN
 from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis._effects import Effect
@@ -95,17 +95,19 @@ def _purge(facts: Facts, most: Evidence, text: str, role: Role, *selection: str)
     prefix, _, resource = most.resource.rpartition("/")
     flags = [f"--namespace={name}"] if (name := _namespace(most)) else []
     flags += selection
+    needs = "It needs the API server"
     if prefix := prefix or facts.storage_prefix:
         flags.append(f"--storage-prefix={prefix}")
     # Each deletion takes room until it is compacted. Pods are deleted only after a rescue.
     if AlarmKind.NOSPACE not in facts.alarms or resource == "pods":
-        flags.append(f"--history={MIN_HISTORY:g}s")
+        flags.append(f"--history={MIN_HISTORY_WHEN_CRITICAL:g}s")
+        needs += ", and compacts if room runs out"
     flags += () if facts.connection else facts.api_flags
     if (seconds := most.objects // _PURGED_A_SECOND) > HOUR:
         text += f" Without a higher --rate, {most.objects} objects take {rough_duration(seconds // 60 * 60)}."
         text += " By default, Events expire within an hour anyway." * (resource == "events")
     return Step(
-        f"{text} It needs the API server. It counts them first, and asks:",
+        f"{text} {needs}. It counts them first, and asks:",
         facts.command("storage", "purge", resource, *flags),
         Call(Verb.PURGE, resource=resource),
         role=role,

@@ -12,19 +12,22 @@ from etcdmaint.diagnosis._pace import HOUR
 from etcdmaint.diagnosis.findings import Evidence, Facts
 from etcdmaint.quantities import rough_duration
 
-OF_LIVE_DATA = ("LiveDataGrows", "LiveDataTooLarge")
+GROWS, TOO_LARGE = "LiveDataGrows", "LiveDataTooLarge"
 """Reasons of the condition Protected."""
 
 
 def with_reported(facts: Facts, status: EtcdConnectionStatus, now: datetime) -> Facts:
     """What the diagnosis has measured itself is newer, and stays."""
+    protected = find_condition(status.conditions, ConnectionCondition.PROTECTED) or {}
+    reason, told = protected.get("reason"), []
+    # A few seconds can miss a writer that the operator has followed for minutes.
+    is_missed = reason == GROWS and facts.full_in is None and not facts.alarms
+    if is_missed or (facts.live is None and reason in (GROWS, TOO_LARGE)):
+        told.append(f"The operator reports: {protected.get('message')}")
     if facts.live is None:
-        protected = find_condition(status.conditions, ConnectionCondition.PROTECTED) or {}
-        told = [f"The operator reports: {protected.get('message')}"]
         braked = (each.scope for each in status.brakes if each.state == BrakeState.IN_FORCE)
-        told = told if protected.get("reason") in OF_LIVE_DATA else []
         told += (f"The operator has braked new {each}." for each in braked)
-        facts = replace(facts, reported=tuple(told))
+    facts = replace(facts, reported=tuple(told), flood_reported=is_missed)
     if last := max(status.incidents, key=lambda each: each.last_seen_at, default=None):
         facts = _with_incident(facts, last, max((now - last.last_seen_at).total_seconds(), 0.0))
     return facts

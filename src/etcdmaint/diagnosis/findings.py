@@ -281,6 +281,8 @@ class Facts:
     slow_disk: Slowness | None = None
     reported: tuple[str, ...] = ()
     """What the operator has found about the cause, in sentences."""
+    flood_reported: bool = False
+    """Whether the operator sees live data grow, although the watched writes did not show it."""
     api_flags: tuple[str, ...] = ()
     """The given --kubeconfig and --context."""
     host_kubeconfig: str = ""

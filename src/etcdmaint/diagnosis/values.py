@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from etcdmaint.compression.resources import shown
+from etcdmaint.diagnosis._etcdctl import etcdctl
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.quantities import format_count, format_size
 from etcdmaint.storage.value_faults import REQUEST_LIMIT, Fault, FaultGroup, FaultyValues
@@ -77,10 +78,6 @@ _FINDINGS: dict[Fault, tuple[State, str, str, str, tuple[Step, ...]]] = {
                 "Look for an intact revision with `storage get KEY --history`, also in a backup with --file. "
                 "A compaction drops earlier revisions."
             ),
-            Step(
-                "kubectl cannot replace an object that cannot be read. Remove its key with `etcdctl del KEY`, "
-                "restart the API servers, and create the object again."
-            ),
         ),
     ),
     Fault.NEWER: (
@@ -134,8 +131,15 @@ def faulty(facts: Facts) -> Iterator[Finding]:
             state,
             f"{_counted(facts, number)} {singular if number == 1 else plural}. {consequence}",
             f"{cause}{_first(keys, number, ', ')}.",
-            steps=steps,
+            steps=(*steps, _remove_key(facts)) if fault is Fault.DAMAGED else steps,
         )
+
+
+def _remove_key(facts: Facts) -> Step:
+    return Step(
+        "kubectl cannot replace an object that cannot be read. Remove its key with "
+        f"`{etcdctl(facts, 'del', 'KEY')}`, restart the API servers, and create the object again."
+    )
 
 
 def not_examined(facts: Facts) -> Iterator[str]:

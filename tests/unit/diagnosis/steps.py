@@ -198,8 +198,9 @@ STEPS = {
     "values._SAME_FILE": [LOOK],
     "values._REWRITE": [unreadable("write every object again")],
     "values._SHRINK": [large("Find what grows")],
+    "values._remove_key": [unreadable("etcdctl del KEY --endpoints=http")],
     "values._FINDINGS": [
-        *map(unreadable, ("missing key", "earlier secret", "identity", "snapshot", "intact", "etcdctl del")),
+        *map(unreadable, ("missing key", "earlier secret", "identity", "snapshot", "intact")),
         "It needs a format that no release writes yet.",
         large("store less"),
     ],

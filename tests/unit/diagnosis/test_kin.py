@@ -86,7 +86,7 @@ def test_a_purge_of_pods_spares_those_that_were_marked_as_not_finished():
     assert selects(purge, **labels)
     assert not selects(purge, **labels | {"etcdmaint.io/keep": "true"})
     assert not selects(purge, **labels | {"app": "till"})
-    assert {"--namespace=shop", "--history=75s", "--context=a b"} < {*shlex.split(purge.command)}
+    assert {"--namespace=shop", "--history=10s", "--context=a b"} < {*shlex.split(purge.command)}
 
 
 @pytest.mark.parametrize(("age", "spared"), [(60, False), (3600, True)])

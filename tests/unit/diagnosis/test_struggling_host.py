@@ -9,7 +9,7 @@ from etcdmaint.api.connection import EtcdConnectionStatus
 from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis._contents import ContentsReader
-from etcdmaint.diagnosis._reported import OF_LIVE_DATA, with_reported
+from etcdmaint.diagnosis._reported import GROWS, TOO_LARGE, with_reported
 from etcdmaint.diagnosis.findings import Facts, State
 from etcdmaint.health._latency import slowest_disk
 from etcdmaint.health.checks import run_checks
@@ -98,7 +98,13 @@ def test_without_evidence_it_shows_what_the_operator_has_found(capsys):
         "2m ago that 97% of the latest revisions were of configmaps/shop, written by syncer"
         in screen
     )
-    assert set(OF_LIVE_DATA) < set(NotProtected)
+    assert {GROWS, TOO_LARGE} < set(NotProtected)
+
+
+@pytest.mark.parametrize(("full_in", "lines"), [(None, 1), (300, 0)])
+def test_a_flood_of_the_operator_shows_only_if_the_watch_has_missed_it(full_in, lines):
+    facts = with_reported(replace(FACTS, live=MIB, old=0, full_in=full_in), status("07:58"), NOW)
+    assert (len(facts.reported), facts.flood_reported) == (lines, bool(lines))
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from datetime import datetime
 from pathlib import Path
 
@@ -21,6 +22,7 @@ from etcdmaint.quantities import format_size
 _FIELD = "--report"
 _DOCTYPE = b"<!doctype html"
 _ASPECT = 2.0
+_CODE = re.compile(r"(`[^`]+`|(?<!\S)--[a-z][\w=-]*)")
 
 
 def check_destination(path: Path) -> None:
@@ -58,7 +60,7 @@ def render(diagnosis: Diagnosis, facts: Facts, now: datetime, *, of_file: bool) 
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    environment.filters |= {"size": format_size, "number": "{:,}".format}
+    environment.filters |= {"size": format_size, "number": "{:,}".format, "pieces": _pieces}
     sizes = (max(each.db_size or 0, each.quota or 0) for each in facts.members)
     return environment.get_template("html_report.html").render(
         diagnosis=diagnosis,
@@ -72,6 +74,12 @@ def render(diagnosis: Diagnosis, facts: Facts, now: datetime, *, of_file: bool) 
         now=now,
         version=__version__,
     )
+
+
+def _pieces(text: str) -> list[tuple[str, bool]]:
+    """Split a text, and mark its commands and flags: a line must not break after their dashes."""
+    pieces = enumerate(_CODE.split(text))
+    return [(each.strip("`"), True) if place % 2 else (each, False) for place, each in pieces]
 
 
 def _parts(facts: Facts, member: MemberReport) -> dict[str, int | None]:
