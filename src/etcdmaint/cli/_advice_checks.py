@@ -96,6 +96,8 @@ def _request(call: Call, **more: Any) -> RunRequest:
 
 
 async def _defrag(connection: ConnectionOptions, call: Call) -> str:
+    if call.after_compaction and not (call.rule and call.rule.members):
+        call = replace(call, rule=Rule(all=True))
     deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))
     trial = await Sweep(deps, connect=connection.connect).run()
     if trial.ending is not Ending.DONE:

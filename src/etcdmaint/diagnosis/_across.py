@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import takewhile
 
 from etcdmaint.diagnosis import _cures, members
 from etcdmaint.diagnosis._advice import Advice, grouped
@@ -22,7 +23,7 @@ def reconciled(facts: Facts, findings: Sequence[Finding]) -> tuple[Finding, ...]
     ranked = [lists[n] for n in sorted(range(len(lists)), key=lambda n: _rank(findings[n]))]
     for effect in (Effect.DEFRAGMENTS, Effect.RAISES_QUOTA):
         _only_in_one(ranked, effect)
-    _compact_first(ranked)
+    _compact_first(lists)
     return tuple(
         replace(
             finding,
@@ -55,15 +56,20 @@ def _only_in_one(ranked: _Lists, effect: Effect) -> None:
             advice.remove(each)
 
 
-def _compact_first(ranked: _Lists) -> None:
-    """One compaction is enough. After the defragmentation, its pages would stay in the file."""
-    ranked = sorted(ranked, key=lambda each: not _having(each, Effect.DEFRAGMENTS))
-    compactions = [each for advice in ranked for each in _having(advice, Effect.COMPACTS)]
-    own = ranked[0]
-    if not (compactions and (shrinking := _having(own, Effect.DEFRAGMENTS))):
+def _compact_first(lists: _Lists) -> None:
+    """What a compaction frees after the defragmentation would stay in the file."""
+    compacting = next((each for each in lists if _having(each, Effect.COMPACTS)), None)
+    if compacting is None:
         return
-    if not _having(own, Effect.COMPACTS):
-        own.insert(own.index(shrinking[0]), compactions[0].as_role(shrinking[0].role))
+    for advice in takewhile(lambda each: each is not compacting, lists):
+        for shrink in _having(advice, Effect.DEFRAGMENTS):
+            if _having(advice, Effect.RESTORES_MEMBER):
+                advice.remove(
+                    shrink
+                )  # It was only offered in case there is no other way to make room.
+            else:
+                first = _having(compacting, Effect.COMPACTS)[0]
+                advice.insert(advice.index(shrink), first.as_role(shrink.role))
 
 
 def _writer_first(advice: list[Advice]) -> list[Advice]:

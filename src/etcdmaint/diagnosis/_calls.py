@@ -45,6 +45,8 @@ class Call:
     leader_may_stay: bool = False
     brake: BrakeScope | None = None
     resource: str = ""
+    after_compaction: bool = False
+    """Whether the `rule` counts on pages that are not free yet."""
 
     @property
     def effect(self) -> Effect:

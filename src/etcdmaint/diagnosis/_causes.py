@@ -193,7 +193,8 @@ def _remarks(fill: Fill) -> Iterator[str]:
 def _against_part(fill: Fill) -> Iterator[Step]:
     facts, most = fill.facts, fill.blamed
     if most in (LEASES, USERS):
-        yield Step(_ADVICE[most], effect=Effect.DELETES, gain=fill.parts[most])
+        role = Role.FOLLOW_UP if fill.armed and fill.rescue_suffices else Role.CURE
+        yield Step(_ADVICE[most], role=role, effect=Effect.DELETES, gain=fill.parts[most])
     elif most == UNEXPLAINED and not fill.is_compacting:
         yield Step(_ADVICE[most], role=Role.FOLLOW_UP, effect=Effect.MEASURES)
     may_not_fit = fill.armed and not fill.rescue_suffices

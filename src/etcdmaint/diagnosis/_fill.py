@@ -152,7 +152,8 @@ class Fill:
             helps = self.facts.held or 20 * self.parts[OLD] > self.quota
             too_much = self.exceeds(self.live.least, HEADROOM_LIMIT if helps else NEARLY_FULL)
         else:
-            lacks_room = not self.reclaiming_suffices or self.leak < FAR_SECONDS
+            grows = self.leak < FAR_SECONDS or bool(self.facts.flood_reported)
+            lacks_room = grows or not self.reclaiming_suffices
             too_much = self.is_nearly_full and lacks_room and self.exceeds(self.live.least, ROOMY)
         return self.facts.largest[0] if too_much and self.facts.largest else None
 

@@ -37,7 +37,8 @@ def reclaim(fill: Fill) -> Iterator[Step]:
     gain = fill.size - fill.stays - (0 if history or deleted else fill.parts[OLD])
     # A member that may run out of reach would be left full.
     can_begin = facts.accept_down or not facts.silent
-    if can_begin and (leads or deleted or 20 * gain >= fill.size):
+    helps = facts.live is not None and 20 * gain >= fill.size
+    if can_begin and (leads or deleted or helps):
         yield from _defragmentation(
             fill, role, gain, "" if 10 * fill.parts[FREE] > fill.size else after
         )
@@ -48,8 +49,9 @@ def _defragmentation(fill: Fill, role: Role, gain: int, condition: str) -> list[
     if not (due := _due(fill)):
         return []
     facts, freed = fill.facts, droppable(fill) if _drops_history(fill) else 0
-    rule = due_rule(due, min(freed, fill.parts[OLD]))
+    rule = due_rule(due, max(freed - (fill.live.most - fill.live.likely), 0))
     call = run_of(facts, Verb.DEFRAG, rule, accept_down=bool(facts.silent))
+    call = replace(call, after_compaction=bool(freed))
     step = replace(facts.step(condition + _give_back(fill), call, role), gain=gain)
     # What a deletion leaves is not known yet. The command warns by what it finds then.
     if _is_deleted(fill):

@@ -73,7 +73,8 @@ def while_writable(fill: Fill, cause: Cause, *, is_urgent: bool) -> tuple[Step, 
         each.as_role(Role.FOLLOW_UP) if is_first and each.role is Role.CURE else each
         for each in grouped(cause.steps)
     )
-    steps = [*stop, *flat(own), *reclaim(fill), *lasting]
+    room = reclaim(fill) if is_urgent or fill.history_fills else ()
+    steps = [*stop, *flat(own), *room, *lasting]
     if fill.left < math.inf:
         text, command = "See who writes what, live:", facts.command("top")
         steps.append(Step(text, command, role=Role.DETAIL, effect=Effect.MEASURES))
@@ -93,18 +94,27 @@ def _stop(fill: Fill, cause: Cause, lasting: list[Step], *, is_urgent: bool) -> 
     facts = fill.facts
     if not is_urgent:
         yield from [_writers.stop(facts, facts.growing, Role.DETAIL)] if fill.is_flooded else ()
+    elif facts.flood_reported and facts.largest and fill.leak >= FAR_SECONDS and cause.part == LIVE:
+        # The operator has watched for longer than these seconds, which may show only other writers.
+        yield from stop_now(replace(facts, growing=facts.largest), Role.CURE)
+        yield from _stop_history(fill, lasting) if fill.is_flooded and fill.history_fills else ()
     elif fill.is_flooded and fill.history_fills:
         yield from _stop_history(fill, lasting)
     elif fill.is_flooded:
         yield from stop_now(facts, Role.CURE)
     elif cause.part == OLD and cause.evidence:
         yield _writers.stop(facts, cause.evidence, Role.FOLLOW_UP)
-    elif cause.part == LIVE and cause.evidence and not (facts.pace or facts.growing):
-        # The writes were not watched, so the writer of the live data may go on.
-        yield from stop_now(replace(facts, growing=cause.evidence), Role.CURE)
-    elif cause.part == LIVE and facts.growing and fill.left < math.inf and not fill.history_fills:
-        grows = facts.pace.live_rate > 0 if facts.pace else not facts.rewriting
-        yield from stop_now(facts, Role.CURE) if grows else ()
+    elif cause.part == LIVE and (writers := _adding(fill)):
+        yield from stop_now(replace(facts, growing=writers), Role.CURE)
+
+
+def _adding(fill: Fill) -> tuple[Evidence, ...]:
+    """Who adds to much live data. Its own writer may have stopped long ago, which only a watch shows."""
+    facts = fill.facts
+    if not (facts.pace or facts.growing):
+        return facts.largest
+    grows = facts.pace.live_rate > 0 if facts.pace else not facts.rewriting
+    return facts.growing if grows and fill.left < math.inf and not fill.history_fills else ()
 
 
 def _stop_history(fill: Fill, lasting: list[Step]) -> Iterator[Step]:
@@ -120,7 +130,10 @@ def _stop_history(fill: Fill, lasting: list[Step]) -> Iterator[Step]:
     # A compaction gains the time that it takes to find a writer.
     can_wait |= not _writers.stoppable(facts.growing) and 10 * droppable(fill) > fill.size
     # Beside too much live data, the history of any writer would fill the rest.
-    role = Role.FOLLOW_UP if can_wait or fill.excess else Role.CURE
+    can_wait |= bool(fill.excess) and (
+        facts.full_in is None or not _writers.stoppable(facts.growing)
+    )
+    role = Role.FOLLOW_UP if can_wait else Role.CURE
     return stop_now(facts, role, "or etcd may fill up." if facts.full_in is None else "")
 
 

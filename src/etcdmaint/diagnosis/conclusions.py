@@ -31,6 +31,7 @@ from etcdmaint.quantities import format_count, format_size
 
 _BUSY = 100.0
 """Writes a second."""
+_SMALLEST_QUOTA = "The smallest stops the writes of all, so give all members the same."
 _MAJORITY_REMAINS = (
     "etcd has a majority all the same. "
     "Clients of a member that is cut off from it get errors or old data."
@@ -178,9 +179,7 @@ def _failed_checks(facts: Facts) -> Iterator[Finding]:
     for check in facts.checks:
         if check.has_failed and check.name is CheckName.SAME_QUOTA:
             finding = _finding(check, "", _cures.same_quota(facts))
-            yield replace(
-                finding, summary=f"{finding.summary} The smallest stops the writes of all."
-            )
+            yield replace(finding, summary=f"{finding.summary} {_SMALLEST_QUOTA}")
         elif check.has_failed and check.name in _ADVICE.keys() - explained:
             lead, advice = _ADVICE[check.name]
             finding = _finding(

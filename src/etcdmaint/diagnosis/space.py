@@ -107,7 +107,8 @@ def _near_a_limit(fill: Fill) -> str:
     if _volume.nearly_full(facts):
         return f"a volume is nearly full. {told}"
     if facts.pace and fill.left == math.inf:
-        calm = "" if _snapshots.holders(facts) else " The present writes do not fill it."
+        may_grow = _snapshots.holders(facts) or facts.flood_reported
+        calm = "" if may_grow else " The present writes do not fill it."
         told += facts.file_growth() or calm
     return f"etcd is nearly full. {told}" if fill.is_nearly_full else ""
 

@@ -103,6 +103,7 @@ def without_evidence_it_measures_and_does_not_guess(case):
             first, Effect.RAISES_QUOTA if "smaller quota" in case.space.cause else Effect.MEASURES
         )
         yield facts.rewriting or facts.never_compacted or not case.doing(Effect.COMPACTS)
+        yield not case.doing(Effect.DEFRAGMENTS, case.own)
 
 
 def a_writer_that_fills_etcd_within_the_hour_is_named_and_stopped(case):
@@ -202,9 +203,9 @@ def all_is_printed_only_where_the_rule_may_skip_a_member(case):
     for step in case.running(Verb.DEFRAG) if case.nearly_full else ():
         member, rule = case.facts.fullest, step.source.call.rule or Rule()
         in_use = member.db_size_in_use
-        if case.running(Verb.COMPACT) or case.facts.growth:
+        if (case.running(Verb.COMPACT) or case.facts.growth) and case.facts.live_range:
             # At worst, it leaves each page a quarter full.
-            in_use = min(in_use, 4 * (in_use - (case.facts.old or 0)))
+            in_use = min(in_use, 4 * (case.facts.live_range.most + case.true.leases * MIB))
         sizes = MemberSizes(member.db_size, in_use, member.quota)
         yield evaluate(rule, sizes)[0]
         yield rule.all is not evaluate(SPARSE, sizes)[0]

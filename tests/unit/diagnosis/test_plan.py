@@ -15,12 +15,13 @@ from etcdmaint.cli.reports.html_report import render
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis._advice import without
 from etcdmaint.diagnosis._calls import Call, Verb
 from etcdmaint.diagnosis._growth import MemberGrowth
 from etcdmaint.diagnosis._pace import Kept, Pace, Watch
 from etcdmaint.diagnosis._plan import plan_of
 from etcdmaint.diagnosis._writers import next_fill
-from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State, Step
+from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, Role, State, Step
 from etcdmaint.etcd._raft_log import RaftLog
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
@@ -322,13 +323,13 @@ def test_the_history_of_other_writers_does_not_displace_the_cure_for_live_data(r
     assert steps[3].text == "Stop price-syncer, or etcd may fill up."
 
 
-@pytest.mark.parametrize(("new", "place"), [(True, 0), (False, 3)])
-def test_beside_much_live_data_only_a_present_writer_is_stopped(new, place):
+@pytest.mark.parametrize("new", [True, False])
+def test_beside_much_live_data_only_a_present_writer_is_stopped(new):
     pace = Pace(258 * MIB, MIB * new, MIB * (not new), 0, USUAL)
     facts = replace(HELD, pace=pace, full_in=258.0, growing=(PRICES,), rewriting=not new)
     steps = conclude(facts, 1.0).plan.steps
-    assert [each.text for each in steps if "Stop" in each.text] == [steps[place].text]
-    assert steps[place].text == "Stop price-syncer, or etcd fills up."
+    assert [each.text for each in steps if "Stop" in each.text] == [steps[0].text]
+    assert steps[0].text == "Stop price-syncer, or etcd fills up."
 
 
 @pytest.mark.parametrize(("rate", "shown"), [(3, False), (0.4, True)])
@@ -428,3 +429,20 @@ def test_a_lower_snapshot_count_is_advised_only_where_it_frees_memory(screen, ve
     )
     text = screen(facts)
     assert ("Write smaller values" in text, "--snapshot-count" in text) == (True, helps)
+
+
+def test_a_dropped_step_takes_its_own_sentences_along_and_leaves_its_place_to_its_alternative():
+    roles = Role.WARNING, Role.FOLLOW_UP, Role.NOTE, Role.SEQUEL, Role.ALTERNATIVE, Role.NOTE
+    steps = [Step(str(number), role=role) for number, role in enumerate(roles)]
+    left = without(steps, lambda each: each is steps[1])
+    assert left == (Step("4", role=Role.FOLLOW_UP), steps[5])
+
+
+def test_a_flood_that_only_the_operator_has_seen_is_stopped(screen):
+    text = screen(replace(NEARLY, flood_reported=True))
+    assert ("1. Stop scanner" in text, "do not fill" in text) == (True, False)
+
+
+def test_no_history_is_dropped_for_new_keys_that_leave_a_day():
+    found = conclude(kubeadm(three(400, 400), 200, 200, **writes(0.02, new=True)), 1.0)
+    assert (found.state, "etcdmaint compact" in str(found)) == (State.BUSY, False)
