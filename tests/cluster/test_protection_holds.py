@@ -2,13 +2,17 @@
 
 import contextlib
 import re
+import subprocess
+import sys
 import time
 
 import pytest
 
-from tests.cluster.objects import condition, connect, path_of
+from etcdmaint.cli.commands.connect import POLICY
+from tests.cluster.objects import ask, condition, connect, create, defragmentations, path_of, runs
 from tests.cluster.operators import until
-from tests.etcd.aged_twins import AgedScene, is_alive, log_on_disk, renew
+from tests.etcd.aged_twins import AgedScene, is_alive, renew
+from tests.etcd.commandline import endpoints
 from tests.etcd.protecting import is_full
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
@@ -18,7 +22,7 @@ QUICK = {"connection_intervals": {"interval": 1.0, "retry": 1.0}, "cause_seconds
 PROTECTION = {"rescue": True, "earlyCompaction": True, "minHistory": "2s"}
 
 
-def test_the_members_live_a_person_is_paged_and_the_hold_ends_with_the_log(
+def test_the_members_live_and_only_a_persons_rescue_ends_the_hold(
     plane, namespace, start_operator, tmp_path
 ):
     def protected():
@@ -32,6 +36,15 @@ def test_the_members_live_a_person_is_paged_and_the_hold_ends_with_the_log(
     def holding():
         series = r"(?m)^etcdmaint_quota_protection_holds\{.*\} 1"
         return [bool(re.search(series, each.metrics())) for each in replicas]
+
+    def waiting():
+        told = (condition(run, "Progressing") for run in runs(plane, namespace))
+        return [each["message"] for each in told if each.get("reason") == "ProtectionHolds"]
+
+    def command(*words):
+        words = [sys.executable, "-m", "etcdmaint", *words, endpoints(etcd)]
+        done = subprocess.run(words, capture_output=True, text=True, check=False)
+        return done.returncode, " ".join((done.stdout + done.stderr).split())
 
     def is_over(refused):
         time.sleep(0.2)  # A client backs off.
@@ -51,8 +64,22 @@ def test_the_members_live_a_person_is_paged_and_the_hold_ends_with_the_log(
         assert "Stop the client that writes configmaps in namespace shop," in told["message"]
         assert is_full(etcd)
 
-        longest = log_on_disk(etcd.members[0])
+        # Now a run would heal etcd, and the log that caused the hold is released.
+        before, door = defragmentations(etcd), etcd.leader().gateway
+        door.compact(door.status().revision)
         renew(etcd, scene.count)
-        until(lambda: not is_full(etcd), "etcd is rescued", timeout=180)
-        assert all(log_on_disk(member) < longest for member in etcd.members)
-        until(lambda: not any(holding()), "the page ends")
+        policy = {**POLICY, "clusterRef": {"kind": "EtcdConnection", "name": "etcd"}}
+        create(plane, namespace, "EtcdDefragPolicy", "default", policy)
+        until(waiting, "the policy's run waits", timeout=120)
+        for each in replicas:
+            each.stop()
+        replicas = [start_operator(**QUICK)]
+        ask(plane, namespace)
+        until(lambda: all(holding()) and len(waiting()) == 2, "a new process holds", timeout=180)
+        assert all("and run `etcdmaint rescue`" in each for each in waiting())
+        assert (is_full(etcd), defragmentations(etcd)) == (True, before)
+
+        code, said = command("rescue", "--yes", "--keep=0s")
+        assert (code, is_full(etcd), is_alive(etcd)) == (0, False, True), said
+        assert "Quota protection has left etcd full" in said
+        until(lambda: not (any(holding()) or waiting()), "the page ends", timeout=120)

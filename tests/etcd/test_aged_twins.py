@@ -1,18 +1,22 @@
 """The raft log is counted as etcd holds it, and protection kills no old member that NOSPACE keeps alive."""
 
+import asyncio
 import contextlib
 import time
 
 import pytest
 
 from etcdmaint.cli.runs import _log_warning
+from etcdmaint.defrag._locking.tickets import leave_to_a_person, read_tickets
 from etcdmaint.health import room
 from tests.controlplane.bulk import BulkWriter
-from tests.etcd.aged_twins import HOT, AgedScene, is_alive, log_on_disk
+from tests.controlplane.processes import wait_until
+from tests.etcd.aged_twins import HOT, AgedScene, is_alive, log_on_disk, raft_snapshots
 from tests.etcd.commandline import endpoints
 from tests.etcd.compacting import connect
 from tests.etcd.protecting import is_full, protect, wait_said
 from tests.etcd.twins import MIB
+from tests.life.virtual.wal import PURGE_SECONDS, Wal
 from tests.sampling import soak
 
 pytestmark = pytest.mark.etcd
@@ -41,6 +45,56 @@ async def test_a_burst_on_an_old_member_is_counted_as_it_lies_on_the_disk(versio
         status, metrics = await client.client(member.id).status(), await client.metrics(member.id)
     assert metrics.log.counted == pytest.approx(3600 * scene.size, rel=0.05)
     assert room.wal_size(status, metrics) == pytest.approx(log_on_disk(member), rel=0.02)
+
+
+@pytest.mark.parametrize("version", ["3.7", *soak("3.5", "3.6")])
+async def test_etcd_keeps_the_log_that_is_modelled_and_forecast(version, tmp_path, stack):
+    """The log passes the files that etcd keeps anyway, and a snapshot then releases it."""
+    scene = AgedScene(version, count=2000, age=2.01, size=200_000, quota=1024 * MIB, volume=0)
+    (member,) = (cluster := scene.start(tmp_path, stack)).members
+    model = Wal(scene.count)
+    model.append(int(scene.age * scene.count), 300)
+    async with await connect(cluster, timeout=60) as client:
+        with BulkWriter(member.gateway) as writer:
+            for part in range(12):
+                log = (await client.metrics(member.id)).log
+                if part == 9:
+                    assert log_on_disk(member) == pytest.approx(model.on_disk, rel=0.02)
+                    longest = log.forecast.seen - log.forecast.until_purged
+                    assert longest == pytest.approx(scene.count * scene.size, rel=0.05)
+                for _ in range(200):
+                    writer.put([HOT], b"x" * scene.size)
+                model.append(200, scene.size)
+    before = model.on_disk
+    model.purge()
+    assert (model.on_disk < before, raft_snapshots(member)) == (True, model.snapshots)
+
+    def is_purged():
+        with contextlib.suppress(FileNotFoundError):
+            return log_on_disk(member) == pytest.approx(model.on_disk, rel=0.02)
+
+    wait_until(is_purged, "etcd removes as many files", 4 * PURGE_SECONDS)
+
+
+def test_a_persons_rescue_ends_a_hold_also_if_protection_is_gone(tmp_path, stack, etcdmaint):
+    scene = AgedScene(count=100, quota=16 * MIB, volume=256 * MIB)
+    with protect(cluster := scene.start(tmp_path, stack)) as service:
+        wait_said(service, "The rescue is on")
+    scene.run_away(cluster, lambda refused: refused)
+
+    async def is_held(*, holds):
+        async with await connect(cluster, timeout=60) as client:
+            member = client.client(cluster.members[0].id)
+            if holds:
+                await leave_to_a_person(member, await read_tickets(member, timeout=60), timeout=60)
+            return (await read_tickets(member, timeout=60)).left_to_a_person
+
+    assert asyncio.run(is_held(holds=True))
+    said = etcdmaint("defrag", "--all", "--wait=0s", endpoints(cluster))
+    assert "Stop the client that fills etcd, and run" in " ".join(said.everything.split())
+    assert (bool(said.code), cluster.members[0].defrag_count()) == (True, 0)
+    assert etcdmaint("rescue", "--yes", endpoints(cluster)).code == 0
+    assert not asyncio.run(is_held(holds=False))
 
 
 def test_a_persons_rescue_warns_of_the_log_and_goes_on(tmp_path, stack, etcdmaint, monkeypatch):

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from etcdmaint.defrag._checks.context import Context
 from etcdmaint.defrag._dry_run_result import WOULD_DEFRAGMENT
+from etcdmaint.defrag._hold import find_hold
 from etcdmaint.defrag._root import require_root
 from etcdmaint.defrag.alarms import why_kept
 from etcdmaint.defrag.members import member_sizes
@@ -32,7 +33,9 @@ async def foresee(it: Context, rows: Sequence[MemberRow], skipped: tuple[str, st
     client = it.lock.client()
     try:
         await require_root(client, it.deps.timing.rpc_timeout)
-        if not rescue:  # Its plan shows the lock.
+        if hold := await find_hold(it.lock, it.seen):
+            stops(hold.reason, "The run could not begin now", str(hold))
+        elif not rescue:  # Its plan shows the lock.
             await it.lock.require_free(client, full=full)
     except (PermissionDenied, AuthenticationRequired) as error:
         what = "The run would fail" if due else "A run would fail once a member is due"

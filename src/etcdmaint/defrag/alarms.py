@@ -13,7 +13,9 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from etcdmaint.api.vocabulary import LOCK_KEY, Outcome, Severity
+from etcdmaint.defrag._hold import find_hold
 from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._locking.tickets import RESERVE, refill
 from etcdmaint.defrag._presence import CUT_OFF, is_running
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA
@@ -171,6 +173,9 @@ async def _settle(lock: RunLock) -> bool:
         reason = "LearnerFull" if all(each.of_learner for each in kept) else "AlarmKept"
         record.note(f"NOSPACE stays armed: {kept[0].text}", reason)
         return True
+    if hold := await find_hold(lock, present):
+        record.note(f"NOSPACE stays armed: {hold}", "AlarmKept")
+        return True
     await view.compare(present)
     disarmed: list[str] = []
     for member_id in sorted(armed):
@@ -205,4 +210,14 @@ async def _settle(lock: RunLock) -> bool:
     left = [seen.name(alarm.member_id) for alarm in again if alarm.kind is AlarmKind.NOSPACE]
     if left:
         record.note(f"NOSPACE is still armed for {', '.join(left)}", "AlarmArmed")
+    elif not lock.tickets.unattended:
+        await _end_hold(lock, client)
     return bool(left)
+
+
+async def _end_hold(lock: RunLock, client: MemberClient) -> None:
+    """Give automation its tickets back. If protection is off, the next outage would pass for a hold."""
+    with contextlib.suppress(EtcdError):
+        # The release of this run takes one more.
+        if 0 < (found := await lock.tickets.read(client)).count <= RESERVE:
+            await refill(client, found.takeover, timeout=lock.deps.timing.rpc_timeout)

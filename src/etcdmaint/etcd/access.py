@@ -17,6 +17,7 @@ from weakref import WeakKeyDictionary
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd._absences import Absences
 from etcdmaint.etcd._last_seen import LastSeen
+from etcdmaint.etcd._log_counter import LogCounters
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 
 _CONTEXTS: WeakKeyDictionary[Tls, ssl.SSLContext] = WeakKeyDictionary()
@@ -148,6 +149,8 @@ class Access:
     """The members that a person accepts as down, and which of them were just silent."""
     read_timeout: float | None = field(default=None, compare=False, repr=False)
     """Seconds for a read of keys that is given none. Counting millions takes longer than connecting."""
+    raft_logs: LogCounters = field(default_factory=LogCounters, compare=False, repr=False)
+    """The counts of this cluster's raft logs."""
 
     def __post_init__(self) -> None:
         if self.login is not None and self.tls is None and not self.allow_plaintext_password:

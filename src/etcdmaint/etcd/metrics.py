@@ -14,7 +14,8 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 from etcdmaint.errors import MemberUnreachable, NotEtcd, RPCTimeout
-from etcdmaint.etcd._raft_log import LogReading, RaftLog, counter_of
+from etcdmaint.etcd._log_counter import LogCounter
+from etcdmaint.etcd._raft_log import LogReading, RaftLog
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.diagnosis import connection, refusal
 from etcdmaint.etcd.endpoint import Endpoint
@@ -167,7 +168,7 @@ async def read_metrics(
     """GET /metrics at this address, over TLS where the endpoint is secure.
 
     Raises MemberUnreachable, TLSFailed, RPCTimeout (seconds), or NotEtcd where the page is not one
-    of etcd's.
+    of etcd's. The `log` is what this one page shows.
     """
     where = f"/metrics at {endpoint}"
     dialled = access.address_map.resolve(endpoint)
@@ -195,8 +196,7 @@ async def read_metrics(
         raise NotEtcd(f"{where}: the page is not etcd's", endpoint=str(endpoint))
     if found.log_reading is None:
         return found
-    now = asyncio.get_running_loop().time()
-    return replace(found, log=counter_of(dialled, found.server_id).note(found.log_reading, now))
+    return replace(found, log=LogCounter().note(found.log_reading, 0.0))
 
 
 async def _read(reader: asyncio.StreamReader) -> bytes:

@@ -54,7 +54,10 @@ class MetricsFinder:
         if found.server_id != member_id:
             return None
         self._found_at[member_id] = place
-        return found
+        if found.log_reading is None:
+            return found
+        counter, now = self._access.raft_logs[member_id], asyncio.get_running_loop().time()
+        return replace(found, log=counter.note(found.log_reading, now))
 
     def _places(self, member_id: int, client_urls: Sequence[Endpoint]) -> list[Endpoint]:
         has_tls = self._access.tls is not None

@@ -71,17 +71,11 @@ class Disk:
         logged = max(0, then - max(now, self.wal)) if self.wal else 0
         return self.free - max(0, growth) - logged
 
-    def taken_when_full(self, quota: int, writes: int, *, piles_up: bool = False) -> int:
-        """Return what the member needs of `size` once so many bytes of `writes` have filled its quota.
-
-        A log that `piles_up` keeps them all. It also needs the reserve: a file system keeps some of a volume.
-        """
-        kept = 0
-        if piles_up:
-            kept, writes = max(0, writes) + disk_need(0, 0, self.size).reserve, 0
+    def taken_when_full(self, quota: int, writes: int) -> int:
+        """Return what the member needs of `size` once so many bytes of `writes` have filled its quota."""
         if self.measured:
-            return kept + self.size - self.free_after(quota - self.status.db_size, writes)
-        return kept + disk_when_full(self.status, self.metrics, quota, writes)
+            return self.size - self.free_after(quota - self.status.db_size, writes)
+        return disk_when_full(self.status, self.metrics, quota, writes)
 
     @property
     def largest_file(self) -> int:

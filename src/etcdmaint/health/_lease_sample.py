@@ -18,6 +18,7 @@ from etcdmaint.errors import EtcdError, MessageTooLarge, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health._leases import Lease, LeasedKey, Leases
 from etcdmaint.health._pages import Packer
+from etcdmaint.health._stored_log import LOG_KEY
 from etcdmaint.health.observation import Observation
 
 TRANSFER_KEY: Final = b"etcdmaint.io/transfer"
@@ -94,7 +95,7 @@ class LeaseSampler:
                 self._moved_at = end - ttl
             elif ttl and unlisted:
                 self._seen[lease_id] = _Seen(Lease(ttl=ttl, age=0, unlisted=True), end)
-            elif ttl and keys != [LOCK_KEY]:
+            elif ttl and keys not in ([LOCK_KEY], [LOG_KEY]):
                 count, keys = len(keys), keys[:: math.ceil(len(keys) / values) or 1]
                 found = await self._read_keys(leader, keys)
                 size = (

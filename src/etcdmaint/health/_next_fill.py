@@ -6,12 +6,16 @@ So whatever lets the writer go on asks here first. All sizes are in bytes.
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass, replace
 
-from etcdmaint.etcd._raft_log import RaftLog
+from etcdmaint.etcd._local_disk import SEGMENT
+from etcdmaint.etcd._raft_log import OPEN_SEGMENTS, STEADY_LOG, LogForecast, RaftLog
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health._disk import Disk
+from etcdmaint.health._disk import Disk, Volumes, disk_of
+from etcdmaint.health.observation import Observation
+from etcdmaint.health.room import disk_need
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
 
@@ -25,7 +29,46 @@ class Overload:
 
     why: str
     of_memory: bool = False
-    piles_up: bool = False
+    member: str = "a member"
+
+
+ANY_OVERLOAD = Overload("could fill its disk or memory with its raft log")
+"""Stands for one that another process has found."""
+ANY_WRITER = "the client that fills etcd"
+
+
+@dataclass(frozen=True, slots=True)
+class Fill:
+    """The `writes` that an action lets in until NOSPACE, of which `anyway` would come without it.
+
+    `copy` is what a rescue then writes beside the file. `goes_on`: the writer is known to be still at work.
+    """
+
+    writes: int
+    anyway: int = 0
+    copy: int = 0
+    goes_on: bool = False
+    is_early: bool = False
+    """Whether the action is an early compaction, and does not end an outage."""
+
+    @classmethod
+    def after_rescue(cls, quota: int, live: int = 0, *, goes_on: bool = False) -> Fill:
+        """Without a size of the `live` data, writes and copy are together as large as they can be."""
+        copy = copy_of(live) if live else copy_of(quota) - quota
+        return cls(max(0, quota - live), copy=copy, goes_on=goes_on)
+
+
+def copy_of(live: int) -> int:
+    """Return what a rescue writes for so much live data."""
+    return disk_need(0, live, 0).copy
+
+
+def what_to_do(found: Overload, writer: str = ANY_WRITER, *, is_full: bool = True) -> str:
+    """Say why the writer may not go on, and what a person does. It continues a sentence."""
+    then = ". Then run `etcdmaint compact --interval=5s`, or `etcdmaint rescue` if etcd is full"
+    if is_full:
+        then = ", and run `etcdmaint rescue`"
+    return f"with further writes, {found.member} {found.why}. Stop {writer}{then}"
 
 
 def keeps_log_in_memory(version: str) -> bool:
@@ -40,31 +83,42 @@ def with_whole_log(metrics: MemberMetrics | None) -> MemberMetrics | None:
     return replace(metrics, log=RaftLog(metrics.log.logged, counted=metrics.log.logged))
 
 
-def overload_of(
-    status: MemberStatus,
-    disk: Disk | None,
-    quota: int,
-    writes: int,
-    *,
-    let_in: int = 0,
-    goes_on: bool = False,
-    has_piled_up: bool = False,
-) -> Overload | None:
-    """Return why a member cannot bear the `writes` that fill its quota once more, or None.
+def first_overload(volumes: Volumes, seen: Observation, quota: int, fill: Fill) -> Overload | None:
+    """Return why any member cannot bear a fill. `quota` is the smallest, which ends that fill for all."""
+    for member in seen.members:
+        if status := seen.status(member.id):
+            metrics = seen.metrics.get(member.id)
+            disk, log = disk_of(volumes, status, metrics), metrics.log if metrics else None
+            if found := _overload(status, disk, log or RaftLog(), quota, fill):
+                return replace(found, member=f"member {seen.name(member.id)}")
+    return None
 
-    `let_in` is the part of its held log that NOSPACE would have kept out. A log that does not pile up is
-    an obstacle only if the writer is known to go on, since most bursts end. If that writer `has_piled_up`
-    the log, it will do so again after a snapshot.
-    """
-    piles_up = bool(disk and (disk.piles_up or has_piled_up))
-    if disk and disk.taken_when_full(quota, writes, piles_up=piles_up) > disk.size:
-        # If the member seems not to fit as it is, the size is wrong or the log is elsewhere.
-        is_plausible = disk.taken_when_full(quota, 0) <= disk.size
-        if piles_up or (goes_on and is_plausible):
-            why = f"could fill its volume of {format_size(disk.size)} with its write-ahead log"
-            return Overload(why, piles_up=piles_up)
+
+def overload_of(
+    status: MemberStatus, disk: Disk, quota: int, writes: int, *, goes_on: bool = False
+) -> Overload | None:
+    """Return why a member cannot bear the `writes` that fill its quota once more, or None."""
+    log = (disk.metrics.log if disk.metrics else None) or RaftLog()
+    return _overload(
+        status, disk, log, quota, Fill(writes, goes_on=goes_on, is_early=not status.errors)
+    )
+
+
+def _overload(
+    status: MemberStatus, disk: Disk | None, log: RaftLog, quota: int, fill: Fill
+) -> Overload | None:
+    if disk and _fills_volume(disk, _as_measured(disk, log), quota, fill):
+        return Overload(
+            f"could fill its volume of {format_size(disk.size)} with its write-ahead log"
+        )
     limit = max(_QUOTAS_IN_MEMORY * quota, _LEAST_IN_MEMORY)
-    if keeps_log_in_memory(status.version) and let_in + writes > limit:
+    # A snapshot frees the memory at once.
+    longest = _longest(log, fill)
+    longest -= log.forecast.until_purged if longest < math.inf else 0
+    if (
+        keeps_log_in_memory(status.version)
+        and min((log.let_in or 0) + fill.writes, longest) > limit
+    ):
         why = (
             f"could keep over {format_size(limit)} more of its log in memory. "
             "Before 3.6, etcd frees that only after --snapshot-count requests"
@@ -73,9 +127,56 @@ def overload_of(
     return None
 
 
+def _longest(log: RaftLog, fill: Fill) -> float:
+    """An early compaction lets in little, and the next one asks again. A rescue needs more certainty."""
+    return log.forecast.assumed if fill.is_early else log.forecast.seen
+
+
+def _as_measured(disk: Disk, log: RaftLog) -> RaftLog:
+    """Correct a count by the segments that lie on the disk."""
+    if not disk.measured:
+        return log
+    if not disk.wal:
+        return RaftLog()  # It is on another volume.
+    on_disk = disk.wal - OPEN_SEGMENTS * SEGMENT
+    if disk.piles_up and on_disk > log.at_most + log.released + SEGMENT:
+        is_foreseen = on_disk <= log.forecast.assumed + SEGMENT
+        return RaftLog(counted=on_disk, forecast=log.forecast if is_foreseen else LogForecast())
+    counted = min(log.at_most, on_disk + SEGMENT)
+    return replace(log, counted=counted, unplaced=0, released=min(log.released, on_disk))
+
+
+def _fills_volume(disk: Disk, log: RaftLog, quota: int, fill: Fill) -> bool:
+    assumed, longest = log.forecast.assumed, _longest(log, fill)
+    expected = log.at_most if assumed == math.inf else min(assumed, log.at_most + fill.writes)
+    if not (log.piled_up or expected > STEADY_LOG):
+        # Most bursts end. If the member seems not to fit as it is, the size is wrong or the log is elsewhere.
+        now, then = (disk.taken_when_full(quota, writes) for writes in (0, fill.writes))
+        return fill.goes_on and now <= disk.size < then
+
+    def taken(writes: float) -> float:
+        now = log.counted + log.released
+        grown = max(log.at_most + writes, now + min(writes, log.forecast.until_purged))
+        kept = max(now, min(grown, longest))
+        return max(quota, disk.status.db_size) + OPEN_SEGMENTS * SEGMENT + kept
+
+    # A file system keeps some of a volume.
+    room = disk.size - disk_need(0, 0, disk.size).reserve
+    if taken(math.inf) <= room:
+        return False
+    if fill.is_early:
+        # Such a hold would only let the file grow too.
+        ends_before_quota = taken(0) - log.unplaced > disk.size
+        if ends_before_quota or taken(fill.writes) <= taken(fill.anyway):
+            return False
+    can_be_rescued = taken(fill.anyway) + fill.copy <= disk.size
+    return taken(fill.writes) + fill.copy * can_be_rescued > room
+
+
 def overload_at_first_sight(
     status: MemberStatus, disk: Disk | None, metrics: MemberMetrics | None, quota: int
 ) -> Overload | None:
     """As `overload_of`, for a command that has not watched the member. NOSPACE alone lets in one quota."""
-    held = metrics.log.counted if metrics and metrics.log else 0
-    return overload_of(status, disk, quota, quota, let_in=max(0, held - quota))
+    log = (metrics.log if metrics else None) or RaftLog()
+    log = replace(log, let_in=max(0, log.counted - quota))
+    return _overload(status, disk, log, quota, Fill(quota))

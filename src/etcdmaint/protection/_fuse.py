@@ -1,25 +1,38 @@
 """The fuse of quota protection: it leaves a writer to NOSPACE if the members cannot bear its raft log.
 
 Early compaction and the automatic rescue both ask it. It reads the members' logs, and `health/_next_fill.py`
-decides.
+decides. The counts and the hold are kept in etcd, for other replicas and for this one's successor.
 """
 
 from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from dataclasses import replace
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import IncidentCause
 from etcdmaint.clock import Clock
-from etcdmaint.errors import NoDiskSpace
+from etcdmaint.defrag._locking.tickets import leave_to_a_person, read_tickets
+from etcdmaint.errors import EtcdError, NoDiskSpace
 from etcdmaint.etcd._local_disk import SEGMENT
-from etcdmaint.etcd._raft_log import RaftLog
+from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._disk import disk_of
-from etcdmaint.health._next_fill import Overload, keeps_log_in_memory, overload_of
+from etcdmaint.health._next_fill import (
+    ANY_OVERLOAD,
+    ANY_WRITER,
+    Fill,
+    Overload,
+    first_overload,
+    keeps_log_in_memory,
+    what_to_do,
+)
+from etcdmaint.health._stored_log import TTL, load_counts, store_counts, with_counts
+from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.survey import METRICS_SECONDS
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection.sampler import Sampler
@@ -30,8 +43,9 @@ _INTERVAL, _RETRY = 1.0, 10.0
 # Seconds. A busy member misses a reading now and then, and that must not let the writer in.
 _READING_KEEPS = 600.0
 # Seconds for which an answer stands while nobody asks, as between two early compactions.
-# Under NOSPACE it stands until the next.
 _HOLD_KEEPS = 60.0
+# With less room in the quota, storing the counts could arm NOSPACE.
+_ROOM_TO_STORE = 1 << 20
 
 
 class Fuse:
@@ -46,113 +60,104 @@ class Fuse:
         self._sampler = sampler
         self._due: dict[int, float] = {}
         self._readings: dict[int, tuple[float, MemberMetrics]] = {}
-        # What each member had logged when protection first let the writer go on.
-        self._marks: dict[int, int] = {}
-        self._hold: tuple[str, Overload] | None = None
-        self._asked_at = self._written = -math.inf
-
-    @property
-    def holds(self) -> bool:
-        """Whether the last answer was no."""
-        return self._hold is not None
+        self._hold: Overload | None = None
+        self._is_left_full = False
+        self._asked_at = self._written = self._renew_at = -math.inf
 
     @property
     def hold(self) -> Condition | None:
         """Why the writer may not go on, and what a person does. The message continues a sentence."""
-        if self._hold is None:
+        if (found := self._hold) is None:
             return None
-        member, overload = self._hold
-        then = ". Then run `etcdmaint compact --interval=5s`, or `etcdmaint rescue` if etcd is full"
-        if self._sampler.alarms:
-            then = ", and run `etcdmaint rescue`"
-        why = (
-            f"with further writes, member {member} {overload.why}. Stop {_writer(self.cause)}{then}"
-        )
-        if overload.of_memory:
-            return Condition(False, NotProtected.LOG_IN_MEMORY, why)
-        return Condition(False, NoDiskSpace.reason, why)
+        reason = NotProtected.LOG_IN_MEMORY if found.of_memory else NoDiskSpace.reason
+        why = what_to_do(found, _writer(self.cause), is_full=bool(self._sampler.alarms))
+        return Condition(False, NotProtected.HOLDS if found is ANY_OVERLOAD else reason, why)
+
+    def watched(self, target: Target) -> list[int]:
+        """Return the members whose log can be an obstacle."""
+        return [
+            member_id
+            for member_id in self._sampler.sizes
+            if (status := self._sampler.observation.status(member_id))
+            and (keeps_log_in_memory(status.version) or disk_of(target, status))
+        ]
 
     async def follow(self, cluster: ClusterClient, target: Target, written: float) -> None:
         """While etcd takes writes: read the logs each time the bytes `written` have grown by a segment.
 
-        That places each raft snapshot closely enough, and costs a quiet cluster nothing.
+        That places each raft snapshot closely enough. A quiet cluster is read when the lease is renewed.
         """
-        if self._clock.monotonic() - self._asked_at >= _HOLD_KEEPS:
-            self._hold = None
-        if abs(written - self._written) >= SEGMENT:
+        now = self._clock.monotonic()
+        if self._is_left_full or now - self._asked_at >= _HOLD_KEEPS:
+            self._hold, self._is_left_full = None, False
+        if abs(written - self._written) >= SEGMENT or now >= self._renew_at:
             self._written = written
             await self._read(cluster, target)
 
-    async def note_burst(self, cluster: ClusterClient, target: Target) -> None:
-        """Note that this process or another one lets the writer go on."""
-        await self._read(cluster, target)
-        for member_id in self._sampler.sizes:
-            if (log := self._log(member_id)) and self._let_in(member_id, log) is None:
-                self._marks[member_id] = log.logged
-
-    async def check(
-        self,
-        cluster: ClusterClient,
-        target: Target,
-        room: int,
-        *live: Callable[[], Awaitable[int]],
-        goes_on: bool,
-    ) -> Condition | None:
-        """Return the `hold` if a member cannot bear the writes that fill so many bytes of `room`.
-
-        `live` tell how much of it is taken, each better than the one before. The next is asked only to
-        confirm a hold, and only they raise. `goes_on` is as for `overload_of`.
-        """
-        await self.note_burst(cluster, target)
-        found = self._overload(target, room, goes_on)
-        for measure in live:
-            found = found and self._overload(target, room - await measure(), goes_on)
-        self._hold, self._asked_at = found, self._clock.monotonic()
+    async def check(self, cluster: ClusterClient, target: Target, fill: Fill) -> Condition | None:
+        """Return the `hold` if a member cannot bear what an early compaction lets in."""
+        await self._read(cluster, target, lets_in=True)
+        self._hold, self._asked_at = self._overload(target, fill), self._clock.monotonic()
         return self.hold
 
-    def _overload(self, target: Target, writes: int, goes_on: bool) -> tuple[str, Overload] | None:
-        target, seen = self._sampler.believed(target), self._sampler.observation
-        for member_id, sizes in self._sampler.sizes.items():
-            if not (sizes.quota and (status := seen.status(member_id))):
-                continue
-            disk, log = disk_of(target, status, self._metrics(member_id)), self._log(member_id)
-            let_in = (log and self._let_in(member_id, log)) or 0
-            piled = self._hold is not None and self._hold[1].piles_up and bool(disk and disk.wal)
-            if found := overload_of(
-                status,
-                disk,
-                sizes.quota,
-                writes,
-                let_in=let_in,
-                goes_on=goes_on,
-                has_piled_up=piled,
-            ):
-                return seen.name(member_id), found
-        return None
+    async def check_when_full(
+        self,
+        cluster: ClusterClient,
+        member: MemberClient,
+        target: Target,
+        live: Sequence[Callable[[], Awaitable[int]]],
+        *,
+        again: bool,
+        timeout: float,
+    ) -> Condition | None:
+        """Under NOSPACE: return the `hold`, which then lasts until a person ends it. Raises EtcdError.
 
-    def _let_in(self, member_id: int, log: RaftLog) -> int | None:
-        """Return what a member has logged since its mark; None if it has none since its last snapshot."""
-        since = log.logged - self._marks.get(member_id, -1)
-        return since if 0 <= since <= log.counted else None
+        `live` tell the size of the live data, each better than the one before. The next is asked only to
+        confirm a hold. `again`: this outage follows closely on another.
+        """
+        tickets = await read_tickets(member, timeout=timeout)
+        if self._is_left_full and (tickets.left_to_a_person or not tickets.count):
+            return self.hold
+        sizes, goes_on = self._sampler.sizes.values(), again or self._hold is not None
+        # Below its quota, a member logs the writes that it refuses. A hold would spare it nothing.
+        is_full = any(each.db_size > HEADROOM_LIMIT * (each.quota or math.inf) for each in sizes)
+        found = None
+        if is_full:
+            await self._read(cluster, target, lets_in=True)
+            found = self._overload(target, Fill.after_rescue(self._quota, goes_on=goes_on))
+        if tickets.left_to_a_person:
+            found = found or ANY_OVERLOAD
+        elif tickets.held:
+            found = (
+                None  # Whoever has it has asked before. A successor ends what that one has begun.
+            )
+        else:
+            for measure in live:
+                if found and (size := await measure()):
+                    fill = Fill.after_rescue(self._quota, size, goes_on=goes_on)
+                    found = self._overload(target, fill)
+            if found and not await leave_to_a_person(member, tickets, timeout=timeout):
+                found = None
+        self._hold, self._is_left_full = found, found is not None
+        return self.hold
 
-    def _metrics(self, member_id: int) -> MemberMetrics | None:
-        at, metrics = self._readings.get(member_id, (-math.inf, None))
-        return metrics if self._clock.monotonic() - at < _READING_KEEPS else None
+    @property
+    def _quota(self) -> int:
+        return min((each.quota for each in self._sampler.sizes.values() if each.quota), default=0)
 
-    def _log(self, member_id: int) -> RaftLog | None:
-        metrics = self._metrics(member_id)
-        return metrics.log if metrics else None
+    def _overload(self, target: Target, fill: Fill) -> Overload | None:
+        since = self._clock.monotonic() - _READING_KEEPS
+        pages = {member_id: page for member_id, (at, page) in self._readings.items() if at > since}
+        seen = with_counts(
+            replace(self._sampler.observation, metrics=pages), target.access.raft_logs
+        )
+        volumes = self._sampler.believed(target)
+        return first_overload(volumes, seen, self._quota, fill) if self._quota else None
 
-    async def _read(self, cluster: ClusterClient, target: Target) -> None:
-        """Read, all at once, the members whose log can be an obstacle."""
-        seen, now = self._sampler.observation, self._clock.monotonic()
-        wanted = [
-            member_id
-            for member_id in self._sampler.sizes
-            if now >= self._due.get(member_id, now)
-            and (status := seen.status(member_id))
-            and (keeps_log_in_memory(status.version) or disk_of(target, status))
-        ]
+    async def _read(self, cluster: ClusterClient, target: Target, *, lets_in: bool = False) -> None:
+        """Read the `watched` members all at once. `lets_in`: the writer may be about to go on."""
+        now, counters = self._clock.monotonic(), target.access.raft_logs
+        wanted = [each for each in self.watched(target) if now >= self._due.get(each, now)]
         pages = await asyncio.gather(
             *(cluster.metrics(each, timeout=METRICS_SECONDS) for each in wanted)
         )
@@ -161,11 +166,40 @@ class Fuse:
             self._due[member_id] = now + (_INTERVAL if metrics else _RETRY)
             if metrics:
                 self._readings[member_id] = now, metrics
+        for member_id in counters.keys() & self._sampler.sizes.keys() if lets_in else ():
+            status = self._sampler.observation.status(member_id)
+            if (
+                status
+                and keeps_log_in_memory(status.version)
+                and counters[member_id].log.let_in is None
+            ):
+                counters[member_id].begin_to_let_in()
+                self._renew_at = now
+        # What cannot be stored under NOSPACE is stored right after it.
+        if (renews := now >= self._renew_at) and not self._sampler.alarms:
+            self._renew_at = now + TTL / 6
+        if counters and (renews or any(pages)) and self.watched(target):
+            # Protection goes on without the key, as for a user who may only compact.
+            with suppress(EtcdError):
+                await self._exchange(cluster, target, renews=renews)
+
+    async def _exchange(self, cluster: ClusterClient, target: Target, *, renews: bool) -> None:
+        """Take over the stored counts, and store ours."""
+        sampler, counters = self._sampler, target.access.raft_logs
+        leader = sampler.observation.leader
+        client = cluster.client(leader if leader in sampler.voters else min(sampler.sizes))
+        stored = await load_counts(client, counters, METRICS_SECONDS)
+        if renews and stored.lease and not sampler.alarms:
+            await client.lease_keep_alive(stored.lease, timeout=METRICS_SECONDS)
+        largest = max(each.db_size for each in sampler.sizes.values())
+        if largest + _ROOM_TO_STORE < self._quota and not (sampler.alarms or target.paused):
+            members = [each.id for each in cluster.members]
+            await store_counts(client, counters, members, stored, METRICS_SECONDS)
 
 
 def _writer(cause: IncidentCause | None) -> str:
     """Name the writer, if one has written most of the latest bytes."""
     if cause is None or cause.percent <= 50:
-        return "the client that fills etcd"
+        return ANY_WRITER
     where = f" in namespace {cause.namespace}" if cause.namespace else ""
     return cause.writer or f"the client that writes {cause.resource}{where}"

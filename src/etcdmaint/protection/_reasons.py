@@ -18,6 +18,7 @@ class NotProtected(StrEnum):
     LIVE_DATA_GROWS = "LiveDataGrows"
     LIVE_DATA_TOO_LARGE = "LiveDataTooLarge"
     LOG_IN_MEMORY = "LogFillsMemory"
+    HOLDS = "ProtectionHolds"
     CORRUPT = "CorruptAlarm"
     LEARNER = "Learner"
     RESTARTS = "RestartCountTooHigh"

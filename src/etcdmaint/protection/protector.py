@@ -9,6 +9,7 @@ import asyncio
 import math
 import uuid
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import partial
@@ -317,6 +318,10 @@ class Protector:
             obstacle = await self._healer.prepare(member, member_id, sizes)
             if action := self._healer.unreported():
                 self._note_unreported(action)
+        elif self._fuse.watched(target):
+            # A hold needs tickets too. Early compaction goes on for a user who may not write them.
+            with suppress(PermissionDenied):
+                await self._healer.prepare(member, member_id, sizes)
         # Above its quota, etcd 3.4 answers the probe by arming NOSPACE.
         if allowed.retention is not None and sizes.db_size < (sizes.quota or math.inf):
             await self._prevention.compactor.check_rights(member)
@@ -394,22 +399,23 @@ class Protector:
         outcome: Condition | None = Condition(
             False, NotProtected.RESCUE_OFF, "Not rescued: the rescue is off."
         )
-        if allowed.rescue:
+        live, keyspace = self._healer.live, Keyspace(target.kubernetes_prefix.encode())
+        has_room = not unknown_disks(target, self.sampler.observation)
+        estimate = partial(self._healer.estimate_live, member, keyspace, has_room=has_room)
+        earlier = (
+            self._full_since - each.last_seen_at for each in self.incidents if each.type is kind
+        )
+        again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in earlier)
+        self._healer.recheck()
+        sizes = estimate, partial(live.measure, member)
+        if hold := await self._fuse.check_when_full(
+            cluster, member, target, sizes, again=again, timeout=self._timeout
+        ):
+            outcome = replace(hold, message=f"Not rescued: {hold.message}.")
+        elif allowed.rescue:
             self._dialler.remember(cluster, target, self.sampler.sizes)
-            keyspace = Keyspace(target.kubernetes_prefix.encode())
-            estimate = partial(
-                self._healer.estimate_live,
-                member,
-                keyspace,
-                has_room=not unknown_disks(target, self.sampler.observation),
-            )
-            earlier = (
-                self._full_since - each.last_seen_at for each in self.incidents if each.type is kind
-            )
-            again = any(timedelta(0) < gap < _SAME_WRITER_WITHIN for gap in earlier)
             brake = await self._offered_brake(cluster, target)
             share = brake.limit if brake else HEADROOM_LIMIT
-            live = self._healer.live
             find_obstacle = partial(
                 self._obstacles.now,
                 cluster,

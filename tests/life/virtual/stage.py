@@ -128,7 +128,7 @@ class Replica:
 
 
 class VirtualStage(logging.Handler):
-    quota = QUOTA
+    quota, etcd_type = QUOTA, Etcd
 
     def __init__(self, scene, *, with_product):
         super().__init__(logging.INFO)
@@ -269,7 +269,7 @@ class VirtualStage(logging.Handler):
 
     def _found(self, store, members, cluster_id):
         scene = self.scene
-        self.etcd = Etcd(
+        self.etcd = self.etcd_type(
             store, cluster_id, scene.version, scene.disk, self._walk, self._context, self._begins
         )
         for member_id, name in members:

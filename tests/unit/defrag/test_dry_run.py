@@ -30,7 +30,12 @@ def ticket_held(scene):
 
 def few_tickets(scene):
     scene.fill()
-    scene.move_tickets(240)
+    scene.move_tickets(222)
+
+
+def left_to_a_person(scene):
+    scene.fill()
+    scene.move_tickets(226)
 
 
 def dry_and_real(scene, **request):
@@ -45,6 +50,7 @@ def dry_and_real(scene, **request):
     [
         (locked, {}, "could not begin now: the cluster is held by ann@far"),
         (ticket_held, {}, "could not begin now: the cluster is held by a rescue"),
+        (left_to_a_person, {}, "Stop the client that fills etcd, and run `etcdmaint rescue`"),
         (few_tickets, {"unattended": True}, "last tickets are left"),
         (target(volume_size=650 * MIB), {}, "and then fail: member m1"),
         (target(max_turn=1.0), {}, "and then fail: member m1"),

@@ -5,10 +5,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.etcd._raft_log import counter_of
 from etcdmaint.etcd.access import Access
-from etcdmaint.etcd.endpoint import AddressMap, Endpoint
-from etcdmaint.etcd.metrics import read_metrics
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.metrics_finder import MetricsFinder
 from tests.unit.defrag.pretended import timeless
 
 MB = 10**6
@@ -17,7 +16,7 @@ MB = 10**6
 @pytest.fixture
 def read(monkeypatch):
     """Return the log of a member, which shows these counters when it is dialled."""
-    pages = []
+    pages, ours = [], Access()
 
     async def open_connection(*_, **__):
         reader = asyncio.StreamReader()
@@ -25,7 +24,7 @@ def read(monkeypatch):
         reader.feed_eof()
         return reader, Mock()
 
-    async def read(address, logged, *, member_id=1, snapshots=0, address_map=""):
+    async def read(address, logged, *, member_id=1, snapshots=0, access=ours):
         pages.append(
             "HTTP/1.0 200 OK\r\n\r\n"
             f'etcd_server_id{{server_id="{member_id:x}"}} 1\n'
@@ -33,23 +32,18 @@ def read(monkeypatch):
             f"etcd_snap_fsync_duration_seconds_count {snapshots}\n"
             "process_start_time_seconds 1\n"
         )
-        access = Access(address_map=AddressMap.parse(address_map))
-        return (await read_metrics(Endpoint.parse(f"http://{address}"), access)).log
+        urls = [Endpoint.parse(f"http://{address}")]
+        return (await MetricsFinder(access, None).read(member_id, urls, 5)).log
 
     monkeypatch.setattr(asyncio, "open_connection", open_connection)
-    counter_of.cache_clear()
-    yield read
-    counter_of.cache_clear()
+    return read
 
 
 @pytest.mark.parametrize(
     "other",
     [
-        pytest.param({"address": "127.0.0.2:1"}, id="the same ID on another host"),
-        pytest.param({"address": "127.0.0.1:2"}, id="the same ID at another port"),
         pytest.param(
-            {"address": "127.0.0.1:1", "address_map": "127.0.0.1:1 127.0.0.1:2"},
-            id="the same ID and URL behind a tunnel",
+            {"address": "127.0.0.1:1", "access": Access()}, id="the same ID in another cluster"
         ),
         pytest.param({"address": "127.0.0.1:1", "member_id": 2}, id="another ID at the address"),
     ],

@@ -1,10 +1,12 @@
 """The count of a member's raft log, from one reading of /metrics to the next."""
 
+import math
 import random
 
 import pytest
 
-from etcdmaint.etcd._raft_log import LogCounter, LogReading, RaftLog
+from etcdmaint.etcd._log_counter import LogCounter
+from etcdmaint.etcd._raft_log import LogReading, RaftLog
 from etcdmaint.etcd.metrics import parse_metrics
 
 MB = 10**6
@@ -99,3 +101,40 @@ def test_the_count_is_wrong_by_no_more_than_the_writes_between_two_readings(seed
                 snapshots, held = snapshots + 1, 0
         log = counter.note(reading(logged, snapshots), now)
         assert log.counted == pytest.approx(held * MB, abs=64 * MB)
+
+
+def forecast(count, entries, *, is_old=False, age=10**7):
+    """In MB, for a restarted member that logs entries of 40 KB at 1 MB a second."""
+    counter = LogCounter()
+    for n in range(0, entries + 1, 500):
+        stored = n * 40_000 if is_old else None
+        log = counter.note(LogReading(n * 40_000, n // count, 1.0, age + n, n, stored), n / 25)
+    return log.forecast.assumed / MB, log.forecast.seen / MB
+
+
+@pytest.mark.parametrize(("is_old", "assumed"), [(False, 430), (True, 4030)])
+def test_until_a_snapshot_is_seen_the_default_count_is_only_assumed(is_old, assumed):
+    assert forecast(10_000, 9000, is_old=is_old) == (assumed, math.inf)
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+@pytest.mark.parametrize("count", [5000, 10_000, 50_000, 100_000, 250_000])
+def test_two_snapshots_show_the_count(count, is_old):
+    longest = count * 0.04 + 30
+    for each in forecast(count, 2 * count + 1000, is_old=is_old):
+        assert longest <= each <= longest + 40
+
+
+def test_one_snapshot_shows_it_if_the_member_has_run_from_the_first_entry():
+    assert forecast(10_000, 11_000, is_old=True, age=0) == (440, 440)
+
+
+def test_more_entries_than_any_default_without_a_snapshot_leave_no_limit():
+    assert forecast(10**6, 12_000)[0] == 4030
+    assert forecast(10**6, 120_000) == (math.inf, math.inf)
+
+
+def test_a_burst_between_two_readings_is_not_taken_for_small_entries():
+    quiet = reading(1000, 100, index=10**6, puts=10**6)
+    log = after(quiet, reading(2550, 105, index=1_051_500, puts=1_051_500))
+    assert (log.at_most, log.forecast.seen) == (1550 * MB, math.inf)

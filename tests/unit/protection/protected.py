@@ -6,11 +6,15 @@ from unittest.mock import AsyncMock
 from etcdmaint.defrag.run import Timing
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction import prevention
+from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.contents import Contents
-from etcdmaint.protection.protector import Protector, rescue_dependencies
+from etcdmaint.protection.protector import Protection, Protector, rescue_dependencies
 from tests.unit.compaction.history import HistoryScene
-from tests.unit.defrag.pretended import QUOTA, World
+from tests.unit.defrag.pretended import MIB, QUOTA, World
+
+RESCUE = Protection(rescue=True)
+BOTH = Protection(Retention(10, 5), rescue=True)
 
 
 class Protected(HistoryScene):
@@ -53,3 +57,22 @@ class Protected(HistoryScene):
             )
         await self.protector.step(await self.connect(), self.target, allowed)
         return self.protector.condition.reason
+
+
+def runs(scene, version):
+    for member in scene.world.members.values():
+        member.version = version
+
+
+def on_volume(scene, size):
+    scene.target = replace(scene.target, volume_size=size * MIB)
+
+
+async def fill(scene, allowed=RESCUE):
+    await scene.sleep(40)
+    scene.use(1)
+    scene.world.set_nospace(True)
+    reason = await scene.step(allowed)
+    if reason == "Rescued":
+        await scene.step(allowed)
+    return reason

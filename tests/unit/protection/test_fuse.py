@@ -1,5 +1,6 @@
 """Protection lets a writer go on only while the members can bear its raft log. The etcd is a fake."""
 
+import math
 from dataclasses import replace
 
 import pytest
@@ -7,22 +8,20 @@ import pytest
 from etcdmaint.api.protection import IncidentCause
 from etcdmaint.cli.runs._log_warning import log_warning
 from etcdmaint.etcd._local_disk import MeasuredDisk
-from etcdmaint.etcd._raft_log import RaftLog
-from etcdmaint.protection._early_compaction.growth import Retention
-from etcdmaint.protection.protector import Protection
+from etcdmaint.etcd._raft_log import LogForecast, RaftLog
+from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection.contents import Contents
 from tests.unit.defrag.pretended import MIB, timeless
 
-from .protected import Protected
+from .protected import BOTH, RESCUE, Protected, fill, on_volume, runs
 
-RESCUE = Protection(rescue=True)
-BOTH = Protection(Retention(10, 5), rescue=True)
 AGE = 900_000 * MIB
 """What a member has logged in some weeks."""
 
 
 @pytest.fixture
 def scene(monkeypatch):
-    scene = Protected(monkeypatch, alike=True)  # A larger quota would need a larger volume.
+    scene = Protected(monkeypatch, alike=True)
     scene.fill()  # It has tickets.
     scene.world.nospace, scene.live = False, 10 * MIB
     return scene
@@ -33,28 +32,8 @@ def holds(scene, counted, mean=0, earlier=0):
     scene.shown["log"] = RaftLog(AGE + (earlier + counted) * MIB, counted * MIB, mean * MIB)
 
 
-def runs(scene, version):
-    for member in scene.world.members.values():
-        member.version = version
-
-
-def on_volume(scene, size):
-    scene.target = replace(scene.target, volume_size=size * MIB)
-
-
-async def fill(scene, allowed=RESCUE):
-    await scene.sleep(40)
-    scene.use(1)
-    scene.world.set_nospace(True)
-    scene.writes.clear()
-    reason = await scene.step(allowed)
-    if reason == "Rescued":
-        await scene.step(allowed)
-    return reason
-
-
 @pytest.mark.parametrize("version", ["3.5.21", "3.7.3"])
-@pytest.mark.parametrize(("held", "reason"), [(4000, "Protected"), (5200, "NoDiskSpace")])
+@pytest.mark.parametrize(("held", "reason"), [(3300, "Protected"), (5200, "NoDiskSpace")])
 def test_history_stays_if_further_writes_would_fill_the_disk(scene, version, held, reason):
     runs(scene, version)
     on_volume(scene, 8192)
@@ -79,11 +58,54 @@ def test_the_rescue_needs_room_for_one_more_fill(scene, counted, mean, reason):
     assert ("defragment" in scene.writes) is (reason == "Rescued")
 
 
-def test_live_data_makes_the_next_fill_smaller(scene):
+def test_live_data_makes_the_next_fill_smaller_and_its_copy_needs_that_room(scene):
     on_volume(scene, 8192)
     holds(scene, 3700)
     scene.live = 1000 * MIB
-    assert timeless(fill(scene)) == "Rescued"
+    assert timeless(fill(scene)) == "NoDiskSpace"
+
+
+@pytest.mark.parametrize(("held", "reason"), [(3300, "NoDiskSpace"), (4400, "Protected")])
+def test_early_compaction_leaves_room_for_a_copy_unless_that_is_lost(
+    scene, monkeypatch, held, reason
+):
+    on_volume(scene, 8192)
+    holds(scene, held)
+    monkeypatch.setattr(Contents, "latest", ValueSizes.of([(MIB, 1600)]))
+    assert timeless(scene.grow(replace(BOTH, rescue=False))) == reason
+
+
+@pytest.mark.parametrize(("seen", "reason"), [(600, "Rescued"), (math.inf, "NoDiskSpace")])
+def test_a_log_that_etcd_releases_holds_nothing_but_a_rescue_must_have_seen_that(
+    scene, seen, reason
+):
+    on_volume(scene, 4096)
+    scene.shown["log"] = RaftLog(AGE, 380 * MIB, forecast=LogForecast(600 * MIB, seen * MIB, MIB))
+
+    async def main():
+        return await scene.grow(BOTH), await fill(scene, BOTH)
+
+    assert timeless(main()) == ("Protected", reason)
+
+
+def test_a_short_log_of_large_entries_is_expected_to_grow(scene):
+    on_volume(scene, 4096)
+    scene.shown["log"] = RaftLog(AGE, MIB, forecast=LogForecast(9000 * MIB, 9000 * MIB, MIB))
+    assert timeless(fill(scene)) == "NoDiskSpace"
+
+
+@pytest.mark.parametrize(
+    ("volume", "longest"),
+    [
+        pytest.param(2156, math.inf, id="the disk is full before the quota"),
+        pytest.param(2800, 600, id="the log gets as long before NOSPACE"),
+    ],
+)
+def test_early_compaction_goes_on_where_a_hold_would_spare_nothing(scene, volume, longest):
+    on_volume(scene, volume)
+    scene.shown["log"] = RaftLog(AGE, 300 * MIB, forecast=LogForecast(longest * MIB, math.inf, MIB))
+    timeless(scene.grow(BOTH))
+    assert scene.compactions
 
 
 @pytest.mark.parametrize(
@@ -97,7 +119,7 @@ def test_a_measured_log_needs_no_count_and_one_member_is_enough(scene, wal, reas
     assert timeless(fill(scene)) == reason
 
 
-def test_a_hold_names_the_writer_and_ends_when_etcd_has_released_its_log(scene):
+def test_a_hold_names_the_writer_and_outlasts_the_log_and_the_process(scene):
     on_volume(scene, 8192)
     holds(scene, 5200)
     scene.cause = IncidentCause(resource="configmaps", writer="price-syncer", percent=97)
@@ -117,9 +139,70 @@ def test_a_hold_names_the_writer_and_ends_when_etcd_has_released_its_log(scene):
         scene.shown["log"] = RaftLog(AGE + 5200 * MIB, released=5200 * MIB)
         assert await fill(scene, BOTH) == "NoDiskSpace"
         holds(scene, 1, earlier=5200)
+        assert await fill(scene, BOTH) == "NoDiskSpace"
+        scene.protector = None
         return await fill(scene, BOTH)
 
-    assert (timeless(main()), scene.protector.holds) == ("Rescued", False)
+    assert (timeless(main()), scene.protector.holds) == ("ProtectionHolds", True)
+    assert scene.protector.condition.message.endswith(
+        "Stop price-syncer, and run `etcdmaint rescue`."
+    )
+    assert not {"defragment", "disarm", "compact"} & set(scene.writes)
+
+
+POLICY = {"unattended": True, "waits_for_room": True}
+
+
+@pytest.mark.parametrize("asked", [POLICY, {"unattended": True}, {}])
+@pytest.mark.parametrize("allowed", [BOTH, replace(BOTH, rescue=False)])
+def test_no_run_ends_a_hold(scene, allowed, asked):
+    on_volume(scene, 8192)
+    holds(scene, 5200)
+    scene.world.keys.clear()
+
+    async def main():
+        await scene.step(allowed)  # It writes the tickets, also without the rescue.
+        await fill(scene, allowed)
+
+    timeless(main())
+    holds(scene, 1)
+    scene.world.resize(2048 * MIB, scene.live)
+    scene.world.awaited.clear()
+    state = scene.run(**asked).state
+    assert (state.reason, scene.writes) == ("ProtectionHolds", [])
+    assert "Stop the client that fills etcd, and run `etcdmaint rescue`" in state.message
+
+
+@pytest.mark.parametrize(("held", "reason"), [(5200, "ProtectionHolds"), (2000, "Complete")])
+def test_a_policys_run_that_comes_before_the_decision_asks_the_rule_itself(scene, held, reason):
+    on_volume(scene, 8192)
+    holds(scene, held)
+    scene.world.resize(2048 * MIB, scene.live)
+    scene.world.nospace = True
+    assert scene.run(**POLICY).state.reason == reason
+    assert scene.world.nospace is (reason != "Complete")
+
+
+@pytest.mark.parametrize("done", [0, 2])
+def test_a_run_that_a_hold_overtakes_begins_no_member_and_does_not_disarm(scene, done):
+    def hold():
+        scene.world.set_nospace(True)
+        scene.move_tickets(226)
+
+    scene.before("defragmented", hold, when=lambda: scene.state.defragmented == done)
+    state = scene.run(**POLICY).state
+    assert (state.defragmented, scene.world.nospace) == (done + 1, True)
+    assert "run `etcdmaint rescue`" in state.message
+
+
+def test_a_rescue_that_another_process_has_begun_meanwhile_is_no_hold(scene):
+    on_volume(scene, 8192)
+    holds(scene, 5200)
+    scene.use(1)
+    scene.world.nospace = True
+    scene.before("txn", lambda: scene.move_tickets(1))
+    assert timeless(scene.step(RESCUE)) == "Rescuing"
+    assert (len(scene.tickets), scene.protector.holds) == (255, False)
 
 
 def test_a_volume_that_cannot_hold_one_fill_of_this_writer_stays_full(scene):
@@ -149,7 +232,7 @@ def test_a_person_is_paged_also_if_something_else_keeps_etcd_full(scene, allowed
 
     pages, told = timeless(main())
     assert pages
-    assert "further writes" not in told
+    assert told.endswith("Stop the client that fills etcd, and run `etcdmaint rescue`.")
 
 
 def test_nobody_is_paged_for_a_writer_that_has_stopped(scene):
@@ -164,18 +247,6 @@ def test_nobody_is_paged_for_a_writer_that_has_stopped(scene):
         return reason, scene.protector.holds
 
     assert timeless(main()) == ("NoDiskSpace", False)
-
-
-def test_a_burst_in_which_nothing_was_compacted_is_no_first_action(scene):
-    runs(scene, "3.5.21")
-    holds(scene, 1500)
-
-    async def main():
-        await scene.grow(Protection(Retention(3600, 3600), rescue=True))
-        holds(scene, 5000)
-        return await fill(scene)
-
-    assert timeless(main()) == "Rescued"
 
 
 def test_a_writer_of_the_smaller_part_is_not_named(scene):
@@ -207,58 +278,6 @@ def test_a_short_log_is_an_obstacle_only_to_a_writer_that_goes_on(scene):
         return [await fill(scene), await fill(scene)]
 
     assert timeless(main()) == ["Rescued", "NoDiskSpace"]
-
-
-@pytest.mark.parametrize(
-    ("version", "third"),
-    [("3.4.37", "LogFillsMemory"), ("3.5.21", "LogFillsMemory"), ("3.6.5", "Rescued")],
-)
-def test_before_3_6_memory_bears_two_quotas_from_the_first_action_on(scene, version, third):
-    runs(scene, version)
-
-    async def main():
-        reasons = []
-        for held in 9000, 11_000, 13_000:
-            holds(scene, held)
-            reasons.append(await fill(scene))
-        told = scene.protector.condition.message
-        holds(scene, 9000, earlier=13_000)
-        return [*reasons, await fill(scene)], told
-
-    reasons, told = timeless(main())
-    assert reasons == ["Rescued", "Rescued", third, "Rescued"]
-    assert ("--snapshot-count" in told) is (third != "Rescued")
-
-
-def test_a_replica_that_has_left_the_compactions_to_another_holds_too(scene):
-    runs(scene, "3.5.21")
-    holds(scene, 1500)
-
-    async def main():
-        for percent in 70, 74, 78, 82:
-            await scene.sleep(30)
-            scene.use(percent / 100)
-            scene.announce(scene.world.revision - 1000)
-            await scene.step(BOTH)
-        holds(scene, 5000)
-        return await fill(scene, BOTH)
-
-    assert (timeless(main()), scene.compactions) == ("LogFillsMemory", [])
-
-
-@pytest.mark.parametrize(("minutes", "reason"), [(1, "LogFillsMemory"), (11, "Rescued")])
-def test_a_missed_reading_ends_no_hold_and_lasting_silence_causes_none(scene, minutes, reason):
-    runs(scene, "3.5.21")
-
-    async def main():
-        for held in 2000, 4000, 6000:
-            holds(scene, held)
-            await fill(scene)
-        scene.world.tells = False
-        await scene.sleep(60 * minutes)
-        return await fill(scene)
-
-    assert timeless(main()) == reason
 
 
 @pytest.mark.parametrize(

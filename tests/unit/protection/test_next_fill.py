@@ -54,12 +54,12 @@ async def obstacle(quotas, volume):
 
 @pytest.mark.parametrize("quotas", [(1024, 2048, 2048), (2048, 1024, 2048), (2048, 2048, 1024)])
 async def test_the_volumes_need_room_only_for_a_fill_of_the_smallest_quota(quotas):
-    assert await obstacle(quotas, volume=7400) is None
+    assert await obstacle(quotas, volume=6400) is None
 
 
 async def test_they_do_need_room_for_that():
-    assert await obstacle((1024, 2048, 2048), volume=6400) == "NoDiskSpace"
+    assert await obstacle((1024, 2048, 2048), volume=5400) == "NoDiskSpace"
 
 
 async def test_a_member_whose_quota_is_not_known_does_not_shorten_the_fill():
-    assert await obstacle((1024, 0, 2048), volume=6400) == "NoDiskSpace"
+    assert await obstacle((1024, 0, 2048), volume=5400) == "NoDiskSpace"

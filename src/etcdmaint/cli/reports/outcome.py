@@ -44,7 +44,15 @@ _ADVICE = {
     Ending.STOPPED: "the members that were not defragmented are as they were",
 }
 _LASTING = frozenset(
-    {"CorruptAlarm", "DowngradeEnabled", "MemberNotStarted", "NoQuorum", "Paused", "TLSFailed"}
+    {
+        "CorruptAlarm",
+        "DowngradeEnabled",
+        "MemberNotStarted",
+        "NoQuorum",
+        "Paused",
+        "ProtectionHolds",
+        "TLSFailed",
+    }
 )
 """Reasons that waiting does not remove."""
 _COLUMNS = ("MEMBER", "ROLE", "OUTCOME", "BEFORE", "AFTER", "RECLAIMED", "TOOK", "WHY")

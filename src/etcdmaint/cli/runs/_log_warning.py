@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 
+from etcdmaint.defrag._locking.tickets import read_tickets
 from etcdmaint.defrag.members import member_sizes
+from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health._disk import disk_of
 from etcdmaint.health._member_room import read_members
 from etcdmaint.health._next_fill import overload_at_first_sight, with_whole_log
+from etcdmaint.health._stored_log import with_stored_counts
 from etcdmaint.health.observation import Observation
 from etcdmaint.target import Target
 
@@ -28,14 +32,19 @@ async def log_warning(cluster: ClusterClient, target: Target, *, is_protected: b
     One reading does not show the log of a member that has taken a raft snapshot. If the cluster
     `is_protected`, a process that has counted the log may have left it full.
     """
-    seen = await read_members(cluster, _SECONDS)
+    seen, is_held = await read_members(cluster, _SECONDS), False
+    with suppress(EtcdError):
+        if seen.status(seen.leader):
+            leader = cluster.client(seen.leader)
+            is_held = (await read_tickets(leader, timeout=_SECONDS)).left_to_a_person
+            seen = await with_stored_counts(seen, leader, target.access.raft_logs, _SECONDS)
     if why := next(_overloads(target, seen), ""):
         return f"{_FIRST} If it fills etcd once more, {why}"
     longest = {member_id: with_whole_log(metrics) for member_id, metrics in seen.metrics.items()}
-    if is_protected and any(_overloads(target, replace(seen, metrics=longest))):
+    if is_held or (is_protected and any(_overloads(target, replace(seen, metrics=longest)))):
         return (
-            f"{_FIRST} Quota protection may have left etcd full, because the log of further writes "
-            "would fill a member's disk or memory"
+            f"{_FIRST} Quota protection {'has' if is_held else 'may have'} left etcd full, "
+            "because the log of further writes would fill a member's disk or memory"
         )
     return ""
 

@@ -23,6 +23,7 @@ HEALTH: Checks[Context] = (
     cluster.healthy,  # or wait: no leader, or a member is silent, corrupt, busy or behind
     cluster.same_data,  # or wait
     cluster.safe_release,  # or fail
+    cluster.not_left_to_a_person,  # or wait
     cluster.note_passed,  # never refuses; `is_outdated` counts from here
 )
 GATE = (*HEALTH, cluster.no_other_defragmenter)  # or fail

@@ -5,6 +5,7 @@ from __future__ import annotations
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.context import Context
 from etcdmaint.defrag._checks.result import GO, Result, Verdict, fail, wait
+from etcdmaint.defrag._hold import find_hold
 from etcdmaint.defrag.members import judge_member
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, RunOver, Severity
 from etcdmaint.errors import ClusterNotHealthy, ClusterNotReady, UnsafeEtcdVersion
@@ -56,6 +57,12 @@ def safe_release(it: Context) -> Result:
                 it.record.note(sentence)
                 it.record.event(Severity.WARNING, UnsafeEtcdVersion.reason, sentence)
     return GO
+
+
+async def not_left_to_a_person(it: Context) -> Result:
+    """Quota protection does not hold. A dry run reports that with what else would stop the run."""
+    hold = None if it.deps.request.dry_run else await find_hold(it.lock, it.seen)
+    return wait(hold) if hold else GO
 
 
 def note_passed(it: Context) -> Result:

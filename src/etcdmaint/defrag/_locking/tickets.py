@@ -114,6 +114,18 @@ async def refill(client: MemberClient, takeover: float, *, timeout: float) -> Ti
     return found
 
 
+async def leave_to_a_person(client: MemberClient, free: Tickets, *, timeout: float) -> bool:
+    """Under NOSPACE: spend the tickets of all automation. False if another client has taken one meanwhile.
+
+    Raises EtcdError.
+    """
+    if free.count >= RESERVE:
+        spent = (free.count - RESERVE) // 2 * 2 + 2
+        lowest = DeleteOp(_key(free.lowest), _key(free.lowest + spent))
+        await delete_if(client, [free.unchanged], lowest, timeout=timeout, count=spent)
+    return (await read_tickets(client, timeout=timeout)).count < RESERVE
+
+
 class TicketLock:
     """One client's part in the protocol. Its methods raise EtcdError.
 

@@ -12,10 +12,13 @@ from typing import Any, Final
 
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ConnectionCondition, ConnectionMember
+from etcdmaint.errors import NoDiskSpace, SpaceExceeded
+from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.quantities import format_size
 
 NO_COLUMNS: Final = dict.fromkeys(("size", "quota_used", "message"))
 
+_OF_HOLD: Final = (NotProtected.HOLDS, NotProtected.LOG_IN_MEMORY, NoDiskSpace.reason)
 _WRONG: Final = {
     ConnectionCondition.HEALTHY: ("False", "Unknown"),
     ConnectionCondition.REACHABLE: ("False",),
@@ -56,6 +59,9 @@ def _message(conditions: Sequence[Mapping[str, Any]]) -> str | None:
     if not by_reason:
         return (find_condition(conditions, ConnectionCondition.HEALTHY) or {}).get("message")
     first, *others = by_reason.values()
+    if first["reason"] == SpaceExceeded.reason:
+        # Why a full etcd stays full also says what to do.
+        first, *others = sorted(by_reason.values(), key=lambda each: each["reason"] not in _OF_HOLD)
     text = f"{_title(first)}: {first['message']}"
     return f"{text.rstrip('.')}. Also {', '.join(map(_title, others))}." if others else text
 

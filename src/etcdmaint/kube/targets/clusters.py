@@ -25,6 +25,7 @@ from etcdmaint.api.objects import part_of
 from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, CredentialsUnavailable, InvalidInput
 from etcdmaint.etcd._last_seen import LastSeen, addresses_of
+from etcdmaint.etcd._log_counter import LogCounters
 from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.types import Member
@@ -56,6 +57,9 @@ class Clusters:
     control_plane_namespaces: frozenset[str] | None = None
     """Those whose objects may use this cluster's own etcd without credentials; None for all."""
     _seen: WeakValueDictionary[object, LastSeen] = field(
+        default_factory=WeakValueDictionary, init=False, compare=False, repr=False
+    )
+    _raft_logs: WeakValueDictionary[object, LogCounters] = field(
         default_factory=WeakValueDictionary, init=False, compare=False, repr=False
     )
 
@@ -95,6 +99,7 @@ class Clusters:
             address_map=self.address_map,
             allow_plaintext_password=spec.auth is not None and spec.auth.allow_plaintext_password,
             last_seen=self._last_seen(obj, seeds),
+            raft_logs=self._raft_logs.setdefault((obj["metadata"]["uid"], seeds), LogCounters()),
         )
         return Target(
             seeds=seeds,
@@ -166,7 +171,8 @@ class Clusters:
             if tls is None:
                 raise CredentialsUnavailable(f"EtcdCluster {name} has auth, but no TLS")
             login = make_login(await read_secret(self.api, namespace, secret), user="root")
-        access = Access(tls=tls, login=login, address_map=self.address_map)
+        logs = self._raft_logs.setdefault(cluster["metadata"]["uid"], LogCounters())
+        access = Access(tls=tls, login=login, address_map=self.address_map, raft_logs=logs)
         return replace(
             target,
             access=self._restricted(access, ETCD_CLUSTERS, cluster),

@@ -29,6 +29,7 @@ from etcdmaint.errors import EtcdError, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
+from etcdmaint.health._next_fill import Fill, copy_of
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.decision import (
@@ -137,8 +138,6 @@ class Prevention:
             self._told.clear()
             growth.new_share, self._flood_until, self._bulk_after = 0.0, 0, 0
         seen = await self._observe(cluster, target, retention)
-        if self.urgent and seen.key_version and growth.age_of(seen.key_revision) < growth.lead:
-            await self._fuse.note_burst(cluster, target)  # Another replica may win every round.
         if isinstance(step := decide(growth, seen), Step):
             await before()
             if (confirmed := await self._confirm(cluster, target, seen)) is None:
@@ -205,10 +204,7 @@ class Prevention:
             return step
         if max(1, await read_compacted(member, timeout=self._timeout)) != compacted:
             return Hold.OVERTAKEN
-        # The writer gets the room that is left, and what this compaction frees.
-        sizes, freed = self._sampler.sizes[self._followed], growth.frees(step.goal, compacted)
-        writes = (sizes.quota or 0) - sizes.db_size_in_use + int(freed)
-        if await self._fuse.check(cluster, target, writes, goes_on=True):
+        if await self._fuse.check(cluster, target, self._fill_after(step, compacted)):
             return None
         size, fits = step.revision - compacted, partial(may_pass, growth, seen)
         try:
@@ -217,6 +213,16 @@ class Prevention:
             return Hold.OVERTAKEN
         self._bulk_after = 0 if size else compacted
         return replace(step, revision=compacted + size) if size else Hold.NO_ROOM
+
+    def _fill_after(self, step: Step, compacted: int) -> Fill:
+        """The writer gets the room that is left, and what this compaction frees."""
+        sizes, growth = self._sampler.sizes[self._followed], self.growth
+        left = max(0, (sizes.quota or 0) - sizes.db_size_in_use)
+        # This is live data, or history from before the first sample.
+        older = max(0, sizes.db_size_in_use - int(growth.written_since(compacted)))
+        live = self.contents.latest.bytes
+        freed = int(growth.frees(step.goal, compacted)) + max(0, older - live)
+        return Fill(left + freed, anyway=left, copy=copy_of(live), goes_on=True, is_early=True)
 
     async def _read_new_share(self, member: MemberClient, target: Target) -> None:
         """Learn now and then how much of the latest writes is new objects."""

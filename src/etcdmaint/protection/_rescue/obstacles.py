@@ -123,16 +123,15 @@ class Obstacles:
         `share`: how much of the quota the live data may take.
         `counts`: as for `lacking_for_copies`. Without any, only the room for the defragmentation is checked.
         """
-        if not (full := self._full):
-            return None  # the alarm only has to be disarmed
-        again = again or self._fuse.holds
-        obstacle = self._of_cluster(target, full) or await self._of_rescue(
-            cluster, member, target, live, share, counts
+        timeout = self._deps.timing.rpc_timeout
+        obstacle = await self._fuse.check_when_full(
+            cluster, member, target, live, again=again, timeout=timeout
         )
-        # If the log has taken the room of the copies, the writer has to be stopped too.
-        if obstacle is None or obstacle.reason == NoDiskSpace.reason:
-            hold = await self._of_next_fill(cluster, target, live, again=again)
-            obstacle = obstacle or hold
+        # If no member is full, the alarm only has to be disarmed.
+        if obstacle is None and (full := self._full):
+            obstacle = self._of_cluster(target, full) or await self._of_rescue(
+                cluster, member, target, live, share, counts
+            )
         return obstacle and replace(obstacle, message=f"Not rescued: {obstacle.message}.")
 
     async def remaining(
@@ -172,14 +171,6 @@ class Obstacles:
             return obstacle
         lacking = await lacking_for_copies(target, seen, *counts) if counts else ""
         return Condition(False, NoDiskSpace.reason, lacking) if lacking else None
-
-    async def _of_next_fill(
-        self, cluster: ClusterClient, target: Target, live: Sequence[LiveSize], *, again: bool
-    ) -> Condition | None:
-        """Return an obstacle if a member could not bear the writes that a rescue lets in."""
-        # The smallest quota ends the next fill.
-        quota = min((each.quota for each in self._sampler.sizes.values() if each.quota), default=0)
-        return await self._fuse.check(cluster, target, quota, *live, goes_on=again)
 
     def _of_cluster(self, target: Target, members: Sequence[Member]) -> Condition | None:
         """Return an obstacle that does not depend on sizes, if these members have to be defragmented."""

@@ -56,6 +56,14 @@ def test_a_remembered_size_is_not_shown_as_the_present_one():
         ),
         (
             FULL,
+            {"protected": Condition(False, "ProtectionHolds", "Stop the writer.")},
+            (
+                "Protected=False (ProtectionHolds): Stop the writer. "
+                "Also Healthy=False (NoSpaceAlarm), ChecksPassed=False (AlarmsFailed)."
+            ),
+        ),
+        (
+            FULL,
             {"protected": NO_TICKETS},
             (
                 "Healthy=False (NoSpaceAlarm): The NOSPACE alarm is armed for m2. "

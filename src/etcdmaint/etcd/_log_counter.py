@@ -1,0 +1,221 @@
+"""Counts a member's raft log from one reading of /metrics to the next, and learns how long it gets. Pure.
+
+etcd reports only how many bytes it has logged, and how many snapshots it has taken. Sizes are in bytes.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+from dataclasses import dataclass, replace
+
+from etcdmaint.etcd._local_disk import SEGMENT
+from etcdmaint.etcd._raft_log import LogForecast, LogReading, RaftLog
+
+# etcd removes the segments before a snapshot within so many seconds.
+_PURGE_SECONDS = 30.0
+# The defaults of --snapshot-count: from 3.6 on and with kubeadm, and before 3.6.
+_USUAL_COUNT, _OLD_COUNT = 10_000, 100_000
+# A snapshot comes after a whole batch of entries, and so a little late.
+_LATE = 1.1
+# Seconds by which the start of one process differs between pages, since it is derived from the host's clock.
+_SAME_START = 5.0
+
+
+@dataclass(frozen=True, slots=True)
+class SnapshotCount:
+    """Bounds for --snapshot-count, which etcd does not report. `most` is 0 while none was seen.
+
+    `before` is the last reading before the first snapshot that was seen, and `since` the index of the first
+    reading after the latest one.
+    """
+
+    before: LogReading
+    since: int
+    least: int = 0
+    most: int = 0
+
+    def after(self, last: LogReading, reading: LogReading) -> SnapshotCount:
+        """Take in the next reading of the same process."""
+        since = self.since if reading.snapshots == last.snapshots else reading.index
+        entries = reading.index - self.before.index
+        taken = reading.snapshots - self.before.snapshots
+        least = max(self.least, reading.index - since, entries // (taken + 1))
+        spans = (self.most, 1), (entries, taken - 1), (reading.index, reading.snapshots)
+        bounds = (length // intervals for length, intervals in spans if intervals > 0)
+        # A snapshot that a member has received is counted too, and makes a bound too low.
+        most = min((each for each in bounds if _LATE * each > least), default=0)
+        return SnapshotCount(self.before if taken else reading, since, least, most)
+
+    def assumed(self, reading: LogReading) -> float:
+        """Return the default that fits what was seen, unless the count was seen to be lower."""
+        are_frequent = reading.puts < 3 * _USUAL_COUNT * (reading.snapshots - 1)
+        is_old = reading.stored is not None and not are_frequent
+        defaults = (_OLD_COUNT,) if is_old else (_USUAL_COUNT, _OLD_COUNT)
+        return min([self.most or math.inf, *(n for n in defaults if _LATE * n > self.least)])
+
+
+@dataclass(frozen=True, slots=True)
+class Pace:
+    """The `size` of an entry, and the bytes logged a second."""
+
+    size: int = 0
+    rate: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Count:
+    """What another process needs to go on from a `reading`. The sizes are those of `RaftLog`."""
+
+    reading: LogReading
+    interval: SnapshotCount
+    pace: Pace
+    counted: int = 0
+    unplaced: int = 0
+    let_in: int | None = None
+
+    def is_of(self, reading: LogReading) -> bool:
+        """Whether the member has not restarted in between. A restore restarts it too."""
+        ours, theirs = self.reading.started, reading.started
+        return ours is not None and theirs is not None and abs(ours - theirs) < _SAME_START
+
+
+class LogCounter:
+    """Follows one member, also through its restarts."""
+
+    def __init__(self) -> None:
+        self.log = RaftLog()
+        self._last: LogReading | None = None
+        self._at = 0.0
+        self._index_before = 0
+        self._released = deque[tuple[float, int]]()
+        self._interval = SnapshotCount(LogReading(), 0)
+        # The pace is measured over a segment or more. This is the index, the bytes and the time at its start.
+        self._span = 0, 0, 0.0
+        self._paces = deque[Pace](maxlen=2)
+        self._is_pace_known = True
+        self._is_partial = True
+
+    @property
+    def count(self) -> Count | None:
+        """The state at the last reading."""
+        log = self.log
+        return self._last and Count(
+            self._last, self._interval, self._pace, log.counted, log.unplaced, log.let_in
+        )
+
+    @property
+    def _pace(self) -> Pace:
+        rates = [each.rate for each in self._paces if each.rate]
+        return Pace(max(each.size for each in self._paces), sum(rates) // max(1, len(rates)))
+
+    def note(self, reading: LogReading, now: float) -> RaftLog:
+        """Take in a reading, and return the log."""
+        last, log, is_first = self._last or LogReading(), self.log, self._last is None
+        # Another start alone proves no restart: that time moves with the host's clock.
+        if reading.logged < last.logged or reading.snapshots < last.snapshots:
+            if reading.started == last.started:
+                return log  # Two readings have overtaken each other.
+            self._index_before, last, is_first = last.index, LogReading(), True
+        # A restarted member replays its log before it stores anything. A restored one has a new log.
+        is_first |= self._index_before > 0
+        if reading.puts:
+            if reading.index < self._index_before:
+                log = RaftLog(log.logged)
+            self._index_before = 0
+        added = reading.logged_since(last)
+        if is_first:
+            self._interval = SnapshotCount(reading, reading.index)
+            self._span = reading.index, log.logged + added, now
+            if not self._paces:
+                self._paces.append(Pace(added // max(reading.puts, 1)))
+        self._interval = self._interval.after(last, reading)
+        self._measure_pace(reading.index, log.logged + added, now)
+        self._last, self._at = reading, now
+        if snapshots := reading.snapshots - last.snapshots:
+            log = self._after_snapshots(log, added, snapshots, were_seen=last.logged > 0)
+        else:
+            let_in = None if log.let_in is None else log.let_in + added
+            log = replace(
+                log, logged=log.logged + added, counted=log.counted + added, let_in=let_in
+            )
+        while self._released and self._released[0][0] <= now:
+            self._released.popleft()
+        released = sum(size for _, size in self._released)
+        self.log = replace(log, released=released, forecast=self._forecast(reading, log))
+        return self.log
+
+    def _after_snapshots(
+        self, log: RaftLog, added: int, snapshots: int, *, were_seen: bool
+    ) -> RaftLog:
+        """Begin anew. The last snapshot lies anywhere among the bytes that were `added`."""
+        share = added // (snapshots + 1)
+        self._released.append((self._at + _PURGE_SECONDS, log.counted + share * were_seen))
+        if not were_seen:
+            return RaftLog(log.logged + added, mean=share)
+        self._is_partial = False
+        interval = self._interval.most * self._pace.size * self._is_pace_known
+        unplaced = max(0, min(added, interval or added) - share)
+        return RaftLog(log.logged + added, counted=share, unplaced=unplaced)
+
+    def _measure_pace(self, index: int, logged: int, now: float) -> None:
+        first, before, began = self._span
+        if (grown := logged - before) >= SEGMENT:
+            pace = Pace(grown // max(1, index - first), int(grown / max(1.0, now - began)))
+            # If a burst began long after the last reading, the small entries before it hide its size.
+            self._is_pace_known = grown < 3 * SEGMENT or pace.size <= 2 * self._pace.size
+            self._paces.append(pace)
+            self._span = index, logged, now
+
+    def _forecast(self, reading: LogReading, log: RaftLog) -> LogForecast:
+        if not self._is_pace_known:
+            return LogForecast()
+        interval, pace = self._interval, self._pace
+        until_purged = _PURGE_SECONDS * pace.rate
+
+        def longest(count: float) -> float:
+            size, to_go = max(pace.size, 1), max(0, count - (reading.index - interval.since))
+            return max(log.at_most, log.counted + to_go * size, count * size) + until_purged
+
+        return LogForecast(
+            longest(interval.assumed(reading)), longest(interval.most or math.inf), until_purged
+        )
+
+    def begin_to_let_in(self) -> None:
+        """Count what follows as `RaftLog.let_in`, until the next snapshot."""
+        self.log = replace(self.log, let_in=0)
+
+    def adopt(self, earlier: Count) -> None:
+        """Go on from the count of another process, if that knows more.
+
+        After a snapshot its sizes are void, and its reading only limits what can have been logged since.
+        """
+        last, then = self._last, earlier.reading
+        if not (last and earlier.is_of(last)):
+            return
+        if then.logged > last.logged or then.snapshots > last.snapshots:
+            return
+        other = LogCounter()
+        other._last, other._interval = then, earlier.interval
+        other._span = then.index, 0, -math.inf
+        other._paces.append(earlier.pace)
+        other.log = RaftLog(
+            counted=earlier.counted, unplaced=earlier.unplaced, let_in=earlier.let_in
+        )
+        theirs, log = other.note(last, self._at), self.log
+        if self._is_partial and theirs.at_most >= log.at_most:
+            counted = theirs.counted if then.snapshots == last.snapshots else log.counted
+            log = replace(log, counted=counted, unplaced=theirs.at_most - counted)
+            self._is_partial, self._interval = False, other._interval
+            if len(self._paces) == 1:
+                self._paces, self._is_pace_known = other._paces, other._is_pace_known
+        if theirs.let_in is not None:
+            log = replace(log, let_in=max(theirs.let_in, log.let_in or 0))
+        self.log = replace(log, forecast=self._forecast(last, log))
+
+
+class LogCounters(dict[int, LogCounter]):
+    """Owns the counts of one cluster, by member ID. All connections to that cluster share it."""
+
+    def __missing__(self, member_id: int) -> LogCounter:
+        return self.setdefault(member_id, LogCounter())

@@ -1,0 +1,132 @@
+"""Keeps the counts of the raft logs in etcd, so that they outlast a process.
+
+The members' own counters tell what was logged after a count, so one write serves until the next raft snapshot.
+The key has a lease, and goes by itself once nothing protects the cluster.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field, replace
+from typing import Any, Final
+
+from etcdmaint.errors import EtcdError
+from etcdmaint.etcd._local_disk import SEGMENT
+from etcdmaint.etcd._log_counter import Count, LogCounters, Pace, SnapshotCount
+from etcdmaint.etcd._raft_log import LogReading
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.types import Compare, PutOp, format_id
+from etcdmaint.health.observation import Observation
+
+LOG_KEY: Final = b"etcdmaint.io/raft-log"
+TTL: Final = 3600
+"""Seconds."""
+
+
+@dataclass(frozen=True, slots=True)
+class StoredCounts:
+    """The key as it was read. Its `revision` is 0 if it is absent."""
+
+    counts: Mapping[int, Count] = field(default_factory=dict)
+    revision: int = 0
+    lease: int = 0
+
+
+async def load_counts(client: MemberClient, counters: LogCounters, timeout: float) -> StoredCounts:
+    """Have the counters go on from the stored counts. Raises EtcdError."""
+    for key in (await client.range(LOG_KEY, serializable=True, timeout=timeout)).kvs:
+        counts = _decode(key.value)
+        for member_id in counts.keys() & counters.keys():
+            counters[member_id].adopt(counts[member_id])
+        return StoredCounts(counts, key.mod_revision, key.lease)
+    return StoredCounts()
+
+
+def with_counts(seen: Observation, counters: LogCounters) -> Observation:
+    """Return the observation with the logs as they are counted now."""
+    pages = {
+        member_id: replace(page, log=counters[member_id].log)
+        for member_id, page in seen.metrics.items()
+        if page and member_id in counters
+    }
+    return replace(seen, metrics={**seen.metrics, **pages})
+
+
+async def with_stored_counts(
+    seen: Observation, client: MemberClient, counters: LogCounters, timeout: float
+) -> Observation:
+    """As `with_counts`, after loading the stored ones if they can be read."""
+    if counters:
+        with suppress(EtcdError):
+            await load_counts(client, counters, timeout)
+    return with_counts(seen, counters)
+
+
+async def store_counts(
+    client: MemberClient,
+    counters: LogCounters,
+    members: Collection[int],
+    stored: StoredCounts,
+    timeout: float,
+) -> None:
+    """Write the counts of these members, if the `stored` ones would mislead a successor. Raises EtcdError."""
+    ours = {i: count for i in counters.keys() & members if (count := counters[i].count)}
+    if not any(_is_news(count, stored.counts.get(i)) for i, count in ours.items()):
+        return
+    # Another process may have a later reading.
+    kept = {
+        i: count
+        for i, count in stored.counts.items()
+        if i in members and (i not in ours or _is_later(count, ours[i]))
+    }
+    by_name = {format_id(i): asdict(count) for i, count in (ours | kept).items()}
+    value = json.dumps({"v": 1, "members": by_name}, separators=(",", ":")).encode()
+    lease = stored.lease or (await client.lease_grant(TTL, timeout=timeout))[0]
+    unchanged = Compare.mod_revision(LOG_KEY, stored.revision)
+    await client.txn([unchanged], [PutOp(LOG_KEY, value, lease=lease)], timeout=timeout)
+
+
+def _is_later(count: Count, other: Count) -> bool:
+    return count.is_of(other.reading) and count.reading.logged > other.reading.logged
+
+
+def _is_news(count: Count, stored: Count | None) -> bool:
+    if stored is None or not stored.is_of(count.reading):
+        return max(count.reading.logged, count.counted) >= SEGMENT
+    if _is_later(stored, count):
+        return False
+    if count.let_in is not None and stored.let_in is None:
+        return True
+    is_outdated = (
+        count.reading.snapshots > stored.reading.snapshots or count.pace.size > 2 * stored.pace.size
+    )
+    return is_outdated and count.reading.logged_since(stored.reading) >= SEGMENT
+
+
+def _decode(value: bytes) -> dict[int, Count]:
+    """Return no counts for another format, or a damaged value."""
+    with suppress(
+        ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError
+    ):
+        if (found := json.loads(value))["v"] == 1:
+            return {int(name, 16): _count(each) for name, each in found["members"].items()}
+    return {}
+
+
+def _count(fields: dict[str, Any]) -> Count:
+    interval = fields.pop("interval")
+    return Count(
+        LogReading(**_numbers(fields.pop("reading"))),
+        SnapshotCount(LogReading(**_numbers(interval.pop("before"))), **_numbers(interval)),
+        Pace(**_numbers(fields.pop("pace"))),
+        **_numbers(fields),
+    )
+
+
+def _numbers(fields: dict[str, Any]) -> dict[str, int]:
+    numbers = {name: int(value) for name, value in fields.items() if value is not None}
+    if not all(0 <= each < 2**63 for each in numbers.values()):
+        raise ValueError
+    return numbers

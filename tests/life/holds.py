@@ -1,0 +1,309 @@
+"""Draws volumes and writers, and plays them with the real operator beside a modelled etcd of 2 GiB.
+
+The operator has the default setup and a true `volumeSize`. A member dies when its file, its log and the copy of
+a defragmentation exceed what ext4 leaves of the volume. A refused writer tries again once a second.
+`python -m tests.life.holds FIRST LAST` counts the outcomes of these seeds.
+"""
+
+import asyncio
+import contextlib
+import math
+import random
+import sys
+from collections import Counter
+from dataclasses import dataclass, field, replace
+from unittest import mock
+
+from etcdmaint.etcd._raft_log import LogReading
+from etcdmaint.protection.protector import Protector
+from etcdmaint.storage._live_sample import sample_live
+from tests.life.scenes import Scene
+from tests.life.virtual.etcd import QUOTA, Etcd
+from tests.life.virtual.loop import VirtualLoop
+from tests.life.virtual.rpc import Network
+from tests.life.virtual.stage import VirtualStage
+from tests.life.virtual.store import Store, in_file
+from tests.life.virtual.wal import PURGE_SECONDS, Wal
+
+USABLE, WELL_WITHIN = 0.95, 0.8
+"""Shares of a volume."""
+_HOT = b"/registry/example.com/states/apps/hot"
+# Seconds. Two regular compactions give the policy its chance.
+_AFTER_THE_LAST_WRITE = 700
+
+
+@dataclass(frozen=True)
+class Shape:
+    """`volume`, `live` and the `total` that the writer wants to write are in quotas.
+
+    `age` is in intervals between two raft snapshots, and the members' processes have run for `uptime` of it.
+    `restarts` are of all replicas or of one member: who, after how many quotas, and for how many seconds.
+    """
+
+    seed: int
+    volume: float
+    size: int
+    version: str
+    count: int
+    age: float
+    uptime: float
+    live: float
+    seconds_a_quota: float
+    total: float
+    rescue: bool
+    is_own_etcd: bool
+    replicas: int
+    restarts: tuple
+
+    @classmethod
+    def draw(cls, seed):
+        pick = random.Random(seed)
+
+        def spread(least, most):
+            return least * (most / least) ** pick.random()
+
+        volume, size = spread(1.05, 8), int(spread(1000, 1_000_000))
+        version, count = pick.choice([("3.7", 10_000), ("3.5", 10_000), ("3.5", 100_000)])
+        total = pick.choice([spread(0.3, 2), volume + 1])
+        whom = pick.choices(["replicas", "member"], [3, 1], k=pick.randrange(3))
+        return cls(
+            seed=seed,
+            volume=volume,
+            size=size,
+            version=version,
+            count=count,
+            age=pick.choice([0, 1, 500, 500]) + pick.random(),
+            uptime=pick.choice([1, pick.random()]),
+            live=pick.uniform(0.02, 0.55),
+            # etcd takes some thousand writes a second.
+            seconds_a_quota=max(spread(30, 900), QUOTA / in_file(size) / 5000),
+            total=total,
+            rescue=pick.random() < 0.75,
+            is_own_etcd=pick.random() < 0.3,
+            replicas=pick.choice([1, 1, 2]),
+            restarts=tuple((who, pick.uniform(0, total), spread(2, 60)) for who in whom),
+        )
+
+
+@dataclass
+class Outcome:
+    """`peak` is the largest share of a volume that was taken, and `written` is in quotas."""
+
+    peak: float = 0.0
+    written: float = 0.0
+    longest_log: int = 0
+    was_full: bool = False
+    is_full: bool = False
+    held: bool = False
+    touched_in_a_hold: bool = False
+    room_for_a_copy: bool = True
+    log: list = field(default_factory=list, repr=False)
+
+    @property
+    def died(self):
+        return self.peak > USABLE
+
+
+class _LoggingEtcd(Etcd):
+    wals = ()
+    puts = stored = 0
+
+    def log(self, entries, size, *, stores=True):
+        for wal in self.wals:
+            wal.append(entries, size)
+        self.puts, self.stored = self.puts + entries * stores, self.stored + entries * size * stores
+
+    def change(self, changes):
+        self.log(1, sum(len(new[0]) for _, new in changes if new))
+        super().change(changes)
+
+    def rewrite(self, key, value, times, old_size=None):
+        self.log(times, len(value))
+        super().rewrite(key, value, times, old_size)
+
+
+class _Network(Network):
+    async def read_metrics(self, endpoint, access, *, timeout=5.0):
+        page = await super().read_metrics(endpoint, access, timeout=timeout)
+        member = self.hosts[endpoint.host]
+        logged, snapshots, puts, stored = (
+            now - then for now, then in zip(_counters(member), member.at_start, strict=True)
+        )
+        is_old = member.etcd.version == "3.5"
+        # Before 3.6, etcd counts some bytes twice.
+        logged, stored = (logged * 13 // 10, stored) if is_old else (logged, None)
+        reading = LogReading(logged, snapshots, page.process_start, member.etcd.index, puts, stored)
+        return replace(page, wal_bytes=logged, log_reading=reading)
+
+
+def _counters(member):
+    return member.wal.logged, member.wal.snapshots, member.etcd.puts, member.etcd.stored
+
+
+class _Stage(VirtualStage):
+    etcd_type = _LoggingEtcd
+
+    def __init__(self, shape, *, with_product):
+        calm = {"chore": None, "silent": 0, "nightly": None, "value_size": 100_000}
+        scene = replace(Scene.draw(shape.seed), version=shape.version, live=shape.live, **calm)
+        super().__init__(scene, with_product=with_product)
+        self.network, self.replicas = _Network(self.epoch), self.replicas[: shape.replicas]
+        self.shape, self.outcome = shape, Outcome(log=self.log)
+        self._volume, self._is_left_full, self._refused_for = int(shape.volume * QUOTA), False, 0
+
+    def _found(self, *founding):
+        super()._found(*founding)
+        etcd, shape = self.etcd, self.shape
+        etcd.wals, entries = [Wal(shape.count) for _ in etcd.members], int(shape.age * shape.count)
+        etcd.log(int(entries * (1 - shape.uptime)), 2000)
+        for member, wal in zip(etcd.members, etcd.wals, strict=True):
+            member.wal = wal
+            member.at_start = _counters(member)
+            if shape.uptime < 1:
+                wal.entries = self._ids.randrange(shape.count)
+        etcd.log(int(entries * shape.uptime), 2000)
+        etcd.index += entries
+        for wal in etcd.wals:
+            wal.purge()
+
+    def _create(self, path, version, kind, spec, **metadata):
+        if kind == "EtcdConnection":
+            protection = {**spec["quotaProtection"], "rescue": self.shape.rescue}
+            spec = {**spec, "volumeSize": self._volume, "quotaProtection": protection}
+            if not self.shape.is_own_etcd:
+                host = self.api.etcd = Etcd(Store([]), 1, "3.7", 1, 0, self._context)
+                host.add(1, "api").start()
+                host.lead(host.members[0])
+        super()._create(path, version, kind, spec, **metadata)
+
+    def _put(self, key, value, times, old_size=None):
+        if (taken := super()._put(key, value, times, old_size)) is False:
+            # A member at its quota logs only its alarm. Any other logs the write, and then refuses it.
+            is_whole = any(each.serves and each.file < QUOTA for each in self.etcd.members)
+            self.etcd.log(1, len(value) * is_whole, stores=False)
+            self.etcd.index += 1
+        return taken
+
+    def _begins(self, action, seconds, member):
+        super()._begins(action, seconds, member)
+        self.outcome.was_full |= action == "outage"
+        self.outcome.touched_in_a_hold |= action == "turn" and self._is_left_full
+
+    def note(self, text):
+        logs = " ".join(str(100 * wal.on_disk // QUOTA) for wal in self.etcd.wals)
+        super().note(f"[log {logs}] {text}")
+
+    def note_step(self, protector):
+        holds = protector.holds or "with further writes" in protector.condition.message
+        self.outcome.held |= holds
+        self._is_left_full |= holds and protector.condition.message.startswith("Not rescued")
+
+    async def _restart(self, who, after, seconds):
+        await self.until(lambda: self.outcome.written >= after or self._refused_for > 200, math.inf)
+        self.note(f"restart of the {who}")
+        if who == "replicas":
+            for replica in self.replicas:
+                replica.kill()
+            await self.sleep(seconds)
+            for replica in self.replicas:
+                await replica.start()
+        elif (member := self.etcd.members[-1]).on:
+            member.stop()
+            await self.sleep(seconds)
+            member.at_start = _counters(member)
+            member.start()
+
+    async def live(self):
+        await self.start()
+        shape, etcd, outcome = self.shape, self.etcd, self.outcome
+        self._chores += [asyncio.create_task(self._restart(*each)) for each in shape.restarts]
+        await self.sleep(60 + self._ids.random() * 15)
+        value = b"k8s:enc:aesgcm:v1:key:".ljust(shape.size, b"x")
+        each, due, second = in_file(shape.size), 0.0, self._ids.randrange(PURGE_SECONDS)
+        while not outcome.died and self._refused_for < (
+            _AFTER_THE_LAST_WRITE if etcd.alarms else 30
+        ):
+            await asyncio.sleep(1)
+            times, due = divmod(due + QUOTA / shape.seconds_a_quota / each, 1)
+            times = int(min(times, 1 + max(0, QUOTA - max(m.in_use for m in etcd.members)) // each))
+            self._refused_for += 1
+            if outcome.written < shape.total and times and self._put(_HOT, value, times):
+                outcome.written, self._refused_for = outcome.written + times * each / QUOTA, 0
+            outcome.touched_in_a_hold |= self._is_left_full and not etcd.alarms
+            second += 1
+            self._measure(purges=second % PURGE_SECONDS == 0)
+        outcome.is_full = bool(etcd.alarms)
+        taken = max(member.file + member.wal.on_disk for member in etcd.members)
+        outcome.room_for_a_copy = taken + self.live_bytes <= USABLE * self._volume
+
+    def _measure(self, *, purges):
+        for member in self.etcd.members:
+            taken = member.file + member.wal.on_disk + member.in_use * member.blocked
+            self.outcome.peak = max(self.outcome.peak, taken / self._volume)
+            self.outcome.longest_log = max(self.outcome.longest_log, member.wal.on_disk)
+            if purges:
+                member.wal.purge()
+
+
+def play(shape, *, protected=True, may_hold=True):
+    """The limit on memory is lifted: a modelled member has enough."""
+    stage, step, samples = _Stage(shape, with_product=protected), Protector.step, []
+
+    async def watched_step(protector, *arguments):
+        pause = await step(protector, *arguments)
+        stage.note_step(protector)
+        return pause
+
+    async def sample_once(*arguments, **options):
+        """The live data does not change, and sampling it would take half of the time."""
+        if not samples:
+            samples.append(await sample_live(*arguments, **options))
+        return samples[0]
+
+    async def main():
+        try:
+            await stage.live()
+        finally:
+            for replica in stage.replicas:
+                replica.kill()
+
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(stage.attached())
+        stack.enter_context(mock.patch.object(Protector, "step", watched_step))
+        stack.enter_context(mock.patch("etcdmaint.health._next_fill._LEAST_IN_MEMORY", 1 << 60))
+        stack.enter_context(mock.patch("etcdmaint.storage.value_sizes.sample_live", sample_once))
+        if not may_hold:
+            stack.enter_context(
+                mock.patch("etcdmaint.health._next_fill._overload", return_value=None)
+            )
+        stack.enter_context(asyncio.Runner(loop_factory=VirtualLoop)).run(main())
+    assert stage.complaints() == [], "\n".join(stage.log)
+    return stage.outcome
+
+
+def judge(shape):
+    """Return the outcome, and what is to be said against it."""
+    ours, twin = play(shape), play(shape, protected=False)
+    found = {
+        "only the protected member died": ours.died and not twin.died,
+        "a held etcd was defragmented or disarmed": ours.touched_in_a_hold,
+        "the hold left no room for a rescue": (
+            ours.held and ours.is_full and twin.room_for_a_copy and not ours.room_for_a_copy
+        ),
+        "only the protected etcd is left full": ours.is_full and not (twin.was_full or twin.died),
+    }
+    if ours.held and play(shape, may_hold=False).peak < WELL_WITHIN:
+        # Until it ends, a burst cannot be told from a writer that goes on.
+        endless = replace(shape, total=shape.volume + 1)
+        is_needless = endless == shape or play(endless, may_hold=False).peak < WELL_WITHIN
+        found["the hold was not needed" if is_needless else "a burst was held"] = True
+    return ours, [fault for fault, is_so in found.items() if is_so]
+
+
+if __name__ == "__main__":
+    counts = Counter()
+    for seed in range(int(sys.argv[1]), int(sys.argv[2]) + 1):
+        outcome, faults = judge(Shape.draw(seed))
+        counts.update(["drawn", *["held"] * outcome.held, *["died"] * outcome.died, *faults])
+        print(seed, outcome, *faults, sep="; ", flush=True)
+    print(dict(counts))
