@@ -38,4 +38,4 @@ async def find_hold(lock: RunLock, seen: Observation) -> ClusterNotReady | None:
     # A person's own run may have used the reserve.
     if not (found or lock.tickets.held) and (await lock.tickets.read(client)).left_to_a_person:
         found = ANY_OVERLOAD
-    return found and ClusterNotReady(HOLDS, f"etcd is left full: {what_to_do(found)}")
+    return ClusterNotReady(HOLDS, f"etcd is left full: {what_to_do(found)}") if found else None

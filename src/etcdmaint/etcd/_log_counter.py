@@ -99,10 +99,10 @@ class LogCounter:
     @property
     def count(self) -> Count | None:
         """The state at the last reading."""
+        if self._last is None:
+            return None
         log = self.log
-        return self._last and Count(
-            self._last, self._interval, self._pace, log.counted, log.unplaced, log.let_in
-        )
+        return Count(self._last, self._interval, self._pace, log.counted, log.unplaced, log.let_in)
 
     @property
     def _pace(self) -> Pace:
