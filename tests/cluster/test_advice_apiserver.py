@@ -119,7 +119,7 @@ def test_a_flood_is_braked_and_a_full_etcd_is_rescued_with_a_brake(start, tmp_pa
         scene.step("Delete the configmaps that are not needed")
         plane.api.request("DELETE", PATHS["configmaps"].format("scanner"))
         scene.step("Only after a deletion: Drop all history")
-        scene.step("Only after a deletion: Give free space back")
+        scene.step("Give free space back")
         scene.assert_works()
 
 

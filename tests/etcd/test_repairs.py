@@ -187,9 +187,8 @@ def test_the_alarm_corrupt_is_disarmed_after_the_member_is_replaced(start, tmp_p
         save(scene, tmp_path / f"{each.name}.db", each)
     scene.etcdctl(f"member remove {odd.id_hex}")
     scene.add_again(odd)
-    compare, disarm = scene.step(
-        "When `etcdctl (.*?)` shows one hash, run `etcdctl (.*?)`"
-    ).groups()
+    compare = scene.step("and run `etcdctl (.*?) --endpoints=")[1]
+    disarm = scene.step("shows one hash, run `etcdctl (.*?) --endpoints=")[1]
     assert len({line.split(",")[1] for line in scene.etcdctl(compare).splitlines()}) == 1
     scene.etcdctl(disarm)
     scene.assert_works()
@@ -235,7 +234,7 @@ def test_space_is_given_back_while_a_member_is_down_or_restarts(start):
     scene.cluster.wait_healthy()
     scene.refused("defrag --all", "--accept-down MEMBER goes on without a member that is down")
     scene.diagnose()
-    scene.step("If it stays down.* etcdmaint defrag --accept-down=etcd-2")
+    scene.step("cannot be brought back first.* etcdmaint defrag --accept-down=etcd-2")
     assert scene.first.status().db_size < MIB
 
     fill(scene)
@@ -365,7 +364,7 @@ def test_a_leak_is_stopped_and_its_keys_are_deleted(start, monkeypatch):
     scene.step("Have the application that owns /mill/orders/ remove")
     scene.first.gateway.delete(b"/mill/orders/", b"/mill/orders0")
     scene.step("Only after a deletion: Drop all history")
-    scene.step("Only after a deletion: Give free space back")
+    scene.step("Give free space back")
     scene.assert_works()
 
 

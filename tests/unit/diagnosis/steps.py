@@ -133,7 +133,7 @@ STEPS = {
     ],
     "members.not_connected": [anew("only the endpoints of one"), STOPPED, only_member("does not start")],
     "members.silent": [EXPIRED, LOOK, waiting("Wait for etcd")],
-    "members._while_missing": [LOOK, down("If it stays down")],
+    "members._while_missing": [LOOK, down("defrag --accept-down")],
     "members._advice": [removed("Start it with"), EXPIRED, UNSTARTED],
     "overload._step": ["See TABLES."],
     "overload._unexplained": [LOOK],
