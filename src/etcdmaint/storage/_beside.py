@@ -24,6 +24,16 @@ _REACH: Final = NEIGHBORS * PAGE
 _STRETCH: Final = 6000
 
 
+def _largest(sizes: Iterable[int], reach: float) -> Iterator[int]:
+    """Yield the largest of these sizes, or of a Counter of them, until they cover a `reach`."""
+    for size, number in sorted(Counter(sizes).items(), reverse=True):
+        for _ in range(number):
+            if reach <= 0:
+                return
+            yield size
+            reach -= min(size, PAGE)
+
+
 class ValuesBeside:
     """Compares the store at the `compacted` revision with the store at a later `revision`."""
 
@@ -52,8 +62,11 @@ class ValuesBeside:
         """Return the values that may be near a deleted revision, once both readings are complete."""
         is_near, elsewhere = self._locate(deleted_keys)
         found = Counter(elsewhere)
-        for near, (_, _, staying) in zip(is_near, self._revisions(), strict=True):
-            found.update(staying if near else ())
+        for near, (is_new, lost, staying) in zip(is_near, self._revisions(), strict=True):
+            if near:
+                is_whole = is_new or lost or len(staying) <= 1
+                # A transaction that is known to lose no key is touched only at its ends.
+                found.update(staying if is_whole else _largest(staying, 2 * (_REACH + PAGE)))
         return ValueSizes.of(found.items())
 
     def densest(self, deleted_keys: float) -> int:
@@ -85,18 +98,12 @@ class ValuesBeside:
             for at in direction:
                 is_near[at] |= deletes[at] or distance < _REACH
                 distance = 0 if deletes[at] else distance + widths[at]
-        found, others = Counter[int](), Counter[int]()
+        others = Counter[int]()
         for near, (is_new, _, staying) in zip(is_near, self._revisions(), strict=True):
             if is_new and not near:
                 others.update(staying)
         # A transaction can lose one key and keep another. Only the versions show that, and not where.
-        reach = unplaced * _REACH
-        for size in (each for each in sorted(others, reverse=True) for _ in range(others[each])):
-            if reach <= 0:
-                break
-            found[size] += 1
-            reach -= min(size, PAGE)
-        return is_near, found
+        return is_near, Counter(_largest(others, unplaced * _REACH))
 
     def _revisions(self) -> Iterator[tuple[bool, int, list[int]]]:
         """For each revision in the file, yield whether it is new, the keys that it loses, and what stays."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
+from itertools import chain, groupby, islice, repeat
 from typing import NamedTuple
 
 from etcdmaint.etcd.types import KeyValue
@@ -36,6 +36,8 @@ class Neighbors:
         self._revisions = revisions
         self._values = PackedRows()
         self._gaps: Sequence[_Gap] = ()
+        # The most that was written in one transaction with an object. Their order in the file is not known.
+        self._with_one = 0
 
     def take(self, entries: Iterable[KeyValue]) -> None:
         """Note where these values lie. All of the store must be given before `copied` is called."""
@@ -49,20 +51,28 @@ class Neighbors:
         in_gaps = gaps[high].copied_before + gaps[high].copied - gaps[low].copied_before
         # Once the earlier objects are removed, any value before them can be a neighbor.
         before = max(sum(gap.object for gap in gaps[low:first]), gaps[low].earlier)
-        return in_gaps + before + sum(gap.object for gap in gaps[end:high]) + 2 * copied_beside(0)
+        after = sum(gap.object for gap in gaps[end:high])
+        return in_gaps + before + after + 2 * (copied_beside(0) + self._with_one)
 
     def _measure_gaps(self) -> Iterator[_Gap]:
         values = self._values.drain()
         value, before, total, most = next(values, None), 0, 0, 0
-        for revision in chain(self._revisions, [math.inf]):
-            own = size = largest = 0
+        for revision, objects in groupby(chain(self._revisions, [math.inf])):
+            together, size, largest = list[int](), 0, 0
             while value and value[0] <= revision:
                 if value[0] == revision:
-                    own += value[1]
+                    together.append(value[1])
                 else:
                     size, largest = size + value[1], max(largest, value[1])
                 value = next(values, None)
+            self._with_one = max(self._with_one, sum(together[1:]))
+            # The largest of a transaction may be those that stay, each between deleted ones.
+            number = sum(1 for _ in objects)
+            staying = together[number:]
             # A gap is touched from both sides.
-            copied = min(size, 2 * copied_beside(largest))
-            yield _Gap(own, before, copied, min(total, NEIGHBORS * most))
-            before, total, most = before + copied, total + size, max(most, largest)
+            copied = min(size, 2 * copied_beside(largest)) + sum(staying)
+            size, largest = size + sum(staying), max([largest, *staying])
+            for own in islice(chain(together, repeat(0)), number):
+                yield _Gap(own, before, copied, min(total, NEIGHBORS * most))
+                before, total, most = before + copied, total + size, max(most, largest)
+                copied = size = 0
