@@ -16,7 +16,7 @@ from etcdmaint.cli import console
 from etcdmaint.cli.commands import diagnose as command
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
-from etcdmaint.defrag._locking.tickets import TICKETS_KEY
+from etcdmaint.defrag._locking.tickets import RESERVE, TICKETS_KEY
 from etcdmaint.diagnosis.examination import Examination
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -224,8 +224,8 @@ def test_writers_that_take_turns_share_the_blame(etcd_cluster_factory, etcdmaint
 
 def test_a_held_ticket_may_be_a_running_rescue(etcd_cluster_factory, etcdmaint):
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=2 * MIB)
-    free, held = (b"%b%020d" % (TICKETS_KEY, number) for number in (2, 3))
-    plant(cluster, [(free, b""), (held, b"")])
+    free, *others = (b"%b%020d" % (TICKETS_KEY, number) for number in range(2, RESERVE + 3))
+    plant(cluster, [(key, b"") for key in (free, *others)])
     fill(cluster, ((b"/mill/state", b"x" * 50_000) for _ in iter(int, 1)))
     assert "1. Make etcd accept writes" in diagnose(etcdmaint, cluster)[0]
     cluster.members[0].gateway.delete(free)
@@ -233,6 +233,11 @@ def test_a_held_ticket_may_be_a_running_rescue(etcd_cluster_factory, etcdmaint):
     assert "1. Look again in a minute" in screen
     assert "--break-lock" not in screen
     assert found["plan"][1]["command"].startswith("etcdmaint rescue")
+    # With fewer than the reserve, quota protection holds.
+    cluster.members[0].gateway.delete(others[0])
+    assert diagnose(etcdmaint, cluster)[1]["plan"][0]["text"].startswith(
+        "Stop the client that writes"
+    )
 
 
 def test_a_rescue_that_ends_during_the_diagnosis_is_not_advised_again(

@@ -77,13 +77,15 @@ class Picks:
             values = [entry for entry, _, at in alike if at.namespace == name]
             folder = values[0].key.rpartition(b"/")[0] + b"/"
             keys = await _count(member, folder + kin.prefix.encode())
+            total = sum(weight for _, weight, _ in picked)
             if kin.namespace:
-                size = harmonic_mean([len(each.value) for each in values])
-                everything = self._stride * sum(weight for _, weight, _ in picked) / size
+                everything = self._stride * total / harmonic_mean([len(e.value) for e in values])
             else:
                 everything = await _count(member, folder)
-            if 2 * keys > everything:
-                return replace(kin, percent=min(kin.percent, int(100 * keys / max(everything, 1))))
+            # The sample still tells how many of the keys that begin alike belong to the group.
+            inside = min(kin.percent * total / sum(weight for _, weight, _ in alike), 100)
+            if (percent := int(inside * min(keys / max(everything, 1), 1))) > 50:
+                return replace(kin, percent=percent)
         finished = kin_of(self._traits(resource, namespace), by_name=False)
         return finished and replace(finished, namespace="")
 

@@ -160,7 +160,7 @@ def test_a_label_that_the_api_would_refuse_is_never_a_selector(label):
 async def test_what_neighbors_share_is_checked_against_the_number_of_keys(alike, prefix):
     entries = pods("web", "Running", alike) + pods("zoo", "Running", 1000 - alike)
     picks = Picks(1000 * 1000, *READING)
-    picks.add(entries[:20], 50)
+    picks.add(entries[:15] + entries[-5:], 50)
     store = Ranges((each.key, 1000) for each in entries)
     kin = await picks.counted(store, picks.kin("pods", ""), "pods", "")
     assert (kin and (kin.prefix, kin.percent)) == (prefix and (prefix, 90))
