@@ -54,6 +54,8 @@ class Shape:
     is_own_etcd: bool
     replicas: int
     restarts: tuple
+    heartbeats: int = 0
+    """Small writes a second, beside the writer's."""
 
     @classmethod
     def draw(cls, seed):
@@ -81,7 +83,8 @@ class Shape:
             rescue=pick.random() < 0.75,
             is_own_etcd=pick.random() < 0.3,
             replicas=pick.choice([1, 1, 2]),
-            restarts=tuple((who, pick.uniform(0, total), spread(2, 60)) for who in whom),
+            restarts=tuple((who, pick.uniform(0, total), spread(2, 180)) for who in whom),
+            heartbeats=pick.choice([0, int(spread(3, 100))]),
         )
 
 
@@ -134,6 +137,10 @@ class _Network(Network):
         logged, stored = (logged * 13 // 10, stored) if is_old else (logged, None)
         reading = LogReading(logged, snapshots, page.process_start, member.etcd.index, puts, stored)
         return replace(page, wal_bytes=logged, log_reading=reading)
+
+
+def _value(size):
+    return b"k8s:enc:aesgcm:v1:key:".ljust(size, b"x")
 
 
 def _counters(member):
@@ -198,6 +205,11 @@ class _Stage(VirtualStage):
         self.outcome.held |= holds
         self._is_left_full |= holds and protector.condition.message.startswith("Not rescued")
 
+    async def _beat(self):
+        while self.shape.heartbeats:
+            await asyncio.sleep(1)
+            self._put(b"/registry/leases/kube-node-lease/other", _value(600), self.shape.heartbeats)
+
     async def _restart(self, who, after, seconds):
         await self.until(lambda: self.outcome.written >= after or self._refused_for > 200, math.inf)
         self.note(f"restart of the {who}")
@@ -217,8 +229,9 @@ class _Stage(VirtualStage):
         await self.start()
         shape, etcd, outcome = self.shape, self.etcd, self.outcome
         self._chores += [asyncio.create_task(self._restart(*each)) for each in shape.restarts]
+        self._chores.append(asyncio.create_task(self._beat()))
         await self.sleep(60 + self._ids.random() * 15)
-        value = b"k8s:enc:aesgcm:v1:key:".ljust(shape.size, b"x")
+        value = _value(shape.size)
         each, due, second = in_file(shape.size), 0.0, self._ids.randrange(PURGE_SECONDS)
         while not outcome.died and self._refused_for < (
             _AFTER_THE_LAST_WRITE if etcd.alarms else 30
@@ -292,7 +305,9 @@ def judge(shape):
         ),
         "only the protected etcd is left full": ours.is_full and not (twin.was_full or twin.died),
     }
-    if ours.held and play(shape, may_hold=False).peak < WELL_WITHIN:
+    free = play(shape, may_hold=False) if ours.held else ours
+    found["the member died of the hold"] = ours.died and not free.died
+    if ours.held and free.peak < WELL_WITHIN:
         # Until it ends, a burst cannot be told from a writer that goes on.
         endless = replace(shape, total=shape.volume + 1)
         is_needless = endless == shape or play(endless, may_hold=False).peak < WELL_WITHIN

@@ -31,7 +31,9 @@ async def find_hold(lock: RunLock, seen: Observation) -> ClusterNotReady | None:
     full = [
         each.quota for each in sizes if each.quota and each.db_size > HEADROOM_LIMIT * each.quota
     ]
-    if full and lock.deps.request.of_policy:
+    # What it has begun under NOSPACE it ends, since one small file lets refused writes into the log.
+    has_begun = lock.tickets.held and lock.record.state.defragmented
+    if full and lock.deps.request.of_policy and not has_begun:
         timeout = lock.deps.timing.rpc_timeout
         seen = await with_stored_counts(seen, client, target.access.raft_logs, timeout)
         found = first_overload(target, seen, min(full), Fill.after_rescue(min(full)))

@@ -40,7 +40,7 @@ class SnapshotCount:
         since = self.since if reading.snapshots == last.snapshots else reading.index
         entries = reading.index - self.before.index
         taken = reading.snapshots - self.before.snapshots
-        least = max(self.least, reading.index - since, entries // (taken + 1))
+        least = max(self.least, reading.index - since)
         spans = (self.most, 1), (entries, taken - 1), (reading.index, reading.snapshots)
         bounds = (length // intervals for length, intervals in spans if intervals > 0)
         # A snapshot that a member has received is counted too, and makes a bound too low.
@@ -52,7 +52,9 @@ class SnapshotCount:
         are_frequent = reading.puts < 3 * _USUAL_COUNT * (reading.snapshots - 1)
         is_old = reading.stored is not None and not are_frequent
         defaults = (_OLD_COUNT,) if is_old else (_USUAL_COUNT, _OLD_COUNT)
-        return min([self.most or math.inf, *(n for n in defaults if _LATE * n > self.least)])
+        intervals = reading.snapshots - self.before.snapshots + 1
+        least = max(self.least, (reading.index - self.before.index) // max(1, intervals))
+        return min([self.most or math.inf, *(n for n in defaults if _LATE * n > least)])
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,8 +131,11 @@ class LogCounter:
             self._span = reading.index, log.logged + added, now
             if not self._paces:
                 self._paces.append(Pace(added // max(reading.puts, 1)))
+                self._is_pace_known = not reading.snapshots
+        elif added >= SEGMENT:
+            self._span = last.index, log.logged, self._at
         self._interval = self._interval.after(last, reading)
-        self._measure_pace(reading.index, log.logged + added, now)
+        self._measure_pace(reading, log.logged + added, now)
         self._last, self._at = reading, now
         if snapshots := reading.snapshots - last.snapshots:
             log = self._after_snapshots(log, added, snapshots, were_seen=last.logged > 0)
@@ -158,14 +163,16 @@ class LogCounter:
         unplaced = max(0, min(added, interval or added) - share)
         return RaftLog(log.logged + added, counted=share, unplaced=unplaced)
 
-    def _measure_pace(self, index: int, logged: int, now: float) -> None:
+    def _measure_pace(self, reading: LogReading, logged: int, now: float) -> None:
         first, before, began = self._span
         if (grown := logged - before) >= SEGMENT:
-            pace = Pace(grown // max(1, index - first), int(grown / max(1.0, now - began)))
-            # If a burst began long after the last reading, the small entries before it hide its size.
-            self._is_pace_known = grown < 3 * SEGMENT or pace.size <= 2 * self._pace.size
+            entries = max(1, reading.index - first)
+            pace = Pace(grown // entries, int(grown / max(1.0, now - began)))
+            # Up to one interval of small entries came before a burst, and can hide the size of its own.
+            has_begun = grown >= 3 * SEGMENT and pace.size > 2 * self._pace.size
+            self._is_pace_known = not has_begun or entries > 2 * self._interval.assumed(reading)
             self._paces.append(pace)
-            self._span = index, logged, now
+            self._span = reading.index, logged, now
 
     def _forecast(self, reading: LogReading, log: RaftLog) -> LogForecast:
         if not self._is_pace_known:
@@ -197,7 +204,7 @@ class LogCounter:
             return
         other = LogCounter()
         other._last, other._interval = then, earlier.interval
-        other._span = then.index, 0, -math.inf
+        other._span, other._at = (then.index, 0, -math.inf), -math.inf
         other._paces.append(earlier.pace)
         other.log = RaftLog(
             counted=earlier.counted, unplaced=earlier.unplaced, let_in=earlier.let_in

@@ -10,7 +10,13 @@ import math
 from dataclasses import dataclass, replace
 
 from etcdmaint.etcd._local_disk import SEGMENT
-from etcdmaint.etcd._raft_log import OPEN_SEGMENTS, STEADY_LOG, LogForecast, RaftLog
+from etcdmaint.etcd._raft_log import (
+    OPEN_SEGMENTS,
+    STEADY_LOG,
+    STEADY_SEGMENTS,
+    LogForecast,
+    RaftLog,
+)
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health._disk import Disk, Volumes, disk_of
@@ -113,12 +119,8 @@ def _overload(
         )
     limit = max(_QUOTAS_IN_MEMORY * quota, _LEAST_IN_MEMORY)
     # A snapshot frees the memory at once.
-    longest = _longest(log, fill)
-    longest -= log.forecast.until_purged if longest < math.inf else 0
-    if (
-        keeps_log_in_memory(status.version)
-        and min((log.let_in or 0) + fill.writes, longest) > limit
-    ):
+    kept = min((log.let_in or 0) + fill.writes, _until_snapshot(log, fill))
+    if keeps_log_in_memory(status.version) and kept > limit:
         why = (
             f"could keep over {format_size(limit)} more of its log in memory. "
             "Before 3.6, etcd frees that only after --snapshot-count requests"
@@ -130,6 +132,11 @@ def _overload(
 def _longest(log: RaftLog, fill: Fill) -> float:
     """An early compaction lets in little, and the next one asks again. A rescue needs more certainty."""
     return log.forecast.assumed if fill.is_early else log.forecast.seen
+
+
+def _until_snapshot(log: RaftLog, fill: Fill) -> float:
+    longest = _longest(log, fill)
+    return longest - log.forecast.until_purged if longest < math.inf else longest
 
 
 def _as_measured(disk: Disk, log: RaftLog) -> RaftLog:
@@ -165,9 +172,12 @@ def _fills_volume(disk: Disk, log: RaftLog, quota: int, fill: Fill) -> bool:
     if taken(math.inf) <= room:
         return False
     if fill.is_early:
-        # Such a hold would only let the file grow too.
-        ends_before_quota = taken(0) - log.unplaced > disk.size
-        if ends_before_quota or taken(fill.writes) <= taken(fill.anyway):
+        # Where NOSPACE does not come in time, a hold only lets the file grow too.
+        least = min(log.counted + fill.anyway, _until_snapshot(log, fill)) - SEGMENT
+        wal = max(OPEN_SEGMENTS * SEGMENT + least, min(disk.wal, STEADY_SEGMENTS * SEGMENT))
+        ends_before_quota = quota + wal > disk.size
+        fits_as_it_is = disk.status.db_size + OPEN_SEGMENTS * SEGMENT + longest <= disk.size
+        if ends_before_quota or (fits_as_it_is and taken(fill.anyway) > room):
             return False
     can_be_rescued = taken(fill.anyway) + fill.copy <= disk.size
     return taken(fill.writes) + fill.copy * can_be_rescued > room

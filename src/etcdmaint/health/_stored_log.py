@@ -99,10 +99,9 @@ def _is_news(count: Count, stored: Count | None) -> bool:
         return False
     if count.let_in is not None and stored.let_in is None:
         return True
-    is_outdated = (
+    return (
         count.reading.snapshots > stored.reading.snapshots or count.pace.size > 2 * stored.pace.size
     )
-    return is_outdated and count.reading.logged_since(stored.reading) >= SEGMENT
 
 
 def _decode(value: bytes) -> dict[int, Count]:

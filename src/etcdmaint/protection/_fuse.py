@@ -15,8 +15,8 @@ from dataclasses import replace
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import IncidentCause
 from etcdmaint.clock import Clock
-from etcdmaint.defrag._locking.tickets import leave_to_a_person, read_tickets
-from etcdmaint.errors import EtcdError, NoDiskSpace
+from etcdmaint.defrag._locking.tickets import Tickets, leave_to_a_person, read_tickets
+from etcdmaint.errors import EtcdError, NoDiskSpace, PermissionDenied
 from etcdmaint.etcd._local_disk import SEGMENT
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
@@ -44,6 +44,8 @@ _INTERVAL, _RETRY = 1.0, 10.0
 _READING_KEEPS = 600.0
 # Seconds for which an answer stands while nobody asks, as between two early compactions.
 _HOLD_KEEPS = 60.0
+# Half of the usual --snapshot-count.
+_ENTRIES = 5000
 # With less room in the quota, storing the counts could arm NOSPACE.
 _ROOM_TO_STORE = 1 << 20
 
@@ -61,7 +63,8 @@ class Fuse:
         self._due: dict[int, float] = {}
         self._readings: dict[int, tuple[float, MemberMetrics]] = {}
         self._hold: Overload | None = None
-        self._is_left_full = False
+        self._is_left_full = self._has_news = False
+        self._index = 0
         self._asked_at = self._written = self._renew_at = -math.inf
 
     @property
@@ -83,15 +86,17 @@ class Fuse:
         ]
 
     async def follow(self, cluster: ClusterClient, target: Target, written: float) -> None:
-        """While etcd takes writes: read the logs each time the bytes `written` have grown by a segment.
+        """While etcd takes writes: read the logs after a segment of bytes `written`, or many entries.
 
         That places each raft snapshot closely enough. A quiet cluster is read when the lease is renewed.
         """
         now = self._clock.monotonic()
         if self._is_left_full or now - self._asked_at >= _HOLD_KEEPS:
             self._hold, self._is_left_full = None, False
-        if abs(written - self._written) >= SEGMENT or now >= self._renew_at:
-            self._written = written
+        index = max((each.raft_index for _, each in self._sampler.observation.voices()), default=0)
+        has_grown = abs(written - self._written) >= SEGMENT or abs(index - self._index) >= _ENTRIES
+        if has_grown or self._has_news or now >= self._renew_at:
+            self._written, self._index = written, index
             await self._read(cluster, target)
 
     async def check(self, cluster: ClusterClient, target: Target, fill: Fill) -> Condition | None:
@@ -109,33 +114,38 @@ class Fuse:
         *,
         again: bool,
         timeout: float,
+        takes_over: bool = False,
     ) -> Condition | None:
         """Under NOSPACE: return the `hold`, which then lasts until a person ends it. Raises EtcdError.
 
         `live` tell the size of the live data, each better than the one before. The next is asked only to
         confirm a hold. `again`: this outage follows closely on another.
+        `takes_over`: the time of a ticket that is held has run out.
         """
-        tickets = await read_tickets(member, timeout=timeout)
+        tickets = Tickets()
+        with suppress(PermissionDenied):
+            tickets = await read_tickets(member, timeout=timeout)
         if self._is_left_full and (tickets.left_to_a_person or not tickets.count):
+            if self._clock.monotonic() >= self._renew_at:
+                await self._read(cluster, target)
             return self.hold
-        sizes, goes_on = self._sampler.sizes.values(), again or self._hold is not None
-        # Below its quota, a member logs the writes that it refuses. A hold would spare it nothing.
-        is_full = any(each.db_size > HEADROOM_LIMIT * (each.quota or math.inf) for each in sizes)
+        limit, goes_on = HEADROOM_LIMIT * self._quota, again or self._hold is not None
+        # Below its quota, a member logs the writes that it refuses. So a rescue that is half done goes on.
+        full = [each.db_size > limit for each in self._sampler.sizes.values()]
+        if tickets.held and not (tickets.left_to_a_person or (takes_over and all(full))):
+            return None
         found = None
-        if is_full:
+        if any(full):
             await self._read(cluster, target, lets_in=True)
             found = self._overload(target, Fill.after_rescue(self._quota, goes_on=goes_on))
         if tickets.left_to_a_person:
             found = found or ANY_OVERLOAD
-        elif tickets.held:
-            found = (
-                None  # Whoever has it has asked before. A successor ends what that one has begun.
-            )
         else:
             for measure in live:
                 if found and (size := await measure()):
+                    # With too much live data there is no next fill, and a rescue is not the cure.
                     fill = Fill.after_rescue(self._quota, size, goes_on=goes_on)
-                    found = self._overload(target, fill)
+                    found = self._overload(target, fill) if size <= limit else None
             if found and not await leave_to_a_person(member, tickets, timeout=timeout):
                 found = None
         self._hold, self._is_left_full = found, found is not None
@@ -174,11 +184,13 @@ class Fuse:
                 and counters[member_id].log.let_in is None
             ):
                 counters[member_id].begin_to_let_in()
-                self._renew_at = now
-        # What cannot be stored under NOSPACE is stored right after it.
-        if (renews := now >= self._renew_at) and not self._sampler.alarms:
+                self._has_news = True
+        if renews := now >= self._renew_at:
             self._renew_at = now + TTL / 6
-        if counters and (renews or any(pages)) and self.watched(target):
+        is_due = renews or any(pages) or self._has_news
+        # What cannot be stored under NOSPACE is stored right after it.
+        self._has_news &= bool(self._sampler.alarms)
+        if counters and is_due and self.watched(target):
             # Protection goes on without the key, as for a user who may only compact.
             with suppress(EtcdError):
                 await self._exchange(cluster, target, renews=renews)
@@ -189,7 +201,7 @@ class Fuse:
         leader = sampler.observation.leader
         client = cluster.client(leader if leader in sampler.voters else min(sampler.sizes))
         stored = await load_counts(client, counters, METRICS_SECONDS)
-        if renews and stored.lease and not sampler.alarms:
+        if renews and stored.lease:
             await client.lease_keep_alive(stored.lease, timeout=METRICS_SECONDS)
         largest = max(each.db_size for each in sampler.sizes.values())
         if largest + _ROOM_TO_STORE < self._quota and not (sampler.alarms or target.paused):

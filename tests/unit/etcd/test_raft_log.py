@@ -136,5 +136,23 @@ def test_more_entries_than_any_default_without_a_snapshot_leave_no_limit():
 
 def test_a_burst_between_two_readings_is_not_taken_for_small_entries():
     quiet = reading(1000, 100, index=10**6, puts=10**6)
-    log = after(quiet, reading(2550, 105, index=1_051_500, puts=1_051_500))
+    log = after(quiet, reading(2550, 101, index=1_011_500, puts=1_011_500))
     assert (log.at_most, log.forecast.seen) == (1550 * MB, math.inf)
+
+
+def test_a_burst_of_several_intervals_between_two_readings_shows_its_size():
+    quiet = reading(1000, 100, index=10**6, puts=10**6)
+    log = after(quiet, reading(3000, 105, index=1_050_000, puts=1_050_000))
+    assert (log.at_most, log.forecast.seen < math.inf) == (400 * MB, True)
+
+
+def test_the_mean_entry_of_an_old_member_forecasts_nothing():
+    assert after(reading(2000, 5, index=5 * 10**6, puts=50_000)).forecast.assumed == math.inf
+
+
+def test_a_snapshot_that_a_member_has_received_does_not_lengthen_the_forecast():
+    def at(n, skipped=0):
+        return reading(400 * n, n, index=10_000 * n + skipped, puts=10_000 * n)
+
+    usual = after(*map(at, range(1, 8)))
+    assert after(at(1), at(2), *(at(n, 300_000) for n in range(3, 8))).forecast == usual.forecast

@@ -98,7 +98,7 @@ def test_a_short_log_of_large_entries_is_expected_to_grow(scene):
     ("volume", "longest"),
     [
         pytest.param(2156, math.inf, id="the disk is full before the quota"),
-        pytest.param(2800, 600, id="the log gets as long before NOSPACE"),
+        pytest.param(2800, 600, id="the log fits beside the file only while that is compacted"),
     ],
 )
 def test_early_compaction_goes_on_where_a_hold_would_spare_nothing(scene, volume, longest):
@@ -193,6 +193,40 @@ def test_a_run_that_a_hold_overtakes_begins_no_member_and_does_not_disarm(scene,
     state = scene.run(**POLICY).state
     assert (state.defragmented, scene.world.nospace) == (done + 1, True)
     assert "run `etcdmaint rescue`" in state.message
+
+
+@pytest.mark.parametrize(("done", "reason"), [(0, "NoDiskSpace"), (1, "Rescued")])
+def test_whoever_takes_a_ticket_over_asks_first_unless_the_rescue_is_half_done(scene, done, reason):
+    on_volume(scene, 8192)
+    holds(scene, 5200)
+    scene.move_tickets(1)
+
+    async def main():
+        await fill(scene)
+        if done:
+            scene.world.members[3].db_size = scene.world.members[3].in_use = scene.live
+        await scene.sleep(601)
+        return [await scene.step(RESCUE), await scene.step(RESCUE)]
+
+    assert reason in timeless(main())
+    assert scene.world.nospace is not bool(done)
+    assert int(scene.tickets[0][-1:]) % 2 == 0
+
+
+def test_a_policys_run_ends_what_it_has_begun_under_nospace(scene):
+    on_volume(scene, 8192)
+    holds(scene, 3000)
+    scene.world.resize(2048 * MIB, scene.live)
+    scene.world.nospace = True
+    scene.before("defragmented", lambda: holds(scene, 3700))
+    assert (scene.run(**POLICY).state.defragmented, scene.world.nospace) == (3, False)
+
+
+def test_too_much_live_data_is_no_hold(scene):
+    on_volume(scene, 4096)
+    holds(scene, 1900)
+    scene.live = 1950 * MIB
+    assert (timeless(fill(scene)), len(scene.tickets)) == ("LiveDataTooLarge", 256)
 
 
 def test_a_rescue_that_another_process_has_begun_meanwhile_is_no_hold(scene):

@@ -86,7 +86,7 @@ def test_it_is_written_once_for_each_snapshot_and_its_lease_is_kept(scene):
         await follow(scene, 1000, snapshots=1)
         second = scene.world.keys[LOG_KEY]
         assert (second.lease, second.value == first.value) == (first.lease, False)
-        await follow(scene, 1001, snapshots=2)
+        await follow(scene, 1100, snapshots=1)
         assert scene.world.keys[LOG_KEY] == second
         assert now() < scene.world.leases[first.lease][1] <= now() + TTL
 

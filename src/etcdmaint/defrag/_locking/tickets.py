@@ -114,15 +114,16 @@ async def refill(client: MemberClient, takeover: float, *, timeout: float) -> Ti
     return found
 
 
-async def leave_to_a_person(client: MemberClient, free: Tickets, *, timeout: float) -> bool:
+async def leave_to_a_person(client: MemberClient, found: Tickets, *, timeout: float) -> bool:
     """Under NOSPACE: spend the tickets of all automation. False if another client has taken one meanwhile.
 
-    Raises EtcdError.
+    A ticket that was `found` held is taken from its holder. Raises EtcdError.
     """
-    if free.count >= RESERVE:
-        spent = (free.count - RESERVE) // 2 * 2 + 2
-        lowest = DeleteOp(_key(free.lowest), _key(free.lowest + spent))
-        await delete_if(client, [free.unchanged], lowest, timeout=timeout, count=spent)
+    if found.count >= RESERVE:
+        spent = found.count - RESERVE + 1
+        spent += (found.lowest + spent) % 2
+        lowest = DeleteOp(_key(found.lowest), _key(found.lowest + spent))
+        await delete_if(client, [found.unchanged], lowest, timeout=timeout, count=spent)
     return (await read_tickets(client, timeout=timeout)).count < RESERVE
 
 

@@ -125,7 +125,7 @@ class Obstacles:
         """
         timeout = self._deps.timing.rpc_timeout
         obstacle = await self._fuse.check_when_full(
-            cluster, member, target, live, again=again, timeout=timeout
+            cluster, member, target, live, again=again, timeout=timeout, takes_over=True
         )
         # If no member is full, the alarm only has to be disarmed.
         if obstacle is None and (full := self._full):

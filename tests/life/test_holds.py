@@ -1,0 +1,86 @@
+"""Where the unprotected twin lives, the member lives. Where no hold is needed, nothing holds or pages.
+
+`make soak` plays all seeds. docs/decisions/0405 describes the shapes in `KNOWN`.
+"""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.life.holds import Shape, judge
+
+pytestmark = pytest.mark.slow
+
+STEADY = Shape(
+    seed=1,
+    volume=2,
+    size=40_000,
+    version="3.7",
+    count=10_000,
+    age=500.2,
+    uptime=0.5,
+    live=0.1,
+    seconds_a_quota=200,
+    total=1.5,
+    rescue=True,
+    is_own_etcd=False,
+    replicas=1,
+    restarts=(),
+)
+RUNAWAY = replace(
+    STEADY, volume=4, size=1_000_000, uptime=1, age=500.1, seconds_a_quota=80, total=5
+)
+AWAY = (("replicas", 0.001, 180),)
+FREE = {
+    "a steady log": replace(STEADY, volume=1.7),
+    "kubeadm's count on 3.5": replace(
+        STEADY, version="3.5", total=1, restarts=(("replicas", 0.001, 120), ("member", 0.01, 2))
+    ),
+    "the operator misses a burst": replace(STEADY, volume=2.5, seconds_a_quota=100, restarts=AWAY),
+    "the disk ends before the quota": replace(
+        RUNAWAY, volume=1.57, live=0.4, total=0.57, seconds_a_quota=300
+    ),
+    "only a compacted file fits": replace(STEADY, volume=1.5, size=100_000, uptime=1, total=2),
+    "the copy cannot fit any more": replace(
+        RUNAWAY, volume=2.05, live=0.6, total=0.45, seconds_a_quota=400
+    ),
+}
+HELD = {
+    "a runaway writer": RUNAWAY,
+    "much live data": replace(RUNAWAY, live=0.5),
+    "no rescue": replace(RUNAWAY, rescue=False),
+    "a restart before the hold": replace(RUNAWAY, restarts=(("replicas", 1.8, 10),)),
+    "a restart in the hold": replace(RUNAWAY, restarts=(("replicas", 5, 10),)),
+    "history from before a restart": replace(
+        RUNAWAY, volume=2.6, seconds_a_quota=300, restarts=(("replicas", 0.6, 10),)
+    ),
+    "a snapshot while the operator is away": replace(RUNAWAY, age=500.03, restarts=AWAY),
+    "small writes hide a burst": replace(
+        RUNAWAY,
+        volume=2.3,
+        size=300_000,
+        age=500.9,
+        live=0.3,
+        heartbeats=60,
+        seconds_a_quota=20,
+        restarts=AWAY,
+    ),
+}
+SAMPLE = range(6)
+KNOWN = {}
+
+
+@pytest.mark.parametrize("name", FREE | HELD)
+def test_a_hold_comes_where_it_is_needed(name):
+    outcome, faults = judge((FREE | HELD)[name])
+    print(*outcome.log, outcome, sep="\n")
+    assert (faults, outcome.died, outcome.held) == ([], False, name in HELD)
+
+
+@pytest.mark.parametrize(
+    "seed", [pytest.param(n, marks=() if n in SAMPLE else pytest.mark.soak) for n in range(200)]
+)
+def test_no_drawn_shape_ends_worse_than_without_protection_or_without_a_hold(seed):
+    outcome, faults = judge(shape := Shape.draw(seed))
+    print(shape, *outcome.log, outcome, sep="\n")
+    assert faults == KNOWN.get(seed, [])
