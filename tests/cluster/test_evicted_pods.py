@@ -1,10 +1,15 @@
 """The steps of `diagnose` for the evicted Pods of one Deployment. No kubelet runs, so the test sets phases."""
 
+import os
+import re
 import shlex
+import subprocess
 
 import pytest
 
 from etcdmaint.cli.commands import diagnose
+from etcdmaint.diagnosis import _purge_steps
+from tests.controlplane import build
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.processes import wait_until
 from tests.etcd.advised import start as start
@@ -45,6 +50,17 @@ def test_evicted_pods_are_deleted_and_their_running_siblings_stay(start, tmp_pat
         quota = int(scene.first.status().db_size / 0.86)
         scene.restart(scene.first, f"--quota-backend-bytes={quota}")
         wait_until(lambda: not plane.kubectl("get", "pods", check=False).returncode, "served", 60)
+
+        # First one portion as it is printed for any other owner.
+        with monkeypatch.context() as patch:
+            patch.setattr(_purge_steps, "_REPLICATED", ())
+            scene.diagnose(f"--kubeconfig={plane.kubeconfig()}")
+        portion = scene.step("kubectl get pods .*")[0]
+        (tmp_path / "kubectl").symlink_to(build.program("kubectl"))
+        environment = {"PATH": f"{tmp_path}:{os.defpath}", "HOME": str(tmp_path)}
+        subprocess.run(["/bin/sh", "-c", portion], env=environment, check=True, capture_output=True)
+        deleted = 253 - len(plane.api.request("GET", PODS)["items"])
+        assert deleted == int(re.search(r"head -n (\d+)", portion)[1]) > 1
 
         assert scene.diagnose(f"--kubeconfig={plane.kubeconfig()}") == "AT RISK"
         assert "failed pods of Deployment/thumbs" in scene.findings[0]["cause"]

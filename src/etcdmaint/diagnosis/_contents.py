@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from etcdmaint.compaction.manual import History
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.errors import EtcdmaintError
@@ -18,9 +18,6 @@ from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.account import LEASE_BYTES, LEASES, may_hold_leases
 from etcdmaint.storage.inventory import Inventory
-
-if TYPE_CHECKING:
-    from etcdmaint.diagnosis.examination import DecryptFor
 
 
 @asynccontextmanager
@@ -40,7 +37,7 @@ class ContentsReader:
     client: MemberClient
     in_use: int
     keyspace: Keyspace
-    decrypt_for: DecryptFor
+    decrypt_for: Callable[[str, str], Decrypt | None]
     seconds: float
     unknown: list[str]
 
@@ -87,7 +84,11 @@ class ContentsReader:
         member, half = facts.fullest, self.seconds / 2
         if not (facts.largest and member):
             return facts
+        if found.cut_short and 2 * (found.live_size.likely + found.old_bytes) < self.in_use:
+            return replace(facts, largest=())  # What was not read may be larger.
         most, *others = facts.largest
+        if 10 * (most.bytes or 0) < (member.limit or 0) and member.usage <= NEARLY_FULL:
+            return facts
         async with trying(self.unknown, "What the largest objects have in common", half):
             kin = found.picks.kin(most.resource, most.namespace)
             if kin and found.picks.are_neighbors:

@@ -33,6 +33,9 @@ _LIST_RELEASES = (
 _FINALIZERS = (
     " Those with a finalizer cannot be deleted under NOSPACE: they need a larger quota first."
 )
+# These replace a Pod that is deleted by mistake, and lose no work with it.
+_REPLICATED = ("Deployment/", "ReplicaSet/", "DaemonSet/")
+_FINISHED_PODS = "status.phase!=Pending,status.phase!=Running,status.phase!=Unknown"
 _KEEP = "etcdmaint.io/keep"
 # Seconds that a person may take between two commands.
 _A_WHILE = 600
@@ -50,12 +53,12 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> list[Step]:
     has_command = most.percent > 50 and not (armed and facts.is_stopped)
     if has_command and most.is_of_helm:
         return [_of_helm(facts, most, role)]
-    if has_command and resource == "pods" and kin and kin.phases and kin.labels:
+    if has_command and resource == "pods" and kin and kin.phases:
         return _of_pods(facts, most, kin, role)
     text = f"Delete the {kin.of(most.resource) if kin else most.resource} that are not needed."
     is_object = not resource.startswith(("(", "-"))
     if armed and is_object and resource not in ("events", "pods") and not facts.is_stopped:
-        text += _FINALIZERS
+        text += _FINALIZERS if kin is None or kin.has_finalizer else ""
     if has_command and is_object and (selected := _selected(facts, most, text, role)):
         return [selected]
     return [Step(text + _hint(facts, most), role=role, effect=Effect.DELETES, gain=_gain(most))]
@@ -76,6 +79,8 @@ def _hint(facts: Facts, most: Evidence) -> str:
     if most.resource.rpartition("/")[2] == "pods" and most.kin and most.kin.phases:
         flags = " or ".join(f"--field-selector=status.phase={each}" for each in most.kin.phases)
         return f" kubectl selects them with {flags}. Each is written again first, so delete a few at a time."
+    if most.kin and most.resource.rpartition("/")[2] not in (*_NEVER_PURGED, "nodes", "namespaces"):
+        return " If they are too many for kubectl, see docs/how-to/purge.md."
     return ""
 
 
@@ -132,19 +137,47 @@ def _of_helm(facts: Facts, most: Evidence, role: Role) -> Step:
 
 
 def _of_pods(facts: Facts, most: Evidence, kin: Kin, role: Role) -> list[Step]:
-    """Only kubectl selects by phase, and only purge keeps the deletions from filling etcd."""
+    """A Pod is written again to mark or delete it. Each command may use a quarter of the room."""
+    member, size = facts.fullest, most.bytes or 0
+    file = (member and member.db_size) or size
+    room = max(((member and member.limit) or file) - file, 0)
+    if AlarmKind.NOSPACE in facts.alarms or not (member and member.limit):
+        room = file // 10  # what a rescue leaves
+    marks_fit = 4 * size * kin.others_percent / 100 < room
+    if kin.owner.startswith(_REPLICATED) and kin.labels_suffice and marks_fit:
+        return _sparing_marked(facts, most, kin, role)
+    namespace = f"--namespace={_namespace(most) or 'NAMESPACE'}"
+    phase = f"status.phase={kin.phases[0]}" if len(kin.phases) == 1 else _FINISHED_PODS
+    labels = [f"--selector={','.join(kin.labels)}"] * bool(kin.labels)
+    listed = kubectl(
+        facts, "get", "pods", namespace, *labels, f"--field-selector={phase}", "-oname"
+    )
+    number = max(room * most.objects // (4 * max(size, 1)), 1)
+    which = f"{Kin(0, phases=kin.phases).of('pods')}{' with these labels' * bool(labels)}"
+    text = (
+        f"Delete the {kin.of(most.resource)} that are not needed. This deletes {number} of the namespace's "
+        f"{which}, of any owner, and does not ask. More may fill etcd, so compact before each repetition:"
+    )
+    command = f"{listed} | head -n {number} | xargs -r {kubectl(facts, 'delete', namespace)}"
+    return [Step(text, command, role=role, effect=Effect.DELETES, gain=_gain(most))]
+
+
+def _sparing_marked(facts: Facts, most: Evidence, kin: Kin, role: Role) -> list[Step]:
+    """Only kubectl selects by phase, and only purge makes room for its deletions as it goes."""
     labels, name = ",".join(kin.labels), _namespace(most)
     others = ",".join(f"status.phase!={each}" for each in kin.phases)
     mark = kubectl(
         facts,
-        *("label", "pods", f"--namespace={name}" if name else "--all-namespaces"),
+        *("label", "pods", f"--namespace={name}"),
         *(f"--selector={labels}", f"--field-selector={others}", f"{_KEEP}=true"),
     )
-    text, flags = "Only if that gave no error, delete the rest.", [f"--selector={labels},!{_KEEP}"]
+    text = (
+        "Delete its Pods without that mark, running or not. So run this only directly after that command has "
+        "succeeded, each time."
+    )
+    flags = [f"--selector={labels},!{_KEEP}"]
     if kin.created_by and facts.taken_at - kin.created_by > _A_WHILE:
         flags.append(f"--older-than={format_duration(_A_WHILE)}")
-    else:
-        text += " That includes any that was created since."
     first = f"If the {kin.of(most.resource)} are not needed, delete them. First mark those that must stay:"
     return [
         Step(first, mark, role=role, effect=Effect.DELETES, gain=_gain(most)),
@@ -158,8 +191,8 @@ def _selected(facts: Facts, most: Evidence, text: str, role: Role) -> Step | Non
     plural = resource.partition(".")[0]
     if (plural in BUILT_IN and plural != "events") or resource in _NEVER_PURGED:
         return None
-    if kin.phases and not kin.phase_label:
-        return None  # It would also delete those that still run.
+    if (kin.may_run and not kin.phase_label) or (kin.owner and not kin.labels_suffice):
+        return None  # It would also delete those that still run, or those of other owners.
     labels = ",".join(dict.fromkeys(filter(None, (kin.phase_label, *kin.labels))))
     flags = [f"--writer={most.writer}"] * bool(most.writer) + [f"--selector={labels}"] * bool(
         labels
@@ -169,6 +202,7 @@ def _selected(facts: Facts, most: Evidence, text: str, role: Role) -> Step | Non
     which = " with these labels" * bool(labels) + f" {_where(most)}"
     which += f" that {most.writer} wrote" if most.writer else ""
     more = "more labels to its selector" if labels else "--selector=LABEL=VALUE"
+    which += ", of any name" * bool(kin.prefix and not kin.owner)
     text += (
         f" To keep some, add --older-than=DURATION or {more}. Without those, this command deletes all "
         f"{plural if most.kin else 'of them'}{which}, needed or not."

@@ -59,7 +59,9 @@ class ActivityWithTies(Activity):
     def kin_in(self, group: Group) -> Kin | None:
         """Return the objects of one owner, if most of the group's bytes were written to those."""
         seen = self._traits.get(group.resource, ())
-        kin = kin_of([each for each in seen if group.namespace in ("", each.at.namespace)])
+        kin = kin_of(
+            [each for each in seen if group.namespace in ("", each.at.namespace)], fewest=2
+        )
         return kin if kin and kin.owner else None
 
     def tied_with(self, group: Group) -> tuple[str, ...]:

@@ -17,6 +17,7 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._next_fill import overload_at_first_sight, with_whole_log
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_list, format_size, rough_duration
+from etcdmaint.storage._kin import Kin
 from etcdmaint.storage.activity import DELETED
 
 # Kubernetes does not work without them.
@@ -24,11 +25,13 @@ _NEEDED = ("kube", "etcd", "apiserver-")
 # Field managers, and the sources of Events in kube-controller-manager and kube-scheduler.
 _AGENTS = re.compile(
     "kubelet|kube-controller-manager|(kube|default)-scheduler|k3s|horizontal-pod-autoscaler|controllermanager|"
+    "cidrAllocator|resource_claim|(endpoint-slice-mirroring|garbage-collector|taint)-controller|"
     "(attachdetach|cronjob|daemonset|deployment|endpoint|endpoint-slice|job|node|persistentvolume|"
     "replicaset|replication|service|statefulset|taint-eviction)-controller"
 )
 _SCALED = ("Deployment/", "ReplicaSet/", "StatefulSet/", "ReplicationController/")
-_SUSPENDED = ("Job/", "CronJob/")
+# The names of many programs' binaries, and of Go's HTTP client.
+_ANONYMOUS = ("controller", "manager", "operator", "main", "Go-http-client")
 _LEAST_PERCENT, _NEARLY_ALL = 30, 80
 
 
@@ -38,7 +41,8 @@ def named(evidence: tuple[Evidence, ...], preposition: str, by: str = ", written
         return ""
     text = f" {preposition} {most.place}" + (f"{by} {most.who}" if most.writer else "")
     if kin := most.kin:
-        text += f". By a sample, {kin.percent}% of that is in {kin.of(_plural(most))}"
+        share = "nearly all" if kin.percent > 95 else f"{kin.percent}%"
+        text += f". By a sample, {share} of that is in {kin.of(_plural(most))}"
     return text
 
 
@@ -65,22 +69,24 @@ def stop(facts: Facts, evidence: tuple[Evidence, ...], role: Role, otherwise: st
         text = _stop_workload(facts, most, otherwise)
     elif _may_be_needed(most) or most.is_of_helm:
         text = f"Find out why {most.who} writes so much, and end that, {otherwise}"
+    elif stoppable(evidence) in _ANONYMOUS:
+        text = f"Stop the client that writes {most.place} as {most.who}, {otherwise}"
     else:
         text = f"Stop {stoppable(evidence) or most.who}, {otherwise}"
     return Step(text, role=role, effect=Effect.STOPS_WRITER)
 
 
 def _stop_workload(facts: Facts, most: Evidence, otherwise: str) -> str:
-    """Name what a part of Kubernetes writes for. A few writes show less of that than the stored objects."""
-    kin, plural = most.kin, _plural(most)
+    """Name what a part of Kubernetes writes for."""
+    kin, plural = most.kin or _stored_kin(facts, most), _plural(most)
     rewrites = most in facts.rewritten or (facts.rewriting and most in facts.growing)
-    for each in facts.largest[:1]:
-        is_same = each.resource == most.resource and each.namespace in ("", most.namespace)
-        if is_same and each.kin and (most.name or each.kin.prefix).startswith(each.kin.prefix):
-            kin = each.kin
     leave = f"Leave {most.who} running: it only acts for workloads."
     if not (kin and kin.owner):
         objects = f"the {kin.of(plural)}" if kin else most.place
+        if plural not in ("pods", "events"):
+            return (
+                f"End what makes {most.who} write {objects}, {otherwise} Leave {most.who} running."
+            )
         return f"Mend or slow down the workload behind {objects}, {otherwise} {leave}"
     owner = kin.owner + (f" in namespace {kin.namespace}" if kin.namespace else "")
     if rewrites and not kin.phases:
@@ -90,7 +96,19 @@ def _stop_workload(facts: Facts, most: Evidence, otherwise: str) -> str:
         text += " `kubectl describe` on one of them shows why they fail."
     if plural == "pods" and kin.owner.startswith(_SCALED):
         text += " Scaling it to 0 also ends its running Pods."
-    return text + " Setting its spec.suspend does that." * kin.owner.startswith(_SUSPENDED)
+    return text + " To pause it, set its spec.suspend." * kin.owner.startswith("CronJob/")
+
+
+def _stored_kin(facts: Facts, written: Evidence) -> Kin | None:
+    """The stored group, if a few written objects have its names. Only their own sample may blame an owner."""
+    for each in facts.largest[:1]:
+        if (kin := each.kin) and kin.prefix and each.resource == written.resource:
+            is_alike = written.name.startswith(kin.prefix) and kin.namespace in (
+                "",
+                written.namespace,
+            )
+            return Kin(kin.percent, prefix=kin.prefix) if is_alike and not kin.owner else None
+    return None
 
 
 def _plural(evidence: Evidence) -> str:

@@ -63,7 +63,7 @@ class Latency:
         found = self._slow(member, total, member.since_start)
         if recent:
             is_quick = recent.count >= _ENOUGH or recent.seconds <= self.limit * recent.count
-            is_over = is_quick and not recent.slower_than(self.limit)
+            is_over = is_quick and 100 * recent.slower_than(self.limit) <= recent.count
         else:
             # An idle disk shows only what is usual for it. Peers are probed only every 30 seconds.
             is_idle = member.seconds and self.name is not CheckName.PEER_LATENCY

@@ -9,7 +9,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Final, TypeVar
 
@@ -28,8 +28,9 @@ _FEWEST: Final = 8
 _END_OF_WORD: Final = re.compile(r"[-.:]")
 # Any client of etcd can store a label with a comma, which would change the meaning of a selector.
 _LABEL: Final = re.compile(r"[A-Za-z0-9][\w./-]{0,316}=[A-Za-z0-9][\w.-]{0,62}", re.ASCII)
-_TEMPLATE, _OF_A_JOB = "pod-template-hash", "job-name"
-_MOST_LABELS: Final = 2
+_TEMPLATE: Final = "pod-template-hash"
+_OF_PHASE: Final = ("phase", "state", "status")
+_ENDED_AT: Final = ("completionTime", "completionTimestamp", "finishedAt")
 _MALFORMED: Final = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 
 
@@ -43,6 +44,8 @@ class Traits:
     phase: str = ""
     labels: Mapping[str, str] = field(default_factory=dict)
     created: float | None = None
+    is_finished: bool = False
+    has_finalizer: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +63,13 @@ class Kin:
     """A condition that only those in these phases fulfil."""
     created_by: float | None = None
     """The Unix time by which nine tenths of them were created."""
+    labels_suffice: bool = False
+    """Whether a label names their owner, and no object of another owner was seen with all of the labels."""
+    others_percent: float = 0.0
+    """The share of the bytes that other objects with these labels have."""
+    may_run: bool = False
+    """Whether objects of this kind tell a phase."""
+    has_finalizer: bool = True
 
     @property
     def helm_release(self) -> str:
@@ -77,25 +87,45 @@ class Kin:
 def traits_of(at: Location, plaintext: bytes | None, weight: float) -> Traits:
     """Read an object, whose plaintext is None if it is encrypted. Never raises."""
     metadata, owner = metadata_of(plaintext) or {}, attribution_of(plaintext, at).owner
-    labels, created, phase = dict[str, str](), None, ""
+    labels, created, phase, has_ended = dict[str, str](), None, "", False
     with suppress(*_MALFORMED):
         pairs = metadata["labels"].items()
         labels = {k: v for k, v in pairs if isinstance(v, str) and _LABEL.fullmatch(k + "=" + v)}
     with suppress(*_MALFORMED):
         created = datetime.fromisoformat(metadata["creationTimestamp"]).timestamp()
     with suppress(*_MALFORMED):
-        phase = _phase(at, plaintext or b"")
+        phase, has_ended = _state(at, plaintext or b"")
     kind, _, name = owner.partition("/")
     # The Deployment controller names each ReplicaSet so.
     if kind == "ReplicaSet" and _TEMPLATE in labels and name.endswith(f"-{labels[_TEMPLATE]}"):
         owner = f"Deployment/{name.rpartition('-')[0]}"
-    return Traits(at, weight, owner, phase, labels, created)
+    # The phase Succeeded of a custom resource can also mean that it is installed, and works.
+    is_finished = phase in _FINISHED and (has_ended or bool(_phase_keys(labels, phase)))
+    has_finalizer = not metadata or bool(metadata.get("finalizers"))
+    return Traits(at, weight, owner, phase, labels, created, is_finished, has_finalizer)
+
+
+def _state(at: Location, plaintext: bytes) -> tuple[str, bool]:
+    """The phase, and whether a finished one is known to be the end."""
+    if plaintext.startswith(PROTOBUF_MAGIC):
+        return _phase(at, plaintext), True
+    status = document_of(plaintext)["status"]
+    has_ended = any(map(status.get, _ENDED_AT))
+    if phase := status.get("phase"):
+        return str(phase), has_ended or (at.group, at.resource) == ("", "pods")
+    for each in status.get("conditions") or ():
+        if each["type"] == "Succeeded":  # as in Tekton
+            return {"True": "Succeeded", "False": "Failed"}.get(each["status"], "Running"), True
+    return "Completed" * has_ended, has_ended
+
+
+def _phase_keys(labels: Mapping[str, str], phase: str) -> set[str]:
+    """The labels that repeat a phase, as workflows.argoproj.io/phase does."""
+    return {k for k, v in labels.items() if k.endswith(_OF_PHASE) and v.lower() == phase.lower()}
 
 
 def _phase(at: Location, plaintext: bytes) -> str:
     """Field numbers: PodStatus, JobStatus and JobCondition in generated.proto of k8s.io/api."""
-    if not plaintext.startswith(PROTOBUF_MAGIC):
-        return str(document_of(plaintext)["status"]["phase"])
     (raw,) = protobuf.last(plaintext[len(PROTOBUF_MAGIC) :], 2)
     (status,) = protobuf.last(raw, 3)
     if at.resource == "pods":
@@ -108,10 +138,10 @@ def _phase(at: Location, plaintext: bytes) -> str:
     return ""
 
 
-def kin_of(objects: Sequence[Traits], *, by_name: bool = True) -> Kin | None:
+def kin_of(objects: Sequence[Traits], *, by_name: bool = True, fewest: int = _FEWEST) -> Kin | None:
     """Return the narrowest group with over half of the weight. Without `by_name`, only phases count."""
     half = _weight(objects) / 2
-    finished = [each for each in objects if each.phase in _FINISHED]
+    finished = [each for each in objects if each.is_finished]
     is_over = _weight(finished) > half
     kin, owner, prefix = finished if is_over else objects, "", ""
     if by_name:
@@ -123,20 +153,20 @@ def kin_of(objects: Sequence[Traits], *, by_name: bool = True) -> Kin | None:
             )
         prefix = _prefix(kin, half)
         kin = [each for each in kin if owner or each.at.name.startswith(prefix)]
-    if not (owner or prefix or is_over) or len({each.at for each in kin}) < _FEWEST:
+    if not (owner or prefix or is_over) or len({each.at for each in kin}) < fewest:
         return None
     namespaces = {each.at.namespace for each in kin}
     times = sorted(each.created for each in kin if each.created is not None)
-    return Kin(
+    found = Kin(
         percent=int(50 * _weight(kin) / half),
         owner=owner,
         phases=tuple(sorted({each.phase for each in kin})) if is_over else (),
         prefix=escaped(prefix),
         namespace=escaped(namespaces.pop()) if len(namespaces) == 1 else "",
-        labels=_labels(kin, objects, f"{owner}-{prefix}"),
-        phase_label=_phase_label(kin) if is_over else "",
+        phase_label=_phase_label(kin, objects) if is_over else "",
         created_by=times[9 * len(times) // 10] if times else None,
     )
+    return _with_selection(found, kin, objects)
 
 
 def _weight(objects: Iterable[Traits]) -> float:
@@ -161,23 +191,26 @@ def _prefix(objects: Sequence[Traits], least: float) -> str:
     return max((name for name, weight in weights.items() if weight > least), key=len, default="")
 
 
-def _labels(kin: Sequence[Traits], objects: Sequence[Traits], names: str) -> tuple[str, ...]:
-    """Shared labels that tell them from the other objects, or that repeat a part of their `names`."""
+def _with_selection(found: Kin, kin: Sequence[Traits], objects: Sequence[Traits]) -> Kin:
+    """Add the labels that they share, and what else a deletion by those would meet."""
     shared = set.intersection(*(set(each.labels.items()) for each in kin))
+    inside = (each for each in objects if found.namespace in ("", each.at.namespace))
+    met = [each for each in inside if shared <= each.labels.items()]
+    name = found.owner.partition("/")[2]
+    names_owner = any(key == _TEMPLATE or value == name for key, value in shared)
+    return replace(
+        found,
+        labels=tuple(map("=".join, sorted(shared))),
+        labels_suffice=names_owner and all(each.owner == found.owner for each in met),
+        others_percent=100 * (_weight(met) - _weight(kin)) / _weight(objects),
+        may_run=any(each.phase for each in objects),
+        has_finalizer=any(each.has_finalizer for each in objects),
+    )
 
-    def worth(label: tuple[str, str]) -> tuple[int, bool]:
-        left_out = sum(label not in each.labels.items() for each in objects)
-        return left_out, bool(re.search(rf"[-/.]{re.escape(label[1])}[-.]", names))
 
-    best = sorted((each for each in sorted(shared) if any(worth(each))), key=worth, reverse=True)
-    of_jobs = all(_OF_A_JOB in each.labels for each in kin)
-    return tuple(map("=".join, best[:_MOST_LABELS])) or (_OF_A_JOB,) * of_jobs
-
-
-def _phase_label(kin: Sequence[Traits]) -> str:
-    """A label that repeats the phase, as workflows.argoproj.io/phase does."""
-    for key in sorted(kin[0].labels):
-        if all(each.labels.get(key, "").lower() == each.phase.lower() for each in kin):
-            first, *more = values = sorted({each.labels[key] for each in kin})
+def _phase_label(kin: Sequence[Traits], objects: Sequence[Traits]) -> str:
+    for key in sorted(set.intersection(*(_phase_keys(each.labels, each.phase) for each in kin))):
+        first, *more = values = sorted({each.labels[key] for each in kin})
+        if all(each.is_finished for each in objects if each.labels.get(key) in values):
             return f"{key} in ({','.join(values)})" if more else f"{key}={first}"
     return ""

@@ -87,7 +87,7 @@ class Picks:
             if (percent := int(inside * min(keys / max(everything, 1), 1))) > 50:
                 return replace(kin, percent=percent)
         finished = kin_of(self._traits(resource, namespace), by_name=False)
-        return finished and replace(finished, namespace="")
+        return finished and replace(finished, namespace="", labels=())
 
     def held(self, resource: str) -> Undeletable | None:
         """Return the finalizers that most bytes of a resource wait for. Raises KmsUnavailable."""

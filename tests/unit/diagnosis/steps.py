@@ -177,6 +177,7 @@ STEPS = {
     "_purge_steps.deletion": [leak("Have the application"), flood("Delete the configmaps")],
     "_purge_steps._purge": [Followed("test_helms_history_is_deleted_and_its_release_stays", "superseded")],
     "_purge_steps._of_pods": [Followed("test_evicted_pods_are_deleted_and_their_running_siblings_stay")],
+    "_purge_steps._sparing_marked": [Followed("test_evicted_pods_are_deleted_and_their_running_siblings_stay")],
     "_deletion._lasting": [CLIENT],
     "_deletion._EVENT_TTL": [CLIENT],
     "_deletion._HISTORY_MAX": [CLIENT],

@@ -22,7 +22,7 @@ FACTS = Facts(members=(member(size=90, in_use=90, quota=100),), kubernetes=True)
 CREATED = 1_800_000_000
 
 
-def stored(key, owner="", phase="", **labels):
+def stored(key, owner="", phase="", status=None, **labels):
     kind, _, name = owner.partition("/")
     metadata = {
         "labels": {label.replace("_", "-"): value for label, value in labels.items()},
@@ -30,7 +30,11 @@ def stored(key, owner="", phase="", **labels):
         "managedFields": [{"manager": "kubelet"}],
         "creationTimestamp": "2027-01-15T08:00:00Z",
     }
-    value = json.dumps({"metadata": metadata, "status": {"phase": phase}}).encode().ljust(1000)
+    value = (
+        json.dumps({"metadata": metadata, "status": status or {"phase": phase}})
+        .encode()
+        .ljust(1000)
+    )
     return KeyValue(f"/registry/{key}".encode(), value, 1, 1, 1, 0)
 
 
@@ -61,7 +65,7 @@ def selects(step, **labels):
     return all(each(labels) for each in parse_selector(flag.partition("=")[2]))
 
 
-EVICTED = pods("web", "Failed", 80) + pods("web", "Running", 10) + pods("till", "Running", 10)
+EVICTED = pods("web", "Failed", 80) + pods("web", "Running", 2) + pods("till", "Running", 18)
 
 
 def test_evicted_pods_are_named_by_their_deployment():
@@ -90,18 +94,76 @@ def test_a_purge_of_pods_spares_those_that_were_marked_as_not_finished():
 
 
 @pytest.mark.parametrize(("age", "spared"), [(60, False), (3600, True)])
-def test_pods_that_are_created_between_the_commands_are_spared_or_warned_of(age, spared):
+def test_pods_that_are_created_between_the_commands_are_warned_of(age, spared):
     purge = advice(largest(EVICTED), taken_at=CREATED + age)[1]
     assert ("--older-than=10m" in purge.command) is spared
-    assert ("created since" in purge.text) is not spared
+    assert "running or not" in purge.text
 
 
 def test_pods_that_still_run_get_no_command():
     (step,) = advice(largest(pods("web", "Pending", 100)))
-    assert (step.text, step.command) == (
-        "Delete the pods of Deployment/web that are not needed.",
-        "",
-    )
+    assert step.text.startswith("Delete the pods of Deployment/web that are not needed.")
+    assert not step.command
+
+
+@pytest.mark.parametrize(
+    "entries",
+    [
+        pytest.param(
+            pods("web", "Failed", 60) + pods("web", "Pending", 40), id="marks would not fit"
+        ),
+        pytest.param(
+            [
+                stored(f"pods/shop/sync-{n}", "Job/sync", "Failed", job_name="sync")
+                for n in range(100)
+            ],
+            id="a running Pod of a Job would lose its work",
+        ),
+        pytest.param(
+            [
+                stored(f"pods/shop/p{n}", f"DaemonSet/{'web' if n else 'db'}", "Failed", app="web")
+                for n in range(100)
+            ],
+            id="another owner has the labels",
+        ),
+    ],
+)
+def test_other_finished_pods_are_deleted_by_phase_in_portions_that_fit(entries):
+    step, _ = advice(largest(entries))
+    # A Pod has 0.8 MiB, and etcd has room for 10.
+    assert "--field-selector=status.phase=Failed -oname | head -n 3 |" in step.command
+    assert "of any owner" in step.text
+
+
+@pytest.mark.parametrize(("app", "namespace"), [("web-6b8d7-worker", "shop"), ("web", "staging")])
+@pytest.mark.parametrize("writes", [1, 20])
+def test_the_stored_group_is_not_stopped_for_the_writes_of_another(app, namespace, writes):
+    new = [(each, 1) for each in pods(app, "Pending", writes, namespace)]
+    facts = replace(FACTS, largest=(largest(EVICTED),))
+    text = _writers.stop(facts, evidence.of_old(new, MIB, *READING), Role.CURE).text
+    assert (f"{app} in namespace {namespace}" if writes > 1 else f"{namespace}/{app}") in text
+
+
+@pytest.mark.parametrize(
+    ("traits", "name"),
+    [
+        (
+            {"status": {"conditions": [{"type": "Succeeded", "status": "True"}]}},
+            "succeeded runs named",
+        ),
+        ({"status": {"completionTime": "2027"}}, "completed runs named"),
+        ({"phase": "Succeeded"}, "runs named"),
+        ({"phase": "Failed", "notify_on": "failed"}, "runs named"),
+        ({"owner": "Seal/shop", "team": "red"}, "runs of Seal/shop"),
+    ],
+)
+def test_custom_resources_get_no_command_that_takes_running_ones_or_another_owners(traits, name):
+    entries = [stored(f"example.com/runs/ci/run-{n}", **traits) for n in range(100)]
+    most = largest(entries, "runs.example.com", "manager")
+    (step,) = advice(most, alarms=FULL)
+    assert most.kin.of("runs").startswith(name)
+    assert (step.command, "finalizer" in step.text) == ("", False)
+    assert "writes runs.example.com as manager" in _writers.stop(FACTS, (most,), Role.CURE).text
 
 
 @pytest.mark.parametrize(
@@ -125,7 +187,8 @@ def test_encrypted_objects_are_grouped_by_name_and_get_no_advice_for_helm():
     value = b"k8s:enc:aescbc:v1:key:".ljust(1000)
     entries = [stored(f"secrets/ci/{name}")._replace(value=value) for name in names]
     (step,) = advice(largest(entries, "secrets", ""))
-    assert step.text == "Delete the secrets named build-token-* that are not needed."
+    assert step.text.startswith("Delete the secrets named build-token-* that are not needed.")
+    assert "Helm" not in step.text
     assert not step.command
 
 
@@ -141,7 +204,11 @@ def test_only_the_history_of_the_release_that_fills_etcd_is_purged():
 def test_finished_custom_resources_are_purged_only_if_a_label_tells_them_apart(labelled):
     phases = ["Succeeded"] * 60 + ["Failed"] * 30 + ["Running"] * 10
     entries = [
-        stored(f"example.com/flows/ci/f{n}", phase=each, state=each * labelled)
+        stored(
+            f"example.com/flows/ci/f{n}",
+            status={"phase": each, "finishedAt": "2027"},
+            state=each * labelled,
+        )
         for n, each in enumerate(phases)
     ]
     (step,) = advice(largest(entries, "flows.example.com", "runner"))

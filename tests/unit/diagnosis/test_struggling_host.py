@@ -149,6 +149,7 @@ def test_slow_disks_are_one_finding_with_the_worst_figure_and_the_contents_still
     [
         (SLOW, [0.7, 0.7], False),
         (SLOW, [0.7, 300], True),
+        (SLOW * 3, [*FAST, 20], False),
         (SLOW, [], True),
         (FAST + SLOW, [], False),
         (FAST, SLOW, True),
