@@ -1,7 +1,10 @@
 """Advice is an action: followed word for word, it ends the problem or says what remains."""
 
 import json
+import os
 import re
+import shlex
+import subprocess
 import sys
 from contextlib import closing
 from itertools import count
@@ -9,6 +12,7 @@ from itertools import count
 import pytest
 
 from etcdmaint.cli.commands import diagnose
+from tests.controlplane import build
 from tests.controlplane.gateway import GatewayError, text
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import wait_until
@@ -226,6 +230,20 @@ def test_without_all_the_defragmentation_takes_what_the_compaction_has_freed(sta
     assert (scene.diagnose(), "--all" in scene.text) == ("AT RISK", False)
     scene.follow(skip="(?!Drop|Give)")
     assert scene.first.status().db_size < 5 * MIB
+
+
+@pytest.mark.parametrize("exported", [False, True])
+def test_a_command_of_etcdctl_runs_as_it_is_printed(start, exported):
+    scene = start()
+    with closing(Ports()) as ports:
+        scene.etcdctl(f"member add new --learner --peer-urls=http://127.0.0.1:{ports.take()}")
+        variables = {"ETCDCTL_ENDPOINTS": scene.first.client_url} if exported else {}
+        flags = [] if exported else scene.flags
+        said = scene.etcdmaint("diagnose", "-ojson", *flags, environment=variables)
+        words = shlex.split(re.search("`([^`]*etcdctl member remove .*?)`", said.out)[1])
+        words[words.index("etcdctl")] = str(build.program("etcdctl"))
+        subprocess.run(words, env=os.environ | variables, check=True)
+    assert len(scene.etcdctl("member list").splitlines()) == 1
 
 
 def test_what_was_given_is_told_as_it_is(start, tmp_path):

@@ -7,15 +7,22 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from etcdmaint.diagnosis import _cures, _snapshots, _writers
+from etcdmaint.diagnosis._advice import flat, grouped, without
 from etcdmaint.diagnosis._deletion import room_for_live_data, why_undeletable
 from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._fill import RECLAIMABLE, SURPLUS, Fill
+from etcdmaint.diagnosis._pace import HOUR
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
-from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.account import FREE, LEASES, LIVE, OLD, REVOKE_LEASES, UNEXPLAINED, USERS
 
 _RESCUE_AGAIN = Step("If NOSPACE is still armed then, run the rescue again.", role=Role.NOTE)
+_SHRINK_LATER = Step(
+    "After a deletion, run `diagnose` again. It says how to give the space back.",
+    role=Role.FOLLOW_UP,
+    effect=Effect.MEASURES,
+)
 _ADVICE = {
     LEASES: REVOKE_LEASES,
     USERS: "Find the client that creates users or roles (`etcdctl user list`, `etcdctl role list`), and "
@@ -39,8 +46,12 @@ def cause_of(fill: Fill) -> Cause:
     """Take the first that applies. A writer that floods etcd is named beside any other."""
     cause = next(filter(None, (each(fill) for each in _CAUSES)), None) or _by_part(fill)
     growing = fill.facts.growing
-    named = [(each.resource, each.writer) for each in cause.evidence[:1]]
-    if fill.is_flooded and (growing[0].resource, growing[0].writer) not in named:
+    if not fill.is_flooded or cause.evidence is growing:
+        return cause
+    told = cause.evidence[:1] if _writers.named(cause.evidence, "in") else ()
+    if (growing[0].resource, growing[0].writer) not in [
+        (each.resource, each.writer) for each in told
+    ]:
         text = f"{cause.text} Besides, {_writes(fill.facts)}"
         return replace(cause, text=text, evidence=cause.evidence or growing)
     return cause
@@ -51,7 +62,7 @@ def _dropped_by_rescue(fill: Fill) -> Cause | None:
     facts = fill.facts
     is_gone = fill.all_have_room or fill.blamed in (FREE, UNEXPLAINED)
     is_rescued = fill.armed and (facts.ticket_held or facts.rescuing)
-    if not (is_rescued and is_gone) or facts.live is None or fill.has_smaller_quota:
+    if not (is_rescued and is_gone) or not fill.is_counted or fill.has_smaller_quota:
         return None
     whose = _writers.named(facts.rewritten, "of")
     return Cause(f"probably old revisions{whose}, which a rescue drops.", facts.rewritten, part=OLD)
@@ -76,9 +87,15 @@ def _smaller_quota(fill: Fill) -> Cause | None:
 def _present_writer(fill: Fill) -> Cause | None:
     if fill.armed or fill.left == math.inf or not fill.facts.growing:
         return None
-    if fill.is_nearly_full and not (fill.is_flooded and fill.blamed == FREE):
+    if fill.is_nearly_full and not (fill.left < HOUR and fill.blamed == FREE):
         return None
     return Cause(_writes(fill.facts), fill.facts.growing)
+
+
+def _reported_writer(fill: Fill) -> Cause | None:
+    if fill.armed or fill.is_nearly_full or not fill.facts.flood_reported:
+        return None
+    return Cause(f"new objects{_writers.named(fill.reported, 'in')}.", fill.reported)
 
 
 def _writes(facts: Facts) -> str:
@@ -88,7 +105,7 @@ def _writes(facts: Facts) -> str:
 
 def _not_counted(fill: Fill) -> Cause | None:
     """A compaction and a defragmentation would only block the members, if it is live data."""
-    if fill.facts.live is not None or fill.armed:
+    if fill.is_counted or fill.armed:
         return None
     if fill.is_nearly_full and fill.reclaiming_suffices:
         # etcd itself reports these parts.
@@ -124,6 +141,7 @@ _CAUSES = (
     _dropped_by_rescue,
     _outlived_alarm,
     _smaller_quota,
+    _reported_writer,
     _present_writer,
     _not_counted,
     _unknown_quota,
@@ -156,7 +174,7 @@ def _unexplained(fill: Fill) -> str:
             f"probably old revisions that are being removed. {fill.member.name} has not finished a "
             "compaction, and what that has not reached yet cannot be counted. Run `diagnose` again after it."
         )
-    if fill.facts.just_compacted and fill.facts.live is not None:
+    if fill.facts.just_compacted and fill.is_counted:
         return (
             "not known. These may be free pages that a defragmentation gives back: history is compacted, and "
             "etcd counts its pages as in use until it writes again."
@@ -184,7 +202,7 @@ def _remarks(fill: Fill) -> Iterator[str]:
         yield f"By a sample, live data takes {format_size(live.least)} to {format_size(live.most)}."
     if 0 < HEADROOM_LIMIT * fill.quota <= live.least + fill.beside_keys // 2:
         yield "Dropping history will not suffice."
-    elif fill.armed and fill.quota and not fill.rescue_suffices:
+    elif fill.armed and fill.quota and not fill.rescue_suffices and not fill.is_packed:
         yield "Dropping history may not suffice: the rescue shows it."
     if fill.excess and facts.undeletable:
         yield why_undeletable(facts.undeletable)
@@ -199,9 +217,8 @@ def _against_part(fill: Fill) -> Iterator[Step]:
         yield Step(_ADVICE[most], role=Role.FOLLOW_UP, effect=Effect.MEASURES)
     may_not_fit = fill.armed and not fill.rescue_suffices
     if fill.excess:
-        yield from room_for_live_data(
-            facts, fill.excess, Role.CURE, rescue_suffices=fill.rescue_suffices
-        )
+        yield from _against_excess(fill, fill.excess)
+        yield from [_SHRINK_LATER] * _rescue_goes_first(fill)
     elif most not in RECLAIMABLE:
         # To rescue a stopped member takes long, so it is not tried first.
         leads = may_not_fit and facts.is_stopped
@@ -209,3 +226,27 @@ def _against_part(fill: Fill) -> Iterator[Step]:
         yield _cures.quota(facts, "If all of it is needed", Role.CURE if leads else Role.FOLLOW_UP)
         if may_not_fit and not leads:
             yield _RESCUE_AGAIN
+
+
+def _rescue_goes_first(fill: Fill) -> bool:
+    """Whether it ends the outage without a restart or a deletion. That of a stopped member takes long."""
+    return fill.armed and fill.rescue_suffices and not fill.facts.is_stopped
+
+
+def _against_excess(fill: Fill, excess: Evidence) -> list[Step]:
+    """A deletion that leaves etcd nearly full does not lead, and says so."""
+    facts, role = fill.facts, Role.CURE
+    if _rescue_goes_first(fill):
+        facts, role = replace(facts, alarms=frozenset()), Role.FOLLOW_UP
+    steps = room_for_live_data(facts, excess, role, rescue_suffices=fill.rescue_suffices)
+    deletion = next(each for each in steps if Effect.DELETES in each.effect)
+    if not deletion.gain or fill.stays - deletion.gain <= NEARLY_FULL * fill.quota:
+        return steps
+    gain = format_size(deletion.gain)
+    text = f"That frees about {gain}, which is not enough. `storage scan` lists the rest."
+    steps.insert(steps.index(deletion) + 1, Step(text, role=Role.NOTE))
+    if deletion.role is not Role.CURE:
+        return steps
+    first, *rest = grouped(without(steps, lambda each: each.raises_quota))
+    more = _cures.quota(facts, "To make room", Role.CURE)
+    return [more, *flat([first.as_role(Role.FOLLOW_UP), *rest])]

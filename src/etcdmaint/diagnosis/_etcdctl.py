@@ -18,9 +18,19 @@ def etcdctl(facts: Facts, *words: str, at: MemberReport | None = None) -> str:
     member = at or next(sound, None)
     url = member.endpoint if member and member.endpoint and not facts.file else "URL"
     tls = _given(facts, "--cacert", "--cert", "--key")
-    if url.startswith("https:") and not tls:
+    if url.startswith("https:") and not (
+        tls or any(_variable(facts, each) for each in _CERTIFICATES)
+    ):
         tls = list(_CERTIFICATES)
-    return shlex.join(["etcdctl", *words, f"--endpoints={url}", *tls, *_given(facts, "--user")])
+    flags = [f"--endpoints={url}", *tls, *_given(facts, "--user")]
+    # etcdctl refuses a flag whose variable is set.
+    unset = [word for each in flags if (name := _variable(facts, each)) for word in ("-u", name)]
+    return shlex.join([*(["env", *unset] if unset else []), "etcdctl", *words, *flags])
+
+
+def _variable(facts: Facts, flag: str) -> str:
+    name = f"ETCDCTL_{flag[2:].partition('=')[0].upper()}"
+    return name if name in facts.etcdctl_variables else ""
 
 
 def api_flags(facts: Facts, context: str = "--context") -> str:

@@ -6,6 +6,7 @@ The summary, the cause and the steps of the finding on space all read these answ
 from __future__ import annotations
 
 import math
+import re
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
@@ -107,9 +108,15 @@ class Fill:
         return sum(self.parts[name] for name in self.facts.other)
 
     @property
+    def is_counted(self) -> bool:
+        """Whether the contents are known. What a count has not reached is not explained, and may be live."""
+        unread = min(self.parts[UNEXPLAINED], self.live.most - self.live.likely)
+        return self.facts.live is not None and 4 * unread <= self.size
+
+    @property
     def stays(self) -> int:
         """What a compaction and a defragmentation leave. What was not counted may all be live."""
-        if self.facts.live is None:
+        if not self.is_counted:
             return self.size - self.parts[FREE] - self.parts.get(SURPLUS, 0)
         return self.parts[LIVE] + self.beside_keys // 2  # The pages of leases may be half empty.
 
@@ -152,17 +159,33 @@ class Fill:
             helps = self.facts.held or 20 * self.parts[OLD] > self.quota
             too_much = self.exceeds(self.live.least, HEADROOM_LIMIT if helps else NEARLY_FULL)
         else:
-            grows = self.leak < FAR_SECONDS or bool(self.facts.flood_reported)
-            lacks_room = grows or not self.reclaiming_suffices
+            lacks_room = self._largest_grows or not self.reclaiming_suffices
             too_much = self.is_nearly_full and lacks_room and self.exceeds(self.live.least, ROOMY)
         return self.facts.largest[0] if too_much and self.facts.largest else None
 
+    @property
+    def _largest_grows(self) -> bool:
+        seen = self.facts.growing[:1] if self.leak < HOUR else ()
+        growing = {each.resource for each in (*seen, *self.reported)}
+        return any(each.resource in growing for each in self.facts.largest[:1])
+
+    @property
+    def reported(self) -> tuple[Evidence, ...]:
+        """The stored objects that the operator names as a flood. Its status has only a sentence for that."""
+        told = self.facts.reported[:1] if self.facts.flood_reported else ()
+        words = {"", *(word.rstrip(".") for each in told for word in re.split(r"[\s,:;()]", each))}
+        return tuple(each for each in self.facts.largest if {each.resource, each.writer} <= words)
+
+    @property
+    def is_packed(self) -> bool:
+        """Whether live data certainly fills the file to within a twentieth."""
+        return 20 * self.live.least > 19 * self.size
+
     def exceeds(self, live: int, share: Fraction = NEARLY_FULL) -> bool:
         """Whether so much `live` data takes more than a `share` of the quota, or packs a nearly full file."""
-        is_packed = 20 * self.live.least > 19 * self.size
         in_use = (self.member.db_size_in_use or 0) - (self.facts.old or 0)
         return 0 < share * self.quota < live or (
-            is_packed and 0 < NEARLY_FULL * self.quota <= in_use
+            self.is_packed and 0 < NEARLY_FULL * self.quota <= in_use
         )
 
     @cached_property
@@ -208,9 +231,15 @@ class Fill:
         return is_soon and bool(self.facts.growing) and not self.armed
 
     @property
+    def writer_can_wait(self) -> bool:
+        """Whether a nearly full file is more urgent than its writers, and can shrink."""
+        can_shrink = self.is_nearly_full and self.reclaiming_suffices and not self.excess
+        return can_shrink and self.left >= HOUR
+
+    @property
     def has_levelled_off(self) -> bool:
         """Whether much history stays as it is, at a retention that someone chose."""
         pace = self.facts.pace
         steady = pace and pace.kept.regular and pace.history_rate and self.left == math.inf
         grows = self.armed or self.member.usage >= 1 or self.facts.file_growth(HISTORY_SECONDS)
-        return bool(steady and self.has_much_history and not grows)
+        return bool(steady and self.has_much_history and not (grows or self.facts.flood_reported))

@@ -37,7 +37,7 @@ def reclaim(fill: Fill) -> Iterator[Step]:
     gain = fill.size - fill.stays - (0 if history or deleted else fill.parts[OLD])
     # A member that may run out of reach would be left full.
     can_begin = facts.accept_down or not facts.silent
-    helps = facts.live is not None and 20 * gain >= fill.size
+    helps = fill.is_counted and 20 * gain >= fill.size
     if can_begin and (leads or deleted or helps):
         yield from _defragmentation(
             fill, role, gain, "" if 10 * fill.parts[FREE] > fill.size else after
@@ -62,7 +62,7 @@ def _defragmentation(fill: Fill, role: Role, gain: int, condition: str) -> list[
 
 def droppable(fill: Fill) -> int:
     """The bytes that a compaction is expected to free. Keys that were deleted long ago are not explained."""
-    return 0 if fill.facts.live is None else fill.parts[OLD] + fill.parts[UNEXPLAINED]
+    return fill.parts[OLD] + fill.parts[UNEXPLAINED] if fill.is_counted else 0
 
 
 def _is_pressing(fill: Fill) -> bool:
@@ -73,7 +73,8 @@ def _drops_history(fill: Fill) -> bool:
     """Whether there is much history, or the room depends on it."""
     in_use, old = fill.member.db_size_in_use or 0, fill.parts[OLD]
     decides = in_use - old < NEARLY_FULL * amount(fill.member.quota) < in_use
-    decides |= not fill.is_enough(fill.size - fill.stays - old)
+    rest = fill.size - fill.stays - old
+    decides |= old > rest and not fill.is_enough(rest)
     is_needed = decides and fill.is_nearly_full and fill.reclaiming_suffices
     return is_needed or _is_pressing(fill) or 10 * droppable(fill) > fill.size
 

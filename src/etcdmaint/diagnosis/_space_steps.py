@@ -24,6 +24,10 @@ _IS_IT_A_BURST = Step(
     "This may be a short burst. Run `diagnose` again to see whether it lasts.",
     effect=Effect.MEASURES,
 )
+_STOP_REPORTED = Step(
+    "Stop the client that creates what the operator reports, or etcd fills up.",
+    effect=Effect.STOPS_WRITER,
+)
 _SHORT_SECONDS = 60
 
 
@@ -43,7 +47,7 @@ def while_full(fill: Fill, cause: Cause) -> tuple[Step, ...]:
     then = replace(facts, raised_quota=_cures.larger_quota(facts) if raises else 0)
     too_large = fill.exceeds(fill.live.likely)
     flood = facts.largest[0] if facts.largest and too_large else None
-    steps += rescue_steps(then, flood, gain=None if facts.live is None else fill.size - fill.stays)
+    steps += rescue_steps(then, flood, gain=fill.size - fill.stays if fill.is_counted else None)
     # etcd compacts under NOSPACE too, and the history that has filled it is then free pages.
     was_history = fill.is_nearly_full and 4 * (fill.parts[OLD] + fill.parts[FREE]) > fill.size
     # No retention shortens the raft log.
@@ -91,21 +95,22 @@ def stop_now(facts: Facts, role: Role, otherwise: str = "") -> Iterator[Step]:
 
 
 def _stop(fill: Fill, cause: Cause, lasting: list[Step], *, is_urgent: bool) -> Iterator[Step]:
-    facts = fill.facts
+    facts, role = fill.facts, Role.FOLLOW_UP if fill.writer_can_wait else Role.CURE
     if not is_urgent:
         yield from [_writers.stop(facts, facts.growing, Role.DETAIL)] if fill.is_flooded else ()
-    elif facts.flood_reported and facts.largest and fill.leak >= FAR_SECONDS and cause.part == LIVE:
+    elif facts.flood_reported:
         # The operator has watched for longer than these seconds, which may show only other writers.
-        yield from stop_now(replace(facts, growing=facts.largest), Role.CURE)
+        named = replace(facts, growing=fill.reported)
+        yield from stop_now(named, Role.CURE) if fill.reported else [_STOP_REPORTED]
         yield from _stop_history(fill, lasting) if fill.is_flooded and fill.history_fills else ()
     elif fill.is_flooded and fill.history_fills:
         yield from _stop_history(fill, lasting)
     elif fill.is_flooded:
-        yield from stop_now(facts, Role.CURE)
+        yield from stop_now(facts, role)
     elif cause.part == OLD and cause.evidence:
         yield _writers.stop(facts, cause.evidence, Role.FOLLOW_UP)
     elif cause.part == LIVE and (writers := _adding(fill)):
-        yield from stop_now(replace(facts, growing=writers), Role.CURE)
+        yield from stop_now(replace(facts, growing=writers), role if facts.pace else Role.CURE)
 
 
 def _adding(fill: Fill) -> tuple[Evidence, ...]:
@@ -190,6 +195,7 @@ def _with_doubts(fill: Fill, steps: tuple[Step, ...]) -> tuple[Step, ...]:
     if (
         not (pace and steps)
         or fill.left == math.inf
+        or facts.flood_reported
         or fill.is_nearly_full
         or _volume.nearly_full(facts)
     ):

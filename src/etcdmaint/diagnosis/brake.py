@@ -47,7 +47,12 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
             role=Role.ALTERNATIVE,
         )
     lead = "If you cannot stop the writer, deny" if facts.brake_policy else "Then deny"
-    text = f"{lead} its new objects for an hour.{_USER * scope.lacks_user} Nothing is deleted:"
+    objects = (
+        f"all new {scope.resource} that {cause.writer} creates in that namespace"
+        if acts_for_others(cause)
+        else "its new objects"
+    )
+    text = f"{lead} {objects} for an hour.{_USER * scope.lacks_user} Nothing is deleted:"
     # Its checks need the policy.
     call = Call(Verb.BRAKE, brake=scope) if facts.brake_policy else None
     role = Role.ALTERNATIVE if call else Role.SEQUEL
@@ -79,7 +84,7 @@ def _scope_of(facts: Facts, cause: Evidence) -> BrakeScope | None:
     )
     if facts.brake_policy is None or not is_object or cause.percent <= 50:
         return None
-    if acts_for_others(cause):  # A brake on it would deny every workload.
-        return None
     scope = BrakeScope.of_writer(cause.resource, cause.namespace, cause.writer)
-    return None if scope.is_exempt else scope
+    # On a part of Kubernetes, a wider brake would deny the objects of every workload.
+    is_wide = acts_for_others(cause) and (scope.lacks_user or not scope.namespace)
+    return None if scope.is_exempt or is_wide else scope

@@ -272,6 +272,8 @@ class Facts:
     """The quota that an earlier step has set, for the steps after it."""
     held: bool = False
     """Whether quota protection leaves NOSPACE armed, because the members cannot bear more raft log."""
+    etcdctl_variables: frozenset[str] = frozenset()
+    """The names of the ETCDCTL_ variables that are set."""
     has_operator: bool = False
     """Whether etcdmaint's operator is installed in the Kubernetes of this etcd."""
     rescuing: str = ""

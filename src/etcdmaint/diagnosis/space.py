@@ -116,6 +116,8 @@ def _near_a_limit(fill: Fill) -> str:
 def _growing(fill: Fill) -> tuple[State, str] | None:
     """The state and the summary of a file that has room, and may lose it."""
     facts, told = fill.facts, _sizes(fill) + _history(fill)
+    if facts.flood_reported:
+        return State.AT_RISK, f"the operator sees live data fill etcd. {told}"
     if soon := _deadline(facts):
         is_far = fill.left > FAR_SECONDS and facts.full_by != BY_OPERATOR and not fill.history_fills
         if is_far or fill.has_just_begun:

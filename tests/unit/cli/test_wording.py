@@ -8,6 +8,7 @@ import yaml
 from etcdmaint.cli import console
 from etcdmaint.cli.reports.outcome import DefragResult
 from etcdmaint.cli.reports.rescue_report import result_of
+from etcdmaint.cli.reports.scan_report import ScannedResource
 from etcdmaint.defrag import alarms
 from etcdmaint.defrag._presence import CUT_OFF
 from etcdmaint.defrag.record import Ending, RunOver, RunState
@@ -74,6 +75,13 @@ def test_a_rescue_advises_the_largest_quota_if_that_has_room_for_the_data(quotas
     for member, gib in zip(world.members.values(), quotas, strict=True):
         member.quota = int(gib * 2**30)
     assert result_of(timeless(heal(world, FakeHistory(world, frees=0)))).advice.startswith(advice)
+
+
+@pytest.mark.parametrize("known", [True, False])
+def test_a_rescue_speaks_of_pods_only_where_it_has_seen_kubernetes(known):
+    largest = ScannedResource("events", known, 1, 1, 1, 0, 0, None, None, [])
+    advice = result_of(Rescued(Ending.ALARM_LEFT, "AlarmArmed", ""), (largest,)).advice
+    assert ("Pods" in advice) is known
 
 
 def test_a_small_member_with_a_small_quota_is_not_blamed_for_the_others_data():

@@ -11,6 +11,7 @@ from etcdmaint.diagnosis.findings import Evidence, Facts
 from etcdmaint.diagnosis.time_left import _deadline
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.health.result import CheckName
+from etcdmaint.storage._kin import Kin
 from etcdmaint.storage._undeletable import Undeletable
 from etcdmaint.storage.footprint import ByteRange
 from tests.unit.diagnosis.diagnosing import FULL, MIB, down, member
@@ -20,10 +21,13 @@ from tests.unit.health.volumes import LEFTOVER, volume
 QUOTA = 2048
 REWRITTEN = Evidence("configmaps", "default", "prices", "price-syncer", 1, None, 100)
 CREATED = Evidence("jobs.example.com", "ci", "", "spawner", 90, None, 97)
+EVICTED = Kin(90, "Deployment/web", ("Failed",), "web-", "shop", ("app=web",))
 STORED = (
     Evidence("reports.example.com", "shop", "", "scanner", 90_000, None, 94),
     Evidence("pods", "ci", "", "runner", 90_000, None, 94),
     Evidence("secrets", "shop", "", "helm", 4000, None, 94),
+    Evidence("pods", "shop", "", "kubelet", 90_000, None, 94, kin=EVICTED),
+    Evidence("events", "", "", "kubelet", 900_000, None, 94),
     CREATED,
 )
 STUCK = (
@@ -44,6 +48,7 @@ class Drawn:
     live: int
     old: int
     leases: int
+    is_counted: bool
 
 
 def drawn(seed):
@@ -76,14 +81,17 @@ def drawn(seed):
             ]
         ),
     )
-    if draw.random() < 0.9:
+    if is_counted := draw.random() < 0.88:
         facts = _counted(draw, facts, live, old, leases)
+    elif draw.random() < 0.5:  # The count was cut short.
+        read = ByteRange(MIB, live * MIB // 20, in_use * MIB)
+        facts = replace(facts, live=read.likely, live_range=read, estimated=True, old=0)
     if draw.random() < (0.9 if size == QUOTA else 0.02):
         held, running = draw.random() < 0.25, draw.random() < 0.1
         facts = replace(facts, alarms=FULL, held=held, protected=held, ticket_held=running)
     elif members[0].quota:
         facts = _written(draw, facts, in_use, old)
-    return Drawn(facts, size, live, old, leases)
+    return Drawn(facts, size, live, old, leases, is_counted)
 
 
 def _members(draw, size, in_use):
@@ -112,13 +120,14 @@ def _members(draw, size, in_use):
 
 def _counted(draw, facts, live, old, leases):
     error = draw.choice([0, 0, 0.03, 0.2])
+    percent = draw.choice([94, 94, 94, 60, 35, 10])
     return replace(
         facts,
         live=live * MIB,
         live_range=ByteRange(*(round(live * MIB * (1 + each)) for each in (-error, 0, error))),
         estimated=bool(error),
         old=old * MIB,
-        largest=(replace(draw.choice(STORED), bytes=round(0.94 * live * MIB)),),
+        largest=(replace(draw.choice(STORED), bytes=percent * live * MIB // 100, percent=percent),),
         rewritten=(replace(REWRITTEN, bytes=old * MIB),) if old > 5 else (),
         other={"leases": leases * MIB} if leases else {},
         leases=leases * 13_000,
@@ -128,7 +137,7 @@ def _counted(draw, facts, live, old, leases):
 
 def _written(draw, facts, in_use, old):
     new, history = draw.choice([(0, 0), (0, 0), (1, 0), (0, 1), (0, 1), (0.3, 0.7)])
-    rate, kept = draw.choice([0.02, 0.4, 3]) * MIB, draw.choice([USUAL, USUAL, NEVER, UNSURE])
+    rate, kept = draw.choice([0.02, 0.06, 0.4, 3]) * MIB, draw.choice([USUAL, USUAL, NEVER, UNSURE])
     room = min(each.limit for each in facts.measured if each.limit) - in_use * MIB
     burst = bool(history) and draw.random() < 0.2
     pace = Pace(room, rate * new, rate * history, old * MIB, kept, burst=burst)
@@ -136,6 +145,9 @@ def _written(draw, facts, in_use, old):
     facts = replace(facts, pace=pace, full_in=full_in, full_by=full_by)
     if kept is NEVER and old > 100:
         facts = replace(facts, never_compacted=500_000)
+    if full_in is None and draw.random() < 0.1:
+        told = f"The operator reports: {CREATED.resource} in namespace ci, written by {CREATED.writer}."
+        facts = replace(facts, flood_reported=True, reported=(told,))
     if not new + history:
         return facts
     return replace(

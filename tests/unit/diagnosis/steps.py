@@ -144,6 +144,9 @@ STEPS = {
     "_rescue_steps._PROBE": [down("Change the probe")],
     "_space_steps._with_doubts": [Followed("test_a_healthy_cluster_gets_no_deadline_and_no_harm")],
     "_causes._against_part": ["See TABLES."] * 2,
+    "_causes._against_excess": [LOOK],
+    "_space_steps._STOP_REPORTED": [CLIENT],
+    "_causes._SHRINK_LATER": [AGAIN],
     "_causes._not_counted": [UNCOUNTED, HISTORY],
     "_rescue_steps.rescue_steps": [
         WARNING,

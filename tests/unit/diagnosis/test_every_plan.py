@@ -86,7 +86,7 @@ def effects_are_what_the_words_say(case):
 
 
 def step_1_is_an_action(case):
-    if case.is_urgent and (case.armed or case.facts.live is not None):
+    if case.is_urgent and (case.armed or case.true.is_counted):
         is_under_way = case.facts.ticket_held or case.facts.growth
         idle = Effect.MEASURES if is_under_way else Effect.MEASURES | Effect.WAITS
         yield bool(case.shown) and does(case.shown[0], ~idle)
@@ -96,7 +96,7 @@ def step_1_is_an_action(case):
 def without_evidence_it_measures_and_does_not_guess(case):
     true, facts = case.true, case.facts
     in_use = true.live + true.old + true.leases
-    if facts.live is None and case.nearly_full and in_use > 0.8 * QUOTA and not case.is_blocked:
+    if not true.is_counted and case.nearly_full and in_use > 0.8 * QUOTA and not case.is_blocked:
         known = Effect.STOPS_WRITER | Effect.FREES_VOLUME
         first = next(each for each in case.own if each.source.effect & ~known)
         yield does(
@@ -147,16 +147,19 @@ def an_alternative_stays_with_its_step(case):
 def the_plan_ends_the_finding(case):
     """Carries out the steps on the true sizes: once with all data kept, and once with each deletion."""
     true = case.true
-    if not (case.nearly_full or case.armed) or case.is_blocked or case.facts.live is None:
+    if not (case.nearly_full or case.armed) or case.is_blocked or not case.true.is_counted:
         return
-    for deletes in {False, bool(case.doing(Effect.DELETES, case.shown)) and not case.armed}:
+    deletions = case.doing(Effect.DELETES, case.shown)
+    is_offered = bool(deletions) and "not enough" not in str(deletions[0].notes)
+    for deletes in {False, is_offered and not case.armed}:
         size, live, old, quota = true.size, true.live + true.leases / 2, true.old, QUOTA
         armed = case.armed
         for step in case.shown:
             if step.text.startswith("Only after a deletion") and not deletes:
                 continue
-            if does(step, Effect.DELETES) and deletes:
-                live, old = 0.2 * live, old + 0.8 * live
+            if deletes and step is deletions[0]:
+                gain = min(step.source.gain / MIB, live)
+                live, old = live - gain, old + gain
             if does(step, Effect.RAISES_QUOTA) and not deletes:
                 quota += QUOTA if step.source.gain is None else step.source.gain / MIB
             old *= not does(step, Effect.COMPACTS)
@@ -176,7 +179,33 @@ def a_step_that_gains_little_does_not_lead(case):
     room = case.doing(Effect.RESCUES | Effect.DELETES | Effect.RAISES_QUOTA, case.own)
     if case.nearly_full and room and does(room[0], Effect.RESCUES):
         true, gain = case.true, case.running(Verb.DEFRAG)[0].source.gain / MIB
-        yield (true.size - 0.7 * QUOTA) / 1.5 <= gain <= true.size - true.live
+        missing, most = true.size - 0.7 * QUOTA, true.size - true.live
+        # It may leave a history that is less than half of what there is to gain.
+        yield missing / 1.5 <= most and missing / 3 <= gain <= most
+    yield from ("not enough" not in str(each.notes) for each in room[:1] if not case.armed)
+
+
+def a_rescue_that_suffices_waits_for_no_restart_or_deletion(case):
+    if case.armed and case.true.is_counted and not (case.is_blocked or case.facts.checks):
+        fits = case.facts.live_range.most / MIB + case.true.leases < 0.9 * QUOTA
+        steps = case.doing(Effect.DISARMS | Effect.DELETES | Effect.RESTARTS_MEMBERS)
+        yield from [does(steps[0], Effect.DISARMS)] * fits
+
+
+def free_pages_go_before_a_writer_that_leaves_hours(case):
+    facts, true = case.facts, case.true
+    is_half_free = case.nearly_full and 2 * (true.live + true.old + true.leases) < true.size
+    is_slow = not facts.rewriting and (facts.full_in or 0) >= 3600
+    if is_half_free and is_slow and not case.is_blocked and "smaller quota" not in case.space.cause:
+        steps = case.doing(Effect.DEFRAGMENTS | Effect.STOPS_WRITER | Effect.RAISES_QUOTA, case.own)
+        yield case.space.cause.startswith("free pages") and does(steps[0], Effect.DEFRAGMENTS)
+
+
+def a_reported_flood_is_stopped_and_no_bystander(case):
+    if case.facts.flood_reported and not case.is_blocked:
+        told = str(case.doing(Effect.STOPS_WRITER, case.shown))
+        yield bool(re.search("jobs.example.com|spawner|what the operator reports", told))
+        yield not re.search("scanner|runner|helm|kubelet|Deployment", told)
 
 
 def live_data_that_nearly_fills_etcd_can_be_deleted(case):
@@ -203,7 +232,7 @@ def all_is_printed_only_where_the_rule_may_skip_a_member(case):
     for step in case.running(Verb.DEFRAG) if case.nearly_full else ():
         member, rule = case.facts.fullest, step.source.call.rule or Rule()
         in_use = member.db_size_in_use
-        if (case.running(Verb.COMPACT) or case.facts.growth) and case.facts.live_range:
+        if (case.running(Verb.COMPACT) or case.facts.growth) and case.true.is_counted:
             # At worst, it leaves each page a quarter full.
             in_use = min(in_use, 4 * (case.facts.live_range.most + case.true.leases * MIB))
         sizes = MemberSizes(member.db_size, in_use, member.quota)
@@ -216,7 +245,7 @@ def a_command_names_its_cluster(case):
         for command in (step.command, *re.findall("`(.*?)`", f"{step.text} {step.notes}")):
             if re.match(r"etcdctl (del|member (remove|promote)|alarm)", command):
                 yield "--endpoints=https://etcd-0:2379" in command
-            elif re.match(r"kubectl |helm upgrade .|etcdmaint brake", command):
+            elif re.match(r"kubectl \w+ |helm upgrade .|etcdmaint brake", command):
                 yield ("context=prod" in command) is bool(case.facts.connection)
             elif re.match(r"etcdmaint (?!connect)", command):
                 yield command.endswith(case.facts.flags)
@@ -253,6 +282,9 @@ RULES = (
     the_plan_ends_the_growth,
     a_step_that_gains_little_does_not_lead,
     live_data_that_nearly_fills_etcd_can_be_deleted,
+    free_pages_go_before_a_writer_that_leaves_hours,
+    a_reported_flood_is_stopped_and_no_bystander,
+    a_rescue_that_suffices_waits_for_no_restart_or_deletion,
     prevention_concerns_the_cause,
     all_is_printed_only_where_the_rule_may_skip_a_member,
     a_command_names_its_cluster,

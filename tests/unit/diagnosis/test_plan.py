@@ -439,10 +439,26 @@ def test_a_dropped_step_takes_its_own_sentences_along_and_leaves_its_place_to_it
 
 
 def test_a_flood_that_only_the_operator_has_seen_is_stopped(screen):
-    text = screen(replace(NEARLY, flood_reported=True))
+    told = ("The operator reports: reports.example.com in namespace shop, written by scanner.",)
+    text = screen(replace(NEARLY, flood_reported=True, reported=told))
     assert ("1. Stop scanner" in text, "do not fill" in text) == (True, False)
 
 
 def test_no_history_is_dropped_for_new_keys_that_leave_a_day():
     found = conclude(kubeadm(three(400, 400), 200, 200, **writes(0.02, new=True)), 1.0)
     assert (found.state, "etcdmaint compact" in str(found)) == (State.BUSY, False)
+
+
+@pytest.mark.parametrize(("in_use", "compacts"), [(1530, False), (1630, True)])
+def test_a_little_history_is_dropped_only_if_it_is_most_of_the_gain(screen, in_use, compacts):
+    text = screen(kubeadm(three(1660, in_use), 1500, in_use - 1500))
+    assert ("etcdmaint compact" in text, "etcdmaint defrag" in text) == (compacts, True)
+
+
+def test_a_burst_is_called_short_only_in_its_first_minute(screen):
+    def told(seconds):
+        pace = Pace(900 * MIB, 0, 9 * MIB, 9 * MIB * seconds, USUAL, burst=True)
+        seen = writes(9, new=False) | {"pace": pace, "full_in": 100.0}
+        return "short burst" in screen(kubeadm(three(1148, 1148), 300, 9 * seconds, **seen))
+
+    assert (told(20), told(90)) == (True, False)

@@ -61,6 +61,7 @@ def test_leases_take_no_bytes_from_history_and_a_rescue_may_pack_them(old, lease
 
 
 REPORTS = replace(EVENTS, resource="reports.example.com", writer="trivy")
+JOBS = replace(EVENTS, resource="jobs", writer="kube-controller-manager")
 BRAKE = "etcdmaint brake reports.example.com --namespace=default --manager=trivy"
 RESCUE = (
     "etcdmaint rescue --brake=reports.example.com --brake-namespace=default --brake-manager=trivy"
@@ -78,6 +79,9 @@ RESCUE = (
         (REPORTS, {"alarms": FULL, "brake_policy": False}, []),
         (EVENTS, {}, ["etcdmaint brake events --namespace=default --user=USER"]),
         (replace(REPORTS, resource="pods"), {}, []),
+        (replace(EVENTS, writer="kubelet"), {}, []),
+        (JOBS, {}, ["etcdmaint brake jobs --namespace=default --manager=kube-controller-manager"]),
+        (replace(JOBS, namespace=""), {}, []),
         (replace(REPORTS, namespace="kube-system"), {}, []),
     ],
 )  # fmt: skip
@@ -250,8 +254,12 @@ def test_space_is_given_back_first_only_if_that_gains_much(is_history, size, lea
 
 @pytest.mark.parametrize(
     ("file", "least", "advised"),
-    [(91, 66, ["defrag"]), (84, 66, []), (91, 81, ["storage", "compact", "defrag"])],
-    ids=["free pages", "no free pages", "certainly too much"],
+    [
+        (91, 66, ["defrag"]),
+        (84, 66, []),
+        *((91, least, ["storage", "compact", "defrag"]) for least in (76, 81)),
+    ],
+    ids=["free pages", "no free pages", "certainly much", "certainly too much"],
 )
 def test_no_step_waits_for_a_deletion_that_is_not_advised(file, least, advised):
     size = ByteRange(least * MIB, 82 * MIB, 88 * MIB)

@@ -160,6 +160,8 @@ def diagnose(
             show(found, Facts(members=()))
             raise
         given = {"--quota-backend-bytes": quota, "--metrics-port": metrics_port}
+        exported = frozenset(name for name in os.environ if name.startswith("ETCDCTL_"))
+        facts = replace(facts, etcdctl_variables=exported)
         facts = replace(facts, run_flags=tuple(f"{flag}={n}" for flag, n in given.items() if n))
         show(conclude(facts, round(time.monotonic() - began, 1)), facts)
         return ExitCode.CORRUPT if any(cannot_start(facts)) else ExitCode.DONE

@@ -32,6 +32,10 @@ if TYPE_CHECKING:
     from etcdmaint.protection._rescue.rescue import Findings, Rescued
 
 _NOT_DUE = ("NotSelected", "BelowThreshold", "Learner")
+_DELETABLE = (
+    " (Events and plain ConfigMaps can be deleted now; "
+    "Pods, Namespaces and objects with a finalizer cannot)"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,7 +149,10 @@ def result_of(
         advice = ""
     elif rescued.ending is Ending.ALARM_LEFT:
         other = _other_cause_advice(rescued)
-        advice = other or _live_data_advice(rescued, profile, with_brake=with_brake)
+        kubernetes = not largest or any(each.known for each in largest)
+        advice = other or _live_data_advice(
+            rescued, profile, with_brake=with_brake, kubernetes=kubernetes
+        )
         blames_live_data = not other
     elif rescued.ending is Ending.UNSAFE:
         advice = _unsafe_advice(rescued.unsafe_versions)
@@ -221,22 +228,21 @@ def _other_cause_advice(rescued: Rescued) -> str:
     return ""
 
 
-def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool) -> str:
+def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kubernetes: bool) -> str:
     full = _full_files(rescued)
     larger = ""
     if full:
         sizes, quotas = zip(*full, strict=True)
         larger = f" to {raised_quota(_files(rescued), min(quotas), max(sizes))}"
     advice = (
-        f"live data fills the quota: raise --quota-backend-bytes{larger}, or delete what is not needed "
-        "(Events and plain ConfigMaps can be deleted now; Pods, Namespaces and objects with a "
-        "finalizer cannot), then run this again"
+        f"live data fills the quota: raise --quota-backend-bytes{larger}, or delete what is not needed"
+        f"{_DELETABLE * kubernetes}, then run this again"
     )
     if where := where_flags_are(profile):
         advice += f". {where[:-1]}"
     if (left := min((quota - size for size, quota in full), default=0)) > 0:
         advice += f". `etcdctl alarm disarm` lets etcd use the last {format_size(left)} meanwhile"
-        if not with_brake:
+        if kubernetes and not with_brake:
             advice += ". If one writer floods etcd, --brake keeps that room for the others"
     return advice
 
