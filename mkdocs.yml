@@ -66,6 +66,7 @@ nav:
       - how-to/install.md
       - how-to/connect-with-the-chart.md
       - how-to/connect.md
+      - how-to/etcd-in-pods.md
       - how-to/etcd-behind-a-service.md
       - Size the hosts: concepts/raft-log.md
       - how-to/install-brakes.md

@@ -75,6 +75,7 @@ class CertificateAuthority:
         expired: bool = False,
         days: int = 1,
         key: CertificateIssuerPrivateKeyTypes | None = None,
+        for_clients: bool = True,
     ) -> KeyPair:
         """A certificate for a server and a client alike, good for so many days.
 
@@ -94,7 +95,8 @@ class CertificateAuthority:
             .add_extension(_usage(signs_certificates=False), critical=True)
             .add_extension(
                 x509.ExtendedKeyUsage(
-                    [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+                    [ExtendedKeyUsageOID.SERVER_AUTH]
+                    + [ExtendedKeyUsageOID.CLIENT_AUTH] * for_clients
                 ),
                 critical=False,
             )

@@ -267,7 +267,11 @@ class Node(Startable):
 
     def throttle(self, index: int, bytes_per_second: int) -> None:
         """Slow down the disk for one member of etcd; 0 for no limit. Ends when its container does."""
-        container = self._etcd_status(index)["containerID"].partition("//")[2]
+        self.throttle_container(self._etcd_status(index), bytes_per_second)
+
+    def throttle_container(self, status: dict[str, Any], bytes_per_second: int) -> None:
+        """The same for the container with this status."""
+        container = status["containerID"].partition("//")[2]
         number = whole_disk(os.stat(self.folder).st_dev)
         top = CGROUPS / self._cgroup if has_cgroup_v2() else CGROUPS / "blkio" / self._cgroup
         (group,) = top.glob(f"**/{container}")

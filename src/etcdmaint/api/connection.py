@@ -43,18 +43,35 @@ class CASecretRef(Spec):
     key: str = "ca.crt"
 
 
+class ClientCertSecretRef(SecretRef):
+    """A client certificate and its key: two keys of a Secret."""
+
+    certificate_key: str = "tls.crt"
+    private_key_key: str = "tls.key"
+
+
+class CredentialsSecretRef(SecretRef):
+    """With `password_key`, that key has root's password, and the Secret's other keys mean nothing."""
+
+    password_key: str | None = None
+
+
+# Callers of the library may pass a plain SecretRef.
+_WIDENED = BeforeValidator(lambda ref: {"name": ref.name} if type(ref) is SecretRef else ref)
+
+
 class TlsSpec(Spec):
     """TLS to every member; without it the connection is in plaintext."""
 
     ca_secret_ref: CASecretRef
-    client_cert_secret_ref: SecretRef | None = None
+    client_cert_secret_ref: Annotated[ClientCertSecretRef | None, _WIDENED] = None
     server_name: str | None = None
 
 
 class AuthSpec(Spec):
     """etcd's own users: the Secret has `username` (default root) and `password`."""
 
-    credentials_secret_ref: SecretRef
+    credentials_secret_ref: Annotated[CredentialsSecretRef, _WIDENED]
     allow_plaintext_password: bool = False
 
 

@@ -61,6 +61,6 @@ def program_flags(container: Json, program: str) -> dict[str, str] | None:
     for index, word in enumerate(words):
         before = words[index - 1] if index else "exec"
         is_command = before in ("exec", "-c", "--") or word.endswith(f"bin/{program}")
-        if is_command and word.rpartition("/")[2] == program:
+        if is_command and not word.startswith("-") and word.rpartition("/")[2] == program:
             return parse_flags(words[index + 1 :])
     return parse_flags(words) if container.get("name") == program else None

@@ -21,6 +21,7 @@ import click
 from etcdmaint import __version__
 from etcdmaint.cli import aliases, stray_errors
 from etcdmaint.cli._other_tools import refusal
+from etcdmaint.cli._pod_advice import repeat_flags
 from etcdmaint.cli.console import print_note, program
 from etcdmaint.cli.exits import (
     MEANINGS,
@@ -180,6 +181,8 @@ def run(arguments: Sequence[str] | None = None) -> int:
             os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
             return ExitCode.FAILED
         return _explain(found)
+    finally:
+        repeat_flags("")
     return int(result) if isinstance(result, int) else ExitCode.DONE
 
 

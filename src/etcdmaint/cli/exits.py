@@ -8,6 +8,7 @@ from __future__ import annotations
 from enum import IntEnum
 
 from etcdmaint import errors
+from etcdmaint.cli._pod_advice import pod_advice
 from etcdmaint.errors import EtcdmaintError
 
 
@@ -102,13 +103,15 @@ def sentence(error: EtcdmaintError) -> str:
     text = one_line(str(error)).rstrip(".") or error.reason
     for kind, advice in _ADVICE:
         if isinstance(error, kind):
-            return text if advice in text else f"{text}; {advice}"
+            return text if advice in text else f"{text}; {pod_advice(error.reason) or advice}"
     return text
 
 
 def advice_for(reason: str) -> str:
     """What to do about an error of which only the reason is left; empty where nothing is known."""
-    return next((advice for kind, advice in _ADVICE if kind.reason == reason), "")
+    return pod_advice(reason) or next(
+        (advice for kind, advice in _ADVICE if kind.reason == reason), ""
+    )
 
 
 def missing_package(error: ModuleNotFoundError) -> str:

@@ -28,6 +28,7 @@ _NOT_RUNNING = frozenset(
         Unreachable.NO_ROUTE,
         Unreachable.CONNECT_TIMEOUT,
         Unreachable.NAME_NOT_RESOLVED,
+        Unreachable.POD_NOT_RUNNING,
     }
 )
 

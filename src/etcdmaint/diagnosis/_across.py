@@ -9,6 +9,7 @@ from itertools import takewhile
 from etcdmaint.diagnosis import _cures, members
 from etcdmaint.diagnosis._advice import Advice, grouped
 from etcdmaint.diagnosis._effects import Effect
+from etcdmaint.diagnosis._in_pods import placeholders
 from etcdmaint.diagnosis._plan import CALM
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 
@@ -101,9 +102,11 @@ def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
     """Add once what a command's checks have against it, and where etcd's flags are set."""
     told, where = {""}, _cures.where_flags_are(facts.profile)
     for step in steps:
-        if step.call and (obstacle := facts.obstacles.get(step.call, "")) not in told:
-            told.add(obstacle)
-            yield Step(obstacle, role=Role.WARNING)
+        obstacle = facts.obstacles.get(step.call, "") if step.call else ""
+        for warning in (obstacle, *placeholders(step.command if facts.statefulset else "")):
+            if warning not in told:
+                told.add(warning)
+                yield Step(warning, role=Role.WARNING)
         yield step
         # A step that raises the quota links a page that says it.
         is_linked = not facts.profile and Effect.RAISES_QUOTA in step.effect

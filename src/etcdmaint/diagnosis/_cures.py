@@ -233,6 +233,11 @@ def _protection(facts: Facts) -> Step:
         namespace, _, name = facts.connection.partition("/")
         patch = f"kubectl patch --namespace {namespace} ec {name} --type merge --patch '{_PATCH}'"
         return _prevention(f"{lead} Run `{patch}{api_flags(facts)}`. {chart}")
+    if facts.statefulset:
+        return _prevention(
+            f"{lead} First check that the application needs no old revisions. Then install the operator, run "
+            f"`{facts.command('connect')}`, and set spec.quotaProtection of that EtcdConnection."
+        )
     if facts.has_operator:
         fields = "earlyCompaction and rescue in spec.quotaProtection"
         return _prevention(f"{lead} Set {fields} of this etcd's EtcdConnection. {chart}")

@@ -22,6 +22,7 @@ def etcdctl(facts: Facts, *words: str, at: MemberReport | None = None) -> str:
         tls or any(_variable(facts, each) for each in _CERTIFICATES)
     ):
         tls = list(_CERTIFICATES)
+    url = "URL" if facts.statefulset else url
     flags = [f"--endpoints={url}", *tls, *_given(facts, "--user")]
     # etcdctl refuses a flag whose variable is set.
     unset = [word for each in flags if (name := _variable(facts, each)) for word in ("-u", name)]

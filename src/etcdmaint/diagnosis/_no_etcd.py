@@ -13,7 +13,8 @@ def none_found(cause: str, kubernetes_flags: Sequence[str]) -> Finding:
     scan = shlex.join(("etcdmaint", "storage", "scan", "--from-apiserver", *kubernetes_flags))
     steps = (
         Step(
-            "If you have access to etcd, run this on a control-plane host, or give --endpoints or --connection."
+            "If you have access to etcd, run this on a control-plane host, or give --endpoints or "
+            "--connection. For an etcd in Pods, give --statefulset."
         ),
         Step(
             "If you have only a kubeconfig, as on EKS, AKS or GKE, ask the API server what it stores:",

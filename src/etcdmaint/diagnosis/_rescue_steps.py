@@ -26,7 +26,7 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     """The command that disarms NOSPACE, and what its flags accept."""
     flags, learners = facts.accept_down, full_learners(facts)
     # A member that is named as down, and comes back, would be left full.
-    call = run_of(facts, Verb.RESCUE, accept_down=not facts.restarted)
+    call = run_of(facts, Verb.RESCUE, accept_down=not (facts.restarted or facts.statefulset))
     if facts.is_stopped:
         yield from _plain_etcd(facts)
     # A learner's file can shrink only once history is dropped.
@@ -45,7 +45,8 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     yield from unsafe_warning(facts)
     yield replace(facts.step(f"{lead}. Only old revisions are lost:", call), gain=gain)
     yield from (Step(text, role=Role.NOTE) for text in _notes(facts))
-    if facts.silent or facts.restarted or facts.is_stopped:
+    # For Pods, the rescue reads the probe itself.
+    if (facts.silent or facts.restarted or facts.is_stopped) and not facts.statefulset:
         yield replace(_PROBE, role=Role.DETAIL) if facts.is_stopped else _PROBE
     if not compacted:
         yield from shrink_learners(facts, learners)
@@ -59,7 +60,7 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
 def _notes(facts: Facts) -> Iterator[str]:
     if facts.held:
         yield "Keep the writer stopped: a rescue does not shorten the raft log."
-    if (flags := facts.accept_down) and facts.restarted:
+    if (flags := facts.accept_down) and (facts.restarted or facts.statefulset):
         yield f"The rescue waits for members that restart. If one stays down, add {' '.join(flags)}."
     elif flags:
         yield "Leave out --accept-down for each member that you can bring back first."

@@ -63,7 +63,7 @@ def brake_in_rescue(
     facts: Facts, cause: Evidence, *flags: str, rescue: Call | None = None
 ) -> Iterator[Step]:
     """Advise a rescue with a brake. The policy cannot be installed under NOSPACE."""
-    if facts.brake_policy and (scope := _scope_of(facts, cause)):
+    if facts.brake_policy and not facts.statefulset and (scope := _scope_of(facts, cause)):
         text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
         call = replace(rescue or Call(Verb.RESCUE), brake=scope)
         command = facts.command(call.verb, *call.run_flags, *flags)

@@ -12,6 +12,7 @@ from etcdmaint.compression.resources import BUILT_IN
 from etcdmaint.diagnosis._calls import Call
 from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._growth import MemberGrowth
+from etcdmaint.diagnosis._in_pods import OWN_ENDPOINTS
 from etcdmaint.diagnosis._pace import Pace
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd._local_disk import MeasuredDisk
@@ -291,6 +292,8 @@ class Facts:
     """The installer's kubeconfig, if commands use that."""
     taken_at: float = 0.0
     """The Unix time of the survey; 0 for a file."""
+    statefulset: str = ""
+    """NAMESPACE/NAME, with --statefulset."""
 
     @property
     def is_stopped(self) -> bool:
@@ -357,6 +360,8 @@ class Facts:
                 else flag
                 for flag in self.run_flags
             )
+        if self.statefulset and words[:2] == ("storage", "purge"):
+            return f"etcdmaint {shlex.join(words)} {OWN_ENDPOINTS}"
         return f"etcdmaint {shlex.join(words)} {self.flags}".rstrip()
 
     def step(self, text: str, call: Call, role: Role = Role.CURE) -> Step:

@@ -19,7 +19,7 @@ from etcdmaint.diagnosis.fragmentation import (
 )
 from etcdmaint.diagnosis.majority import serves_nothing, ways_out
 from etcdmaint.diagnosis.summary import MemberReport
-from etcdmaint.errors import EtcdError, EtcdmaintError, RPCTimeout
+from etcdmaint.errors import EtcdError, EtcdmaintError, MemberUnreachable, RPCTimeout
 from etcdmaint.etcd.discovery import endpoint_faults
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import AlarmKind
@@ -122,6 +122,10 @@ def not_connected(
     faults = endpoint_faults(error) if isinstance(error, EtcdError) else []
     if login and not leaderless and any(isinstance(each, RPCTimeout) for each in faults):
         return Finding(State.UNKNOWN, "the login takes too long.", f"{error}.", steps=_SLOW_LOGIN)
+    # Pods that crash-loop in turn have no majority either, and need no restore.
+    pods = sum(why_unreachable(each) is Unreachable.POD_NOT_RUNNING for each in faults)
+    if 2 * pods >= len(faults) > 0:
+        error = MemberUnreachable(str(error), observed=Unreachable.POD_NOT_RUNNING)
     if isinstance(error, EtcdError) and (finding := serves_nothing(error, leaderless=leaderless)):
         if finding.state is State.UNKNOWN:
             return replace(finding, steps=(_OPEN_FILES, *finding.steps))
@@ -134,7 +138,7 @@ def not_connected(
         return Finding(State.DAMAGED, f"{error}.", steps=steps)
     why = why_unreachable(error) if isinstance(error, EtcdError) else Unreachable.UNKNOWN
     advice = [Step(why.advice)]
-    if why.may_be_down:
+    if why.may_be_down and why not in (Unreachable.POD_NOT_RUNNING, Unreachable.NOT_FORWARDED):
         advice += [_RESTARTS] if why is Unreachable.REFUSED else []
         advice.append(
             Step("If a member does not start, give its data directory to `diagnose --file`.")

@@ -18,6 +18,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd._absences import Absences
 from etcdmaint.etcd._last_seen import LastSeen
 from etcdmaint.etcd._log_counter import LogCounters
+from etcdmaint.etcd._tunnels import Tunnels
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 
 _CONTEXTS: WeakKeyDictionary[Tls, ssl.SSLContext] = WeakKeyDictionary()
@@ -151,6 +152,8 @@ class Access:
     """Seconds for a read of keys that is given none. Counting millions takes longer than connecting."""
     raft_logs: LogCounters = field(default_factory=LogCounters, compare=False, repr=False)
     """The counts of this cluster's raft logs."""
+    tunnels: Tunnels | None = field(default=None, repr=False)
+    """They replace the advertised addresses and the address map."""
 
     def __post_init__(self) -> None:
         if self.login is not None and self.tls is None and not self.allow_plaintext_password:

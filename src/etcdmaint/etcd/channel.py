@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import time
 import weakref
 
 import grpc
@@ -45,6 +46,8 @@ class MemberConnection:
         self._bounds = [_LARGEST_PART, _LARGEST_LEASE] if bounded else []
         self._endpoint = endpoint
         self._tls = access.tls
+        self._tunnels = access.tunnels
+        self._tunnel_fault: EtcdError | None = None
         self._dialled = access.address_map.resolve(endpoint)
         # A final dot is for the resolver. etcd refuses a handshake that has it (RFC 6066, section 3).
         name = (access.tls and access.tls.server_name) or endpoint.host
@@ -80,7 +83,7 @@ class MemberConnection:
         except TimeoutError:
             hangs = self._silence is Unreachable.NOT_RESPONDING
             what = "it accepts a connection, but gives no answer" if hangs else "no connection"
-            why: EtcdError = MemberUnreachable(
+            why: EtcdError = self._tunnel_fault or MemberUnreachable(
                 f"{what} within {round(max(deadline - begun, 0), 2):g} s",
                 observed=self._silence,
             )
@@ -101,7 +104,10 @@ class MemberConnection:
             raise TLSFailed(
                 "https:// needs a CA to verify it with", observed=Unreachable.TLS_REQUIRED
             )
-        self._channel = None
+        self._channel = self._tunnel_fault = None
+        since = time.monotonic()
+        if self._tunnels:
+            self._dialled, self._server_name = await self._tunnels.route(self._endpoint)
         channel = self._open()
         self._channels.add(channel)
         self._silence = Unreachable.CONNECT_TIMEOUT
@@ -113,19 +119,31 @@ class MemberConnection:
                     self._channel = channel
                     return
                 if state in _FAILED:
-                    raise await diagnose(self._dialled, self._tls, self._server_name)
+                    raise await self._why_failed(since)
                 try:
                     async with asyncio.timeout(probe_after):
                         await channel.wait_for_state_change(state)
                 except TimeoutError:
                     # gRPC does not tell a host that drops packets from a process that hangs.
                     probe_after = None
-                    if await accepts_connections(self._dialled, seconds / 4):
+                    if self._tunnels:
+                        self._silence = Unreachable.NOT_RESPONDING
+                        self._tunnel_fault = await self._tunnels.fault(self._endpoint, since)
+                    elif await accepts_connections(self._dialled, seconds / 4):
                         self._silence = Unreachable.NOT_RESPONDING
             raise MemberUnreachable("this client is closed")
         finally:
             if self._channel is not channel:
                 await channel.close()
+
+    async def _why_failed(self, since: float) -> EtcdError:
+        """A tunnel to a stopped member accepts a connection and closes it, as a failed handshake does."""
+        if self._tunnels and (fault := await self._tunnels.fault(self._endpoint, since)):
+            return fault
+        found = await diagnose(self._dialled, self._tls, self._server_name)
+        return (
+            await self._tunnels.fault(self._endpoint, since) if self._tunnels else None
+        ) or found
 
     def _open(self) -> aio.Channel:
         options: list[tuple[str, int | str]] = [

@@ -51,6 +51,7 @@ class ClusterClient:
         self._seeds = tuple(dict.fromkeys(seeds))
         self._timeout = timeout
         self._check_member = access.check_member
+        self._tunnels = access.tunnels
         self._last_seen = access.last_seen
         self._vacant = (access.last_seen or access).vacant
         self._lookout = Lookout(access.absences, timeout, partial(_dial, access, timeout))
@@ -138,9 +139,18 @@ class ClusterClient:
     def endpoint(self, member_id: int) -> Endpoint:
         """Where the member is reached, else where it says that it can be; else MemberUnreachable."""
         if member_id not in self._clients and member_id in self._members:
-            for endpoint in advertised(self._members[member_id])[0]:
+            for endpoint in self._addresses(self._members[member_id])[0]:
                 return endpoint
         return self.client(member_id).endpoint
+
+    def _addresses(self, member: Member) -> tuple[list[Endpoint], Sequence[Exception]]:
+        """Where to look for a member, and why not elsewhere."""
+        if self._tunnels is None:
+            return advertised(member)
+        if found := self._tunnels.endpoints_of(member, self.members):
+            return found, []
+        fault = "no Pod of the StatefulSet runs it"
+        return [], [MemberUnreachable(fault, observed=Unreachable.NOT_FORWARDED)]
 
     def other_endpoints(self, skip: Collection[int] = ()) -> list[MemberClient]:
         """Clients of the seeds at which no member is reached, except the addresses of those in `skip`.
@@ -162,7 +172,7 @@ class ClusterClient:
         if self._closed:
             return []
         known = {client.endpoint for client in self._clients.values()}
-        known.update(e for m in self.members if m.id in skip for e in advertised(m)[0])
+        known.update(e for m in self.members if m.id in skip for e in self._addresses(m)[0])
         seeds = [seed for seed in self._seeds if seed not in known]
         for seed in seeds:
             if seed not in self._others:
@@ -193,7 +203,7 @@ class ClusterClient:
         """
         urls = [self._clients[member_id].endpoint] if member_id in self._clients else []
         if member_id in self._members:
-            urls += advertised(self._members[member_id])[0]
+            urls += self._addresses(self._members[member_id])[0]
         return await self._metrics.read(
             member_id, urls, self._timeout if timeout is None else timeout
         )
@@ -337,7 +347,7 @@ class ClusterClient:
             )
             return
         identity = MemberIdentity(self.cluster_id, member.id)
-        endpoints, unusable = advertised(member)
+        endpoints, unusable = self._addresses(member)
         if spare is None and (silence := await self._lookout.still_silent(member.id, endpoints)):
             self._faults[member.id] = silence
             return
@@ -375,8 +385,9 @@ class ClusterClient:
                 faults.append(fault)
             else:
                 return
+        advice = "" if self._tunnels else discovery.loopback_advice(member, self.members)
         self._faults[member.id] = discovery.unreachable(
-            f"member {member} cannot be reached{discovery.loopback_advice(member, self.members)}",
+            f"member {member} cannot be reached{advice}",
             [*unusable, *faults],
             endpoint=str(endpoints[0]) if endpoints else "",
         )

@@ -173,6 +173,9 @@ async def read_metrics(
     where = f"/metrics at {endpoint}"
     dialled = access.address_map.resolve(endpoint)
     server_name = (access.tls and access.tls.server_name) or endpoint.host
+    if access.tunnels:
+        dialled, server_name = await access.tunnels.route(endpoint)
+        timeout += access.tunnels.delay
     tls = access.tls if endpoint.secure else None
     if endpoint.secure and tls is None:
         raise MemberUnreachable(f"{where}: https:// needs a CA to verify it with")

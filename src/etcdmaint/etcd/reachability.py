@@ -39,6 +39,8 @@ class Unreachable(StrEnum):
     OTHER_CLUSTER = "OtherCluster"
     AUTH = "AccessDenied"
     UNKNOWN = "Unknown"
+    POD_NOT_RUNNING = "PodNotRunning"
+    NOT_FORWARDED = "NotForwarded"
 
     @property
     def advice(self) -> str:
@@ -61,6 +63,8 @@ _SILENT = frozenset(
         Unreachable.CLOSED,
         Unreachable.NOT_STARTED,
         Unreachable.UNKNOWN,
+        Unreachable.POD_NOT_RUNNING,
+        Unreachable.NOT_FORWARDED,
     }
 )
 _ADDRESSES = "list an address of every member in --endpoints, or use --etcd-address-map."
@@ -94,6 +98,10 @@ _ADVICE = {
     Unreachable.OTHER_CLUSTER: "Another cluster answers at this address. Check whether the member was "
     f"restored or started anew on its own. Otherwise {_ADDRESSES}",
     Unreachable.AUTH: "Give --user and the password of a user with the role root.",
+    Unreachable.POD_NOT_RUNNING: "Read the Pod's events and its previous log. If etcd is full, a probe may "
+    "restart it: `etcdmaint rescue` waits for such Pods.",
+    Unreachable.NOT_FORWARDED: "The member may be running. Check its Pod's node, and whether "
+    "`kubectl port-forward` reaches the Pod.",
     Unreachable.UNKNOWN: "Try again, and read the member's log.",
 }
 _BY_CLASS: dict[type[EtcdError], Unreachable] = {

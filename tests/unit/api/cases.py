@@ -405,6 +405,14 @@ def _connection_refused() -> Iterator[Case]:
     for value in ("", " ", "ca/crt", "ca\n", "\u00e9", "a" * 254, *NO_STRINGS):
         spec = connection(tls={"caSecretRef": {"name": "x", "key": value}})
         yield Case(f"caSecretRef.key {value!r:.80}", spec, "spec.tls.caSecretRef.key")
+        ca = {"caSecretRef": {"name": "x"}}
+        for key in ("certificateKey", "privateKeyKey"):
+            spec = connection(tls=ca | {"clientCertSecretRef": {"name": "x", key: value}})
+            yield Case(f"{key} {value!r:.80}", spec, f"spec.tls.clientCertSecretRef.{key}")
+        spec = connection(
+            tls=ca, auth={"credentialsSecretRef": {"name": "x", "passwordKey": value}}
+        )
+        yield Case(f"passwordKey {value!r:.80}", spec, "spec.auth.credentialsSecretRef.passwordKey")
     for value in (
         "",
         " ",

@@ -72,6 +72,8 @@ CONNECTION = {
     "--profile": NO_CHOICE,
     "--root": ("", "/nonexistent"),  # the latter: without --profile
     "--connection": (*NO_OBJECT, "a/b"),  # the latter: beside --endpoints
+    "--statefulset": ("", "/b", "a/", "a/b/c", "A_b", "a/b"),  # the last: beside --endpoints
+    "--client-secret": ("", "a/b", "a"),  # the last: without --statefulset
     "--kubeconfig": ("", "a"),  # the latter: without --connection
     "--context": ("", "a"),
     "--insecure-transport": NO_SWITCH,

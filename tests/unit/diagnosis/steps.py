@@ -75,7 +75,8 @@ STEPS = {
         Followed(filling().test.replace("history", "new keys"), r"raise --quota-backend-bytes to \d+"),
     ],
     "_cures._protection": [
-        LOOK, API_SERVER, "It is the patch before it, in words.", protected("Turn on.*If it no longer runs"),
+        LOOK, API_SERVER, "It is `connect`, which tests/node runs, and then the patch before it.",
+        "It is the patch before it, in words.", protected("Turn on.*If it no longer runs"),
     ],
     "_cures.policy": [
         LOOK,
@@ -213,7 +214,7 @@ STEPS = {
 # Steps that are looked up by a check, a load, a part of the file, or the reason of a refusal.
 TABLES = {
     LOOK: "Leader NoRoute NameNotResolved ConnectTimeout NotResponding "
-    "ConnectionClosed TLSFailed Unknown users",
+    "ConnectionClosed TLSFailed Unknown PodNotRunning NotForwarded users",
     CLIENT: "WatchLag WATCHES CONNECTIONS READS EVENTS LOGINS LEASES DELETIONS REQUESTS RAFT_LOG",
     NETWORK: "PeerLatency",
     MACHINE: "RaftLag Proposals LeaderChanges CertificateNotYetValid",

@@ -202,6 +202,19 @@ def test_the_plan_has_each_step_once_and_as_it_was_written(name):
     assert [each["number"] for each in found.document()["plan"]] == [*range(1, len(plan.steps) + 1)]
 
 
+@pytest.mark.parametrize("name", [name for name in SCENES if not SCENES[name].file])
+def test_no_command_for_pods_is_refused_or_reaches_the_hosting_cluster(name):
+    flag, guest = "--statefulset=a/b", "--kubeconfig=GUEST_KUBECONFIG"
+    facts = replace(SCENES[name], statefulset="a/b", flags=flag, api_flags=(guest,), connection="")
+    steps = conclude(facts, 1.0).plan.steps
+    for step in steps:
+        for command in (step.command, *re.findall("`(.*?)`", step.text)):
+            assert not (flag in command and re.search("purge|protect|brake", command))
+        if re.match("kubectl|helm|etcdmaint (brake|storage purge)", step.command):
+            assert guest in step.command
+            assert any("GUEST_KUBECONFIG is" in text for each in steps for text in each.warnings)
+
+
 def test_nothing_says_works_of_an_etcd_that_takes_no_writes(screen):
     facts = SCENES["full-of-history"]
     found = conclude(facts, 1.0)

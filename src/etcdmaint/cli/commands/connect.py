@@ -73,7 +73,7 @@ class _Plan:
 
 
 @click.command("connect")
-@partial(with_connection, kubernetes=True, without="connection events_etcd")
+@partial(with_connection, kubernetes=True, pods=True, without="connection events_etcd")
 @click.option(
     "--policy",
     is_flag=True,
@@ -124,14 +124,37 @@ def connect(
     metrics_port: int | None = None,
     settings: str | None = None,
 ) -> int:
-    """Tell the operator how to reach the etcd of this Kubernetes cluster.
+    """Tell the operator how to reach the etcd of this Kubernetes cluster, or one in its Pods.
 
     Run it on a control-plane host. It finds the certificates, asks etcd for its members, and creates in
     namespace kube-system the EtcdConnection kube-etcd with the Secrets kube-etcd-ca and
     kube-etcd-client. Run again, it renews them and says what has changed; fields that you have added
     to the EtcdConnection stay. With --policy it creates the EtcdDefragPolicy kube-etcd too, unless there
     is one. A separate etcd for Events gets objects named kube-etcd-events.
+
+    With --statefulset, run it anywhere. The objects get the StatefulSet's namespace and name, and refer to
+    its Secrets. --policy then adds only defragmentation.
     """
+    given: Json = {"quotaBackendBytes": quota and str(quota), "metricsPort": metrics_port}
+    given = {name: value for name, value in given.items() if value}
+    if connection.pods:
+        from etcdmaint.cli.connect._statefulset import connect_statefulset
+
+        for flag, value in (
+            ("--renew", renew),
+            ("--values", settings),
+            ("--storage-prefix", prefix),
+        ):
+            if value:
+                raise InvalidInput(
+                    flag, "is for this cluster's own etcd, and not for --statefulset"
+                )
+        run(
+            connect_statefulset(
+                connection, connection.pods, POLICY if policy else None, style, given
+            )
+        )
+        return ExitCode.DONE
     if connection.target.access.login is not None:
         raise InvalidInput(
             "--user", "is not written into Kubernetes: make the EtcdConnection yourself"
@@ -149,8 +172,6 @@ def connect(
             raise InvalidInput("--renew", fault)
         run(_renew(connection))
         return ExitCode.DONE
-    given: Json = {"quotaBackendBytes": quota and str(quota), "metricsPort": metrics_port}
-    given = {name: value for name, value in given.items() if value}
     if values is None:
         _complete_target(connection, prefix, quota, metrics_port)
         run(_connect(connection, policy, style, given))

@@ -47,7 +47,7 @@ _OF_API = ("--kubeconfig=", "--context=")
 
 
 @click.command("diagnose")
-@partial(with_connection, files=True, kubernetes=True)
+@partial(with_connection, files=True, kubernetes=True, pods=True)
 @grouped("scope", Scope, storage_prefix, encryption_config)
 @click.option(
     "--quota-backend-bytes",
@@ -234,13 +234,15 @@ async def examine_cluster(
 def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Facts:
     """Add what leads the advised commands to the same etcd, and to the same API server."""
     from etcdmaint.compression.resources import Keyspace
+    from etcdmaint.diagnosis._in_pods import GUEST_KUBECONFIG
 
     target, timeout, api = connection.target, connection.command_timeout, connection.kubernetes
     root = scope.keyspace.root
     if root != Keyspace(target.kubernetes_prefix.encode()).root:
         facts = replace(facts, storage_prefix=root.decode("utf-8", "surrogateescape"))
     flags = shlex.split(connection.flags)
-    if connection.object_name is None:
+    api_flags = tuple(each for each in flags if each.startswith(_OF_API))
+    if connection.object_name is None and connection.pods is None:
         # Other commands take these only with --connection.
         flags = [each for each in flags if not each.startswith(_OF_API)]
         if not any(each.startswith(("--endpoints=", "--profile=")) for each in flags):
@@ -250,7 +252,8 @@ def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Fa
     return replace(
         facts,
         flags=shlex.join(flags),
-        api_flags=tuple(each for each in shlex.split(connection.flags) if each.startswith(_OF_API)),
+        api_flags=(GUEST_KUBECONFIG,) if connection.pods else api_flags,
+        statefulset=str(connection.pods.statefulset) if connection.pods else "",
         host_kubeconfig="" if api.kubeconfig or os.environ.get("KUBECONFIG") else api.otherwise,
         connection=f"{ref.namespace}/{ref.name}" if (ref := connection.object_name) else "",
         profile=connection.place.profile if connection.place else "",

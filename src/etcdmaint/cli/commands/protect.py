@@ -16,7 +16,13 @@ from etcdmaint.errors import InvalidInput
 
 
 @click.command("protect")
-@partial(with_connection, changes=True, without="connection")
+@partial(
+    with_connection,
+    changes=True,
+    without="connection",
+    no_pods="is a service for etcd's own host. For Pods, run `etcdmaint connect --statefulset`, and set "
+    "spec.quotaProtection",
+)
 @with_limits
 @click.option(
     "--keep",

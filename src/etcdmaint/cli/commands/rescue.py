@@ -44,7 +44,7 @@ COUNTING_LIMIT = 300.0
 
 
 @click.command("rescue")
-@partial(with_connection, changes=True, kubernetes=True)
+@partial(with_connection, changes=True, kubernetes=True, pods=True)
 @with_run_options(quota_usage_above="80%")
 @click.option(
     "--keep",
@@ -125,6 +125,11 @@ def rescue(
         raise InvalidInput("--brake", "needs --brake-namespace, --brake-user or --brake-manager")
     late: LateBrake | None = None
     brake_step = ""
+    pods = None
+    if connection.pods:
+        from etcdmaint.cli.runs._crash_loop import CrashLoop
+
+        pods = CrashLoop(connection, connection.pods, options.accept_down)
 
     def keyspace() -> Keyspace:
         return detected(KEYSPACE.read(connection.target.kubernetes_prefix), None, connection.open)
@@ -141,11 +146,14 @@ def rescue(
         )
 
     async def look() -> tuple[str, Findings] | RescueResult:
-        risk = await options.risk(connection)
         quietly = TerminalRun(connection, options.limits, quiet=True)
-        trial = rescue_by(quietly, TerminalRun(connection, options.limits))
+        trial = rescue_by(quietly, terminal := TerminalRun(connection, options.limits))
+
+        async def attempt() -> tuple[str, Findings]:
+            return await options.risk(connection), await trial.look()
+
         try:
-            return risk, await trial.look()
+            return await (pods.outlast(trial, attempt, terminal) if pods else attempt())
         except RunOver as refusal:
             return refused(refusal, trial.statuses)
 
@@ -164,7 +172,11 @@ def rescue(
 
     async def heal() -> Rescued | None:
         terminal = TerminalRun(connection, options.limits)
-        return await terminal.finish(rescue_by(terminal).carry_out(keep))
+        healing = rescue_by(terminal)
+        attempt = partial(healing.carry_out, keep)
+        return await terminal.finish(
+            pods.outlast(healing, attempt, terminal) if pods else attempt()
+        )
 
     with asyncio.Runner() as runner:
         seen = run(look(), runner, doing="checking the cluster")
@@ -193,6 +205,8 @@ def rescue(
             of_disk, of_log = run(warnings(findings), runner, doing="checking the disk")
         for warning in filter(None, (of_disk, of_log)):
             print_note(f"warning: {warning}")
+        if pods and findings.full:
+            pods.advise_before(findings.rows)
         if not (options.yes or confirm("Go on?")):
             return ExitCode.FAILED
         rescued = runner.run(heal())
@@ -211,6 +225,9 @@ def rescue(
     if leases and result.blames_live_data:
         return _finish(replace(result, advice=f"{leases} Then run this again"), style)
     code = _finish(result, style)
+    if pods and rescued.ending in (Ending.DEFERRED, Ending.FAILED):
+        reasons = {row.reason for sweep in rescued.sweeps for row in sweep.state.rows}
+        pods.advise_after_failure(too_long="TurnTooLong" in reasons)
     if leases:
         print_note(leases)
     if of_log and rescued.disarmed:

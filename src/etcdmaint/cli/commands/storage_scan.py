@@ -24,7 +24,7 @@ _OF_THE_API_SERVER = {"from_apiserver", "kubeconfig", "context", "style"}
 
 
 @click.command("scan", epilog=CODES_OF_VALUES)
-@partial(with_connection, kubernetes=True, files=True)
+@partial(with_connection, kubernetes=True, pods=True, files=True)
 @with_scope
 @click.option(
     "--policy",

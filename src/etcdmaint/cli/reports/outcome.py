@@ -7,6 +7,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import Any
 
+from etcdmaint.cli._pod_advice import pod_advice
 from etcdmaint.cli.console import CommandResult, document_of, print_line, print_note, print_table
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.reports._certificates import for_wrong_name
@@ -177,9 +178,9 @@ def _trouble(result: RunResult) -> str:
         text = state.alarm_notes or text
     advice = _ADVICE.get(ending) or advice_for(state.reason) or NEXT_STEPS.get(state.reason)
     if ending is Ending.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
-        advice = f"{advice}; {NEXT_STEPS[state.reason]}"
+        advice = f"{advice}; {pod_advice(state.reason) or NEXT_STEPS[state.reason]}"
     elif state.reason in DIFFERENCES or (state.reason in _LASTING and ending is Ending.DEFERRED):
-        advice = NEXT_STEPS.get(state.reason, "")
+        advice = pod_advice(state.reason) or NEXT_STEPS.get(state.reason, "")
     text, advice = for_wrong_name(text, advice or "")
     return f"{text.rstrip('.')}; {advice}" if advice else text
 

@@ -10,6 +10,7 @@ from fractions import Fraction
 from typing import TYPE_CHECKING, Any
 
 from etcdmaint.api import _stored_text as stored_text
+from etcdmaint.cli._pod_advice import pod_advice
 from etcdmaint.cli.console import (
     CommandResult,
     print_line,
@@ -121,7 +122,8 @@ def refused(refusal: RunOver, statuses: Sequence[MemberStatus] = ()) -> RescueRe
     if statuses and refusal.reason in {*UNREACHABLE, "MemberNotStarted"}:
         # A member without a leader may not know of an alarm.
         if not any(each.leader for each in statuses):
-            step = f"no member that answers has a leader: {NEXT_STEPS['NoQuorum']}"
+            cure = pod_advice("NoQuorum") or NEXT_STEPS["NoQuorum"]
+            step = f"no member that answers has a leader: {cure}"
         elif not any("alarm:" in text for each in statuses for text in each.errors):
             step = "no alarm is armed, so there is nothing to rescue. Run `etcdmaint diagnose`"
     why, step = for_wrong_name(str(refusal), step)
@@ -181,7 +183,9 @@ def _next_step(ending: Ending, reason: str) -> str:
 
     if ending is Ending.FAILED and (advice := advice_for(reason)):
         return advice  # no member answers at all, or the login fails
-    return NEXT_STEPS.get(reason) or (BREAK_LOCK if ending is Ending.HELD else advice_for(reason))
+    return (pod_advice(reason) or NEXT_STEPS.get(reason)) or (
+        BREAK_LOCK if ending is Ending.HELD else advice_for(reason)
+    )
 
 
 def _unsafe_advice(versions: tuple[str, ...]) -> str:

@@ -106,8 +106,10 @@ class TerminalRun:
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
         """Read the liveness probes on this host if a member runs here: installers give all hosts the same.
 
-        Else read them from the Kubernetes API, if --connection names an EtcdConnection there.
+        Else read them from the Kubernetes API, with --connection or --statefulset.
         """
+        if self._connection.pods is not None:
+            return await self._connection.pods.probes(member, cluster.members)
         if self._connection.place is not None:
             return self._connection.host_probes
         found = read_probes([url for each in cluster.members for url in each.client_urls])

@@ -36,7 +36,7 @@ async def with_readers(
 ) -> Facts:
     """Add which API server cannot read the compressed values that were found, or why that is not known."""
     framed = {**dict.fromkeys(facts.compressed, False), **facts.framed}
-    kubernetes, why = connection.named_kubernetes, "no --kubeconfig was given"
+    kubernetes, why = connection.named_kubernetes, connection.why_no_kubernetes
     if not (facts.kubernetes and facts.majority and (framed or facts.estimated)):
         return facts
     try:

@@ -11,7 +11,8 @@ from etcdmaint.cli.exits import cause, one_line
 from etcdmaint.errors import MemberUnreachable
 
 _ADVICE = (
-    "No etcd was named: give --endpoints, --profile or --connection. If you have only a kubeconfig, "
+    "No etcd was named: give --endpoints, --profile or --connection. For an etcd in Pods, give "
+    "--statefulset. If you have only a kubeconfig, "
     "`etcdmaint storage scan --from-apiserver` shows what the cluster stores"
 )
 

@@ -18,7 +18,7 @@ async def compare_cache_at(
     """Compare the API server's cache with etcd, within twice --command-timeout."""
     kubernetes, timeout = connection.named_kubernetes, connection.command_timeout
     if kubernetes is None:
-        return Comparison(unchecked="no --kubeconfig was given")
+        return Comparison(unchecked=connection.why_no_kubernetes)
     try:
         from etcdmaint.kube.watch_cache import compare_cache
 

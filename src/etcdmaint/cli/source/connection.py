@@ -1,4 +1,4 @@
-"""Decides which etcd is meant: that of an EtcdConnection, of this control-plane host, or of etcdctl's options.
+"""Decides which etcd is meant: that of an EtcdConnection, a StatefulSet, this host, or etcdctl's options.
 
 This module is imported for every `--help`, so it imports the etcd client and the Kubernetes client only when a
 command runs.
@@ -6,6 +6,7 @@ command runs.
 
 from __future__ import annotations
 
+import copy
 import functools
 import os
 import shlex
@@ -18,17 +19,20 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.core import ParameterSource
 
+from etcdmaint.cli._pod_advice import repeat_flags
 from etcdmaint.cli.console import print_note
 from etcdmaint.cli.options import (
     ADDRESS_MAP,
     DURATION,
     KEYSPACE,
     KUBERNETES_OPTIONS,
+    NAME,
     OBJECT,
     SWITCH,
     Command,
     Kubernetes,
     ObjectName,
+    Parsed,
     grouped,
     option,
 )
@@ -39,6 +43,7 @@ from etcdmaint.host.known_places import DEFAULT_ENDPOINT as DEFAULT_ENDPOINT
 from etcdmaint.host.known_places import PROFILES, KnownPlace, known_place, only_place
 
 if TYPE_CHECKING:
+    from etcdmaint.cli.source._statefulset import EtcdInPods
     from etcdmaint.defrag._duration.turn_limit import Probes
     from etcdmaint.etcd.access import Access
     from etcdmaint.etcd.cluster import ClusterClient
@@ -57,6 +62,17 @@ def _etcdctl(name: str, text: str, **keywords: Any) -> click.Option:
     variable = "ETCDCTL_" + name.removeprefix("--").replace("-", "_").upper()
     return option(name, text, envvar=variable, show_envvar=True, **keywords)
 
+
+def _statefulset_name(text: str) -> ObjectName:
+    return OBJECT.read(text) if "/" in text else ObjectName("", NAME.read(text))
+
+
+_TUNNEL_DIAL_SECONDS = 10.0
+_OF_PODS = ("statefulset", "client_secret")
+_HOSTING = (
+    "needs the API server that stores its objects in this etcd. With --statefulset, the kubeconfig is that "
+    "of the cluster that runs etcd's Pods"
+)
 
 CONNECTION_OPTIONS: tuple[click.Option, ...] = (
     _etcdctl(
@@ -85,7 +101,12 @@ CONNECTION_OPTIONS: tuple[click.Option, ...] = (
         "Send the password of --user to an etcd without TLS. Anyone on the network can read it.",
         is_flag=True,
     ),
-    _etcdctl("--dial-timeout", "How long to wait for a connection.", default="2s", type=DURATION),
+    _etcdctl(
+        "--dial-timeout",
+        f"How long to wait for a connection. With --statefulset, the default is {_TUNNEL_DIAL_SECONDS:g}s.",
+        default="2s",
+        type=DURATION,
+    ),
     _etcdctl(
         "--command-timeout",
         "How long each call may take, except Defragment itself.",
@@ -114,6 +135,18 @@ CONNECTION_OPTIONS: tuple[click.Option, ...] = (
         "operator does.",
         type=OBJECT,
         metavar="NAMESPACE/NAME",
+    ),
+    option(
+        "--statefulset",
+        "Use the etcd in this StatefulSet's Pods, through the Kubernetes API, with the credentials that they "
+        "mount.",
+        type=Parsed("name", _statefulset_name),
+        metavar="[NAMESPACE/]NAME",
+    ),
+    option(
+        "--client-secret",
+        "With --statefulset: the Secret beside it that has a client certificate and its key.",
+        type=NAME,
     ),
     *KUBERNETES_OPTIONS,
     _etcdctl(
@@ -168,6 +201,8 @@ class ConnectionOptions:
     """What was read on this host, with a profile."""
     unnamed: bool = False
     """Whether etcdctl's default address is tried, because neither an option nor this host names an etcd."""
+    pods: EtcdInPods | None = None
+    """With --statefulset. `kubernetes` then runs the Pods, and is no client of this etcd."""
     _auth_is_off: bool = field(default=False, init=False)
 
     def __post_init__(self) -> None:
@@ -175,6 +210,18 @@ class ConnectionOptions:
         if login := (access := self.target.access).login:
             access = replace(access, login=replace(login, timeout=self.command_timeout))
             self.target = replace(self.target, access=access)
+
+    @property
+    def logs_in(self) -> bool:
+        """Whether there is a login, and no connection has found etcd's auth to be off."""
+        return self.target.access.login is not None and not self._auth_is_off
+
+    @property
+    def why_no_kubernetes(self) -> str:
+        """Why there is no `named_kubernetes`."""
+        if self.pods:
+            return "the kubeconfig is that of the cluster that runs etcd's Pods"
+        return "no --kubeconfig was given"
 
     @property
     def host_probes(self) -> Probes:
@@ -187,6 +234,8 @@ class ConnectionOptions:
     @property
     def named_kubernetes(self) -> Kubernetes | None:
         """The API server that the user has named. ~/.kube/config may lead anywhere, and start a login."""
+        if self.pods:
+            return None
         kubernetes = self.kubernetes
         if kubernetes.kubeconfig or kubernetes.context or self.object_name:
             return kubernetes
@@ -217,8 +266,9 @@ class ConnectionOptions:
                 return await ClusterClient.connect(seeds, access, **keywords)
             except AuthNotEnabled:
                 self._auth_is_off = True
+                login = "the password" if self.pods else "--user"
                 print_note(
-                    "auth is off on this etcd, so --user means nothing here and every client may do "
+                    f"auth is off on this etcd, so {login} means nothing here and every client may do "
                     "anything; going on without it"
                 )
         return await ClusterClient.connect(seeds, replace(access, login=None), **keywords)
@@ -231,18 +281,29 @@ def with_connection(
     kubernetes: bool = False,
     files: bool = False,
     without: str = "",
+    pods: bool = False,
+    no_pods: str = "",
 ) -> Command:
     """Give a click command the connection options, after its own, as one argument `connection`.
 
     A command that `changes` etcd has to be told which one. `kubernetes`: it asks the Kubernetes API too.
     `files`: it can read a file instead. `without` names the options that mean nothing there.
+    With `kubernetes`, it refuses --statefulset unless it says `pods`. `no_pods` is another reason to refuse it.
     """
+    no_pods = no_pods or (_HOSTING if kubernetes and not pods else "")
 
     def build(**values: Any) -> ConnectionOptions:
         from etcdmaint.etcd._local_disk import LocalDisks
 
         source = click.get_current_context().get_parameter_source
         typed = {name for name in values if source(name) is ParameterSource.COMMANDLINE}
+        statefulset, client_secret = (values.pop(name, None) for name in _OF_PODS)
+        if statefulset:
+            if no_pods:
+                raise InvalidInput("--statefulset", f"this command {no_pods}")
+            return _in_pods(statefulset, client_secret, values, typed)
+        if client_secret:
+            raise InvalidInput("--client-secret", "requires --statefulset")
         found = _chosen(values, typed, changes=changes, kubernetes=kubernetes)
         found.target = replace(found.target, measure_disk=LocalDisks().measure)
         found.flags = f"{found.flags} {_flags(typed)}".strip()
@@ -259,13 +320,58 @@ def with_connection(
             if keyspace.root == keywords["keyspace"].root and not keywords.get("from_apiserver"):
                 keyspace = detected(keyspace, connection.file, connection.open)
             keywords["keyspace"] = keyspace
-        with explained() if connection.unnamed else nullcontext():
+        advice = connection.pods.explained if connection.pods else nullcontext
+        with explained() if connection.unnamed else advice():
             return command(*arguments, connection=connection, **keywords)
 
     options = [option for option in CONNECTION_OPTIONS if option.name not in without.split()]
+    if no_pods:
+        options = [_hidden(each) if each.name in _OF_PODS else each for each in options]
     if files:
         options[:0] = FILE_OPTIONS
     return grouped("connection", build, *options)(checking_file(collected))  # type: ignore[return-value]  # called by click only
+
+
+def _hidden(shared: click.Option) -> click.Option:
+    own = copy.copy(shared)
+    own.hidden = True
+    return own
+
+
+def _in_pods(
+    name: ObjectName, client_secret: str | None, values: dict[str, Any], typed: set[str]
+) -> ConnectionOptions:
+    """Check the options beside --statefulset, and reach its Pods."""
+    context = click.get_current_context()
+    others = {
+        "endpoints",
+        "etcd_address_map",
+        "profile",
+        "root",
+        "events_etcd",
+        "connection",
+        "file",
+    }
+    _refuse(
+        typed & {*others, "insecure_transport", "insecure_skip_tls_verify"}, beside="--statefulset"
+    )
+    _refuse(typed & {"cert", "key"} if client_secret else set(), beside="--client-secret")
+    for flag in ("brake", "from_apiserver"):
+        if context.params.get(flag):
+            raise InvalidInput(f"--{flag.replace('_', '-')}", _HOSTING)
+    from etcdmaint.cli.signals import run
+    from etcdmaint.cli.source._statefulset import given_credentials, reach
+
+    # etcdctl's variables are about another way to etcd, except for the password of a typed user.
+    taken = typed | {"password"} if "user" in typed and ":" not in values["user"] else typed
+    credentials = given_credentials({each: values[each] for each in taken & _ETCDCTL})
+    kube = Kubernetes(values["kubeconfig"], values["context"])
+    target, pods = run(reach(name, kube, credentials, client_secret), doing="reading the Pods")
+    is_default = context.get_parameter_source("dial_timeout") is ParameterSource.DEFAULT
+    dial = _TUNNEL_DIAL_SECONDS if is_default else values["dial_timeout"]
+    flags = f"--statefulset={pods.statefulset} {_flags(typed - {'statefulset'})}".strip()
+    repeat_flags(flags)
+    return ConnectionOptions(target, dial, values["command_timeout"], kube, flags=flags, pods=pods)
 
 
 def _chosen(
@@ -280,7 +386,7 @@ def _chosen(
     kube = Kubernetes(values.pop("kubeconfig"), values.pop("context"))
     timeouts = (values.pop("dial_timeout"), values.pop("command_timeout"))
     if (stray := typed & {"kubeconfig", "context"}) and not (ref or kubernetes):
-        raise InvalidInput(f"--{min(stray)}", "requires --connection")
+        raise InvalidInput(f"--{min(stray)}", "requires --connection or --statefulset")
     if file:
         _refuse(typed & (_ETCDCTL | {"profile", "root", "connection"}), beside="--file")
         from etcdmaint.target import Target
@@ -303,7 +409,8 @@ def _chosen(
     elif all(values[name] in (None, ()) for name in _ETCDCTL):
         if changes:
             raise click.UsageError(
-                "say which etcd is meant, by --profile, --connection or --endpoints: this command changes it"
+                "say which etcd is meant, by --statefulset, --profile, --connection or --endpoints: "
+                "this command changes it"
             )
         place = only_place(Path(root or "/"))
         unnamed = place is None

@@ -6,16 +6,12 @@ Every error names its option. A connection that etcdctl would silently make with
 from __future__ import annotations
 
 import ssl
-import sys
 from dataclasses import replace
-from pathlib import Path
 
-import click
-
+from etcdmaint.cli.source._credential_flags import read_file, read_login, require_pair
 from etcdmaint.errors import InvalidInput
-from etcdmaint.etcd.access import Access, Login, Tls
+from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
-from etcdmaint.files import read_whole
 from etcdmaint.host.known_places import DEFAULT_ENDPOINT, LOCAL_ENDPOINTS, KnownPlace
 from etcdmaint.target import Target
 
@@ -65,7 +61,7 @@ def target_from(
         )
     access = Access(
         tls=tls,
-        login=_login(user, password),
+        login=read_login(user, password),
         address_map=read_address_map(etcd_address_map),
         allow_plaintext_password=allow_plaintext_password,
     )
@@ -106,9 +102,7 @@ def _seeds(endpoints: tuple[str, ...], *, asked_for_tls: bool) -> tuple[Endpoint
 
 
 def _tls(cacert: str | None, cert: str | None, key: str | None) -> Tls:
-    if (cert is None) != (key is None):
-        given, missing = ("--cert", "--key") if key is None else ("--key", "--cert")
-        raise InvalidInput(missing, f"is missing: {given} needs it")
+    require_pair(cert, key)
     # As etcdctl: where no CA is named, those that this machine trusts.
     cacert = cacert or ssl.get_default_verify_paths().cafile
     if cacert is None:
@@ -116,9 +110,9 @@ def _tls(cacert: str | None, cert: str | None, key: str | None) -> Tls:
             "--cacert", "is needed for https:// endpoints: this machine has no CA bundle of its own"
         )
     tls = Tls(
-        ca=_read("--cacert", cacert),
-        certificate=_read("--cert", cert) if cert else None,
-        key=_read("--key", key) if key else None,
+        ca=read_file("--cacert", cacert),
+        certificate=read_file("--cert", cert) if cert else None,
+        key=read_file("--key", key) if key else None,
     )
     try:
         tls.validate()
@@ -127,37 +121,3 @@ def _tls(cacert: str | None, cert: str | None, key: str | None) -> Tls:
         option, path = places.get(error.field, ("--key", key))
         raise InvalidInput(option, f"{path}: {error.fault}") from error
     return tls
-
-
-def _read(option: str, path: str) -> bytes:
-    try:
-        return read_whole(Path(path), field=option, name=path)
-    except InvalidInput as error:
-        if isinstance(error.__cause__, PermissionError):
-            raise InvalidInput(option, f"{error.fault}: run as root") from error
-        raise
-
-
-def _login(user: str | None, password: str | None) -> Login | None:
-    if not user:
-        if password:
-            raise InvalidInput("--password", "is of no use without --user")
-        return None
-    if password is None and ":" in user:
-        # As etcdctl: with --password, a colon belongs to the name.
-        user, _, password = user.partition(":")
-    if password is None:
-        if not sys.stdin.isatty():
-            fault = (
-                "comes without a password and there is no terminal to ask on; set ETCDCTL_PASSWORD"
-            )
-            raise InvalidInput("--user", fault)
-        password = click.prompt(f"Password of {user}", hide_input=True, err=True)
-    if not user or not password:
-        raise InvalidInput("--user", "the name and the password may not be empty")
-    try:
-        (user + password).encode()
-    except UnicodeEncodeError:
-        # Not chained: it quotes them.
-        raise InvalidInput("--user", "the name and the password must be UTF-8 text") from None
-    return Login(user, password)

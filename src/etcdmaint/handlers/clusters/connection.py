@@ -91,7 +91,9 @@ class ConnectionController(ClusterObjectController):
             )
 
 
-def _certificate(expires: datetime, secret: str, now: datetime) -> Condition:
+def _certificate(
+    expires: datetime, secret: str, now: datetime, *, copied: bool = True
+) -> Condition:
     """The condition ClientCertificateExpiring, True from 30 days before.
 
     kubeadm's certificates end after a year, and the Secret holds a copy that is not renewed with them. From
@@ -101,13 +103,18 @@ def _certificate(expires: datetime, secret: str, now: datetime) -> Condition:
     if now < expires - _WARN_BEFORE:
         return Condition(False, "Valid", f"The client certificate is valid until {when}.")
     expired = now >= expires
+    cure = "Renew it in that Secret."
+    if copied:
+        cure = (
+            "To renew it, run `etcdmaint connect --profile kubeadm --renew` on a control-plane host, or "
+            "replace tls.crt and tls.key in the Secret."
+        )
     return Condition(
         True,
         "Expired" if expired else "ExpiresSoon",
         f"The client certificate in Secret {secret} {'expired' if expired else 'expires'} on {when}. "
         f"{'Since' if expired else 'From'} then etcd refuses this operator's connections, and no EtcdDefrag "
-        "of this cluster can run, and no rescue. To renew it, run `etcdmaint connect --profile kubeadm "
-        "--renew` on a control-plane host, or replace tls.crt and tls.key in the Secret.",
+        f"of this cluster can run, and no rescue. {cure}",
     )
 
 
@@ -150,7 +157,9 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
     if found.certificate_expires is not None:
         ref = part_of(obj, "spec", "tls", "clientCertSecretRef")
         secret = f"{obj['metadata']['namespace']}/{ref.get('name')}"
-        expiring = _certificate(found.certificate_expires, secret, now)
+        expiring = _certificate(
+            found.certificate_expires, secret, now, copied="certificateKey" not in ref
+        )
         conditions[ConnectionCondition.CLIENT_CERTIFICATE_EXPIRING] = expiring
     endpoints = tuple(part_of(obj, "spec").get("endpoints") or ())
     remembered = old.members if old.is_of(endpoints, generation_of(obj)) else ()

@@ -26,7 +26,7 @@ from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, CredentialsUnavailable, InvalidInput
 from etcdmaint.etcd._last_seen import LastSeen, addresses_of
 from etcdmaint.etcd._log_counter import LogCounters
-from etcdmaint.etcd.access import Access, Tls
+from etcdmaint.etcd.access import Access, Login, Tls
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube.client import Json, KubeApi, NotFound
@@ -91,7 +91,12 @@ class Clusters:
         login = None
         if spec.auth is not None:
             ref = spec.auth.credentials_secret_ref
-            login = make_login(await read_secret(self.api, namespace, ref.name))
+            secret = await read_secret(self.api, namespace, ref.name)
+            login = (
+                Login("root", secret.text(ref.password_key))
+                if ref.password_key
+                else make_login(secret)
+            )
         storage, plane = spec.kubernetes_storage, spec.control_plane
         access = Access(
             tls=tls,
@@ -135,17 +140,19 @@ class Clusters:
 
     async def _tls(self, namespace: str, spec: TlsSpec) -> Tls:
         authority = await read_secret(self.api, namespace, spec.ca_secret_ref.name)
-        key, identity = spec.ca_secret_ref.key, None
-        if spec.client_cert_secret_ref is not None:
-            try:
-                identity = await read_secret(self.api, namespace, spec.client_cert_secret_ref.name)
-                # It was named for an identity, so an empty one is a mistake, not a choice.
-                identity.require("tls.crt")
-                identity.require("tls.key")
-            except CredentialsUnavailable:
-                make_tls(authority, key)  # what is wrong with the CA is told first
-                raise
-        return make_tls(authority, key, identity=identity, server_name=spec.server_name)
+        key = spec.ca_secret_ref.key
+        if (ref := spec.client_cert_secret_ref) is None:
+            return make_tls(authority, key, server_name=spec.server_name)
+        pair = ref.certificate_key, ref.private_key_key
+        try:
+            identity = await read_secret(self.api, namespace, ref.name)
+            # It was named for an identity, so an empty one is a mistake, not a choice.
+            for each in pair:
+                identity.require(each)
+        except CredentialsUnavailable:
+            make_tls(authority, key)  # what is wrong with the CA is told first
+            raise
+        return make_tls(authority, key, identity=identity, server_name=spec.server_name, pair=pair)
 
     async def _cluster(self, namespace: str, name: str) -> Target:
         try:

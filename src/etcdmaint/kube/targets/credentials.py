@@ -76,22 +76,23 @@ def make_tls(
     *,
     identity: SecretData | None = None,
     server_name: str | None = None,
+    pair: tuple[str, str] = ("tls.crt", "tls.key"),
 ) -> Tls:
-    """The CA under its key, and the pair `tls.crt` and `tls.key`; neither of the pair is fine too.
+    """The CA under its key, and the identity's certificate and key under `pair`. It may have neither.
 
     Raises CredentialsUnavailable naming the Secret and the key that is missing or holds rubbish.
     """
     ca = authority.require(authority_key)
     certificate = key = None
-    if identity is not None and (identity.data.get("tls.crt") or identity.data.get("tls.key")):
-        certificate, key = identity.require("tls.crt"), identity.require("tls.key")
+    if identity is not None and any(map(identity.data.get, pair)):
+        certificate, key = map(identity.require, pair)
     tls = Tls(ca=ca, certificate=certificate, key=key, server_name=server_name)
     try:
         tls.validate()
     except InvalidInput as error:
         if error.field == "ca" or identity is None:
             raise authority.fault(authority_key, error.fault) from None
-        where = "tls.crt" if error.field == "certificate" else "tls.key"
+        where = pair[0] if error.field == "certificate" else pair[1]
         raise identity.fault(where, error.fault) from None
     return tls
 

@@ -172,12 +172,24 @@ spec:
                           default: ca.crt
                     clientCertSecretRef:
                       description: >-
-                        The certificate and key to present, tls.crt and tls.key of a Secret in the namespace of
+                        The certificate and key to present, from a Secret in the namespace of
                         this object. If unset, none is presented.
                       type: object
                       required: [name]
                       properties:
                         name: *secretName
+                        certificateKey:
+                          description: The key of the Secret that holds the certificate. If unset, tls.crt.
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[-._a-zA-Z0-9]+$
+                        privateKeyKey:
+                          description: The key of the Secret that holds the private key. If unset, tls.key.
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[-._a-zA-Z0-9]+$
                     serverName:
                       description: >-
                         The name that the members' certificates are verified against, if it differs from the
@@ -206,6 +218,12 @@ spec:
                       required: [name]
                       properties:
                         name: *secretName
+                        passwordKey:
+                          description: The key of the Secret that holds root's password. If set, username is not read.
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[-._a-zA-Z0-9]+$
                 metricsPort:
                   description: >-
                     The port on each member's host that serves /metrics, with or without TLS, as etcd's

@@ -1,0 +1,205 @@
+"""`connect --statefulset`: an EtcdConnection beside the StatefulSet, which refers to its Secrets."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import click
+
+from etcdmaint._chart.fields import owners
+from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
+from etcdmaint.api.containers import containers_of, words_of
+from etcdmaint.api.names import Resource
+from etcdmaint.api.objects import part_of
+from etcdmaint.api.policy import DEFRAG_POLICIES
+from etcdmaint.cli import console
+from etcdmaint.cli.connect.store import store, stored
+from etcdmaint.cli.source._statefulset import EtcdInPods
+from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.errors import InvalidInput, KubeError
+from etcdmaint.etcd.cluster import ask_any
+from etcdmaint.etcd.discovery import advertised
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.types import Member
+from etcdmaint.kube._pods.credentials import Credential, name_to_verify
+from etcdmaint.kube._pods.pod import EtcdPod, etcd_container
+from etcdmaint.kube._pods.reader import KeyRef, needing
+from etcdmaint.kube._pods.statefulset import StatefulSet
+from etcdmaint.kube.client import Json, KubeApi, NotFound
+from etcdmaint.kube.resources import FIELD_MANAGER, SECRETS
+from etcdmaint.quantities import format_duration
+
+CRON_JOBS = Resource("batch", "v1", "cronjobs", "CronJob")
+
+
+async def connect_statefulset(
+    connection: ConnectionOptions,
+    pods: EtcdInPods,
+    policy: Json | None,
+    style: str | None,
+    given: Json,
+) -> None:
+    """Write the objects, or print them in a `style`. `given` has the fields that flags have set."""
+    found = pods.statefulset
+    async with await connection.open() as cluster:
+        # A certificate without a user gets the member list, and could maintain nothing.
+        await ask_any(cluster, lambda voter: voter.range(b"\0", serializable=True))
+    spec = _spec(connection, pods, cluster.members) | given
+    objects = [_object(ETCD_CONNECTIONS, found, spec)]
+    if policy:
+        ref = {"kind": ETCD_CONNECTIONS.kind, "name": found.name}
+        objects.append(_object(DEFRAG_POLICIES, found, policy | {"clusterRef": ref}))
+    async with connection.kubernetes.api() as api:
+        if style:
+            console.print_document({"apiVersion": "v1", "kind": "List", "items": objects}, style)
+        else:
+            await _write(api, objects, cluster.cluster_id, given)
+        for warning in await _other_defragmenters(api, found):
+            console.print_note(f"warning: {warning}")
+    if policy:
+        console.print_note(
+            "the policy only defragments. To have old revisions dropped too, set spec.compaction or "
+            "spec.quotaProtection of the EtcdConnection. First check that the application does not read them"
+        )
+    if ("tls" in spec or "auth" in spec) and found.namespace != "kube-system":
+        console.print_note(
+            f"the operator needs {found.namespace} in the chart's value secretNamespaces. It can then read "
+            "every Secret of that namespace. Keep the namespaces that the value has now. For the default, "
+            f"that is `--set 'secretNamespaces={{kube-system,{found.namespace}}}'`"
+        )
+
+
+def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Member]) -> Json:
+    target, used = connection.target, pods.credentials
+    urls = {pod.name: _address(pods, pod, members) for pod in pods.statefulset.pods}
+    spec: Json = {"endpoints": [each.url for each in urls.values()]}
+    if used.ca:
+        ca = _in_secret(used.ca, "the CA")
+        tls = spec["tls"] = dict[str, object](caSecretRef={"name": ca.name, "key": ca.key})
+        if used.pair:
+            certificate, key = (_in_secret(each, "the client certificate") for each in used.pair)
+            if certificate.name != key.name:
+                raise click.ClickException(
+                    f"the operator needs {certificate} and {key} in one Secret. Name one in --client-secret"
+                )
+            tls["clientCertSecretRef"] = {
+                "name": key.name,
+                "certificateKey": certificate.key,
+                "privateKeyKey": key.key,
+            }
+        if any(name_to_verify(url.host, pods.certified[n]) != url.host for n, url in urls.items()):
+            if not (common := set.intersection(*map(set, pods.certified.values()))):
+                raise click.ClickException(
+                    "the members' certificates have neither their Pods' names nor a name in common, so "
+                    "the operator could not verify them"
+                )
+            tls["serverName"] = name_to_verify("", sorted(common))
+    if used.password and connection.logs_in:
+        ref = _in_secret(used.password, "the password")
+        spec["auth"] = {"credentialsSecretRef": {"name": ref.name, "passwordKey": ref.key}}
+        if not used.ca:
+            if not click.get_current_context().params["allow_plaintext_password"]:
+                raise InvalidInput(
+                    "--allow-plaintext-password",
+                    "is needed, because this etcd has no TLS. The operator will send root's password "
+                    "unencrypted over the cluster's network",
+                )
+            spec["auth"]["allowPlaintextPassword"] = True
+    if size := target.volume_size:
+        spec["volumeSize"] = str(size) if size % 2**30 else f"{size >> 30}Gi"
+    if limit := pods.probe_limit:
+        spec["maxTurn"] = format_duration(limit)
+    if listeners := target.access.metrics_listeners:
+        spec["metricsPort"] = listeners[0].port
+    return spec
+
+
+def _address(pods: EtcdInPods, pod: EtcdPod, members: Sequence[Member]) -> Endpoint:
+    """Return an address of one Pod that outlasts it, and that works in another namespace."""
+    found, own = pods.statefulset, pods.tunnels.endpoints[pod.name]
+    urls = [url for member in members for url in advertised(member)[0]]
+    listeners = [u for u in pod.urls("listen-client-urls") or urls if u.secure == own.secure]
+    if all(each.is_local and not each.is_unspecified for each in listeners):
+        raise click.ClickException(
+            f"etcd offers {'TLS' if own.secure else 'plain HTTP'} only on the loopback address of Pod "
+            f"{pod.name}, which the operator cannot reach. The other commands work with --statefulset"
+        )
+    for url in urls:
+        name, *domain = url.host.split(".")
+        is_qualified = "svc" in domain or domain[1:2] == [found.namespace]
+        if name == pod.name and is_qualified and url.secure == own.secure:
+            return url
+    if not pod.dns_name:
+        raise click.ClickException(
+            f"StatefulSet {found} has no serviceName, so its Pods have no address that lasts"
+        )
+    return Endpoint(pod.dns_name, own.port, own.secure)
+
+
+def _in_secret(credential: Credential, what: str) -> KeyRef:
+    if isinstance(ref := credential.source, KeyRef) and ref.resource is SECRETS:
+        return ref
+    raise click.ClickException(
+        f"{what} is from {ref}, but the operator reads only Secrets, and none is copied. Put it into a "
+        "Secret, and write the EtcdConnection yourself: see examples/README.md"
+    )
+
+
+def _object(resource: Resource, found: StatefulSet, spec: Json) -> Json:
+    metadata = {"name": found.name, "namespace": found.namespace}
+    return {
+        "apiVersion": resource.api_version,
+        "kind": resource.kind,
+        "metadata": metadata,
+        "spec": spec,
+    }
+
+
+async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json) -> None:
+    spec = objects[0]["spec"]
+    if before := await stored(api, objects[0]):
+        is_same = EtcdConnectionStatus.of(before).cluster_id == cluster_id
+        if not is_same and set(spec["endpoints"]).isdisjoint(before["spec"]["endpoints"]):
+            raise click.ClickException(
+                f"EtcdConnection {before['metadata']['name']} exists, and may describe another etcd. Print "
+                "the objects with -o yaml, and apply them under another name"
+            )
+        if owners(before, "volumeSize") - {FIELD_MANAGER}:
+            spec.pop("volumeSize", None)
+        elif size := before["spec"].get("volumeSize"):
+            spec.setdefault("volumeSize", size)
+    for each in objects:
+        try:
+            await store(api, each, given=given)
+        except NotFound:
+            fault = f"this Kubernetes API has no kind {each['kind']}: install the chart first"
+            raise click.ClickException(fault) from None
+        except KubeError as error:
+            if "field not declared in schema" not in str(error):
+                raise
+            fault = f"the CRD of {each['kind']} is older than this command: upgrade the chart first"
+            raise click.ClickException(fault) from None
+
+
+async def _other_defragmenters(api: KubeApi, found: StatefulSet) -> list[str]:
+    pod, warnings = found.pods[0].obj, []
+    sidecars = [c for c in pod["spec"].get("initContainers") or () if c.get("restartPolicy")]
+    sidecars += [each for each in containers_of(pod) if each != etcd_container(pod)]
+    others = {f"container {each['name']}": [each] for each in sidecars}
+    try:
+        with needing("list", CRON_JOBS.plural, found.namespace):
+            for job in await api.list(CRON_JOBS, found.namespace):
+                if not job["spec"].get("suspend"):
+                    template = part_of(job, "spec", "jobTemplate", "spec", "template")
+                    others[f"CronJob {job['metadata']['name']}"] = containers_of(template)
+    except KubeError as error:
+        warnings.append(f"whether a CronJob defragments too is not known: {error}")
+    return warnings + [
+        f"{name} may defragment this etcd too. If so, turn it off: two members could be blocked at once"
+        for name, containers in others.items()
+        if any(
+            "defrag" in word
+            for c in containers
+            for word in (name, c.get("image", ""), *words_of(c))
+        )
+    ]

@@ -1,0 +1,166 @@
+"""Turns --statefulset into a Target: flags first, then what the Pods say. It tells where each fact is from."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
+from typing import Any
+
+import click
+
+from etcdmaint import errors
+from etcdmaint._control_plane.probes import Probes
+from etcdmaint.cli.console import print_note
+from etcdmaint.cli.exits import cause
+from etcdmaint.cli.options import Kubernetes, ObjectName
+from etcdmaint.cli.source._credential_flags import read_file, read_login, require_pair
+from etcdmaint.etcd.access import Access
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.types import Member
+from etcdmaint.kube._pods.credentials import (
+    Credential,
+    Credentials,
+    certified_names,
+    name_to_verify,
+)
+from etcdmaint.kube._pods.pod import EtcdPod
+from etcdmaint.kube._pods.reader import Reader
+from etcdmaint.kube._pods.state import PodState, probes_of
+from etcdmaint.kube._pods.statefulset import StatefulSet, find
+from etcdmaint.kube._pods.tunnels import PodTunnels
+from etcdmaint.kube._pods.volume import volume_size
+from etcdmaint.quantities import format_duration, format_size
+from etcdmaint.target import Target
+
+
+@dataclass(frozen=True, slots=True)
+class EtcdInPods:
+    """What a command knows of the Pods. `certified` has the names in each one's server certificate."""
+
+    statefulset: StatefulSet
+    tunnels: PodTunnels
+    credentials: Credentials
+    certified: Mapping[str, Sequence[str]]
+
+    @property
+    def probe_limit(self) -> float | None:
+        """The seconds of silence after which the first liveness probe fails; None if none does."""
+        found = (probes_of(pod.obj).shortest for pod in self.statefulset.pods)
+        return min((each.budget for each in found if each and not each.connects_only), default=None)
+
+    async def probes(self, member: Member, members: Sequence[Member]) -> Probes:
+        """Read the liveness probe of a member's Pod, which may have been replaced."""
+        pods = self.statefulset.pods_of(member, members)
+        objects = [pod.obj for pod in pods]
+        with suppress(errors.KubeError):
+            objects = [await self.tunnels.pod(pod.name) or pod.obj for pod in pods]
+        found = tuple(probe for each in objects for probe in probes_of(each).found or ())
+        return Probes(found=found if pods else None)
+
+    async def restarting(
+        self, skip: Collection[str] = (), *, unready: bool = False
+    ) -> dict[str, PodState]:
+        """Read which Pods restart, or with `unready` may be about to. Those that are stopped come first."""
+        names = [pod.name for pod in self.statefulset.pods if pod.name not in skip]
+        states = zip(names, await asyncio.gather(*map(self.tunnels.state, names)), strict=True)
+        ordered = sorted(states, key=lambda each: not each[1].stopped)
+        return {
+            name: it for name, it in ordered if it.restarting or (unready and it.ready is False)
+        }
+
+    @contextmanager
+    def explained(self) -> Iterator[None]:
+        """Replace advice about flags that mean nothing here."""
+        try:
+            yield
+        except (errors.EtcdError, ExceptionGroup) as raised:
+            error = cause(raised)
+            if not (isinstance(error, errors.EtcdError) and (advice := self._advice(error))):
+                raise
+            raise click.ClickException(f"{str(error).rstrip('.')}. {advice}") from error
+
+    def _advice(self, error: errors.EtcdError) -> str:
+        why, password = why_unreachable(error), self.credentials.password
+        if isinstance(error, errors.AuthenticationFailed) and password:
+            return f"The password is from {password.source}. Give another with --user"
+        if why is Unreachable.AUTH and self.credentials.pair:
+            return "Name a Secret with root's certificate in --client-secret, or give --user"
+        if why in (Unreachable.TLS_REQUIRED, Unreachable.CLIENT_CERTIFICATE):
+            return "Name a Secret with a client certificate in --client-secret, and check --cacert"
+        return why.advice if type(error) is errors.MemberUnreachable else ""
+
+
+def given_credentials(flags: Mapping[str, Any]) -> Credentials:
+    """Read the files and the password that flags name. Raises InvalidInput."""
+
+    def file(name: str) -> Credential:
+        return Credential(f"--{name}", read_file(f"--{name}", flags[name]))
+
+    require_pair(flags.get("cert"), flags.get("key"))
+    login = read_login(flags.get("user"), flags.get("password"))
+    return Credentials(
+        ca=file("cacert") if "cacert" in flags else None,
+        pair=(file("cert"), file("key")) if "cert" in flags else None,
+        password=Credential("--user", login.password.encode()) if login else None,
+        user=login.user if login else "root",
+    )
+
+
+async def reach(
+    name: ObjectName, kubernetes: Kubernetes, credentials: Credentials, client_secret: str | None
+) -> tuple[Target, EtcdInPods]:
+    """Read the StatefulSet, and start tunnels that end with the command. Raises EtcdmaintError."""
+    api_access, context = await kubernetes.access(), click.get_current_context()
+    async with kubernetes.api() as api:
+        reader = Reader(api, name.namespace or api_access.namespace)
+        found = await find(reader, name.name)
+        # The template may be newer than the Pods that run.
+        pod = min(found.pods, key=lambda each: "status" not in each.obj)
+        for why in dict.fromkeys(pod.unread):
+            print_note(f"warning: not all settings of Pod {pod.name} are read: {why}")
+        if (listener := pod.listener) is None:
+            raise click.ClickException(
+                f"etcd does not listen on the loopback address of Pod {pod.name}, and only that can be "
+                "forwarded. Add 127.0.0.1 to its --listen-client-urls"
+            )
+        secure = bool(listener.secure or credentials.ca or credentials.pair or client_secret)
+        tls = await credentials.find_tls(reader, pod, client_secret) if secure else None
+        login = await credentials.find_login(reader, pod)
+        certified = {p.name: await certified_names(reader, p) if tls else [] for p in found.pods}
+        size, size_source = context.params.get("volume_size"), "--volume-size"
+        if size is None:
+            size, size_source = await volume_size(reader, found.pods)
+    names = {
+        Endpoint(p.name, listener.port, secure): name_to_verify(_host(p), certified[p.name])
+        for p in found.pods
+    }
+    pods = EtcdInPods(found, PodTunnels(api_access, found, names), credentials, certified)
+    context.call_on_close(pods.tunnels.close)
+    await pods.tunnels.check()
+    print_note(". ".join(_sources(pods, api.address, size, size_source)))
+    # With this setting, the client port serves no /metrics.
+    http = tuple(replace(each, host="::") for each in pod.urls("listen-client-http-urls"))
+    # A password travels within the API server's TLS, and then on the Pod's loopback interface.
+    access = Access(
+        tls, login, allow_plaintext_password=True, metrics_listeners=http, tunnels=pods.tunnels
+    )
+    return Target(seeds=tuple(names), access=access, volume_size=size), pods
+
+
+def _host(pod: EtcdPod) -> str:
+    hosts = (each.host for each in pod.urls("advertise-client-urls") if "$" not in each.host)
+    return next(hosts, pod.dns_name or pod.name)
+
+
+def _sources(pods: EtcdInPods, server: str, size: int | None, size_source: str) -> Iterator[str]:
+    yield f"forwarding to StatefulSet {pods.statefulset} through {server}"
+    given = pods.credentials
+    certificate = given.pair[0] if given.pair else None
+    used = {"CA": given.ca, "Client certificate": certificate, "Password": given.password}
+    yield from (f"{what}: from {each.source}" for what, each in used.items() if each)
+    yield f"Volume size: {format_size(size) if size else 'unknown'} ({size_source})"
+    if limit := pods.probe_limit:
+        yield f"The Pods' liveness probe allows {format_duration(limit)}"

@@ -1,0 +1,174 @@
+"""Finds the CA, a client certificate and root's password among what a Pod mounts. They stay in memory."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+from cryptography import x509
+from cryptography.x509.oid import ExtendedKeyUsageOID
+
+from etcdmaint.errors import CredentialsUnavailable, InvalidInput
+from etcdmaint.etcd.access import Login, Tls
+from etcdmaint.kube._pods.pod import EtcdPod
+from etcdmaint.kube._pods.reader import KeyRef, Reader
+from etcdmaint.kube.client import Forbidden
+from etcdmaint.kube.resources import SECRETS
+
+_PASSWORD = "ETCD_ROOT_PASSWORD"  # noqa: S105  # a variable's name
+_FOR_CLIENTS = {ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE}
+_GIVE_PAIR = "Name a Secret with a client certificate in --client-secret, or give --cert and --key"
+_Extension = TypeVar("_Extension", bound=x509.ExtensionType)
+
+
+@dataclass(frozen=True, slots=True)
+class Credential:
+    """A value, and the object, flag or variable that it comes from."""
+
+    source: KeyRef | str
+    value: bytes = field(repr=False)
+
+
+@dataclass(slots=True)
+class Credentials:
+    """It begins with what flags have given. Methods raise CredentialsUnavailable and KubeError."""
+
+    ca: Credential | None = None
+    pair: tuple[Credential, Credential] | None = None
+    password: Credential | None = None
+    user: str = "root"
+
+    async def find_login(self, reader: Reader, pod: EtcdPod) -> Login | None:
+        """Add the password that the Pod sets for root."""
+        if self.password is None:
+            ref = await pod.key_at(reader, pod.variables.get(f"{_PASSWORD}_FILE", ""))
+            if ref := ref or pod.origins.get(_PASSWORD):
+                self.password = Credential(ref, (await reader.value(ref)).rstrip(b"\r\n"))
+            elif text := pod.variables.get(_PASSWORD):
+                self.password = Credential(f"the Pod's variable {_PASSWORD}", text.encode())
+            else:
+                return None
+        return Login(self.user, self.password.value.decode(errors="replace"))
+
+    async def find_tls(self, reader: Reader, pod: EtcdPod, client_secret: str | None) -> Tls:
+        """Add the CA, and a client certificate if etcd asks for one."""
+        if pod.is_on("auto-tls") and not pod.settings.get("cert-file"):
+            raise CredentialsUnavailable(
+                "etcd runs with --auto-tls. Each member signs its own certificate, which no CA can verify"
+            )
+        if client_secret:
+            self.pair = await _named_pair(reader, client_secret)
+        elif not self.pair and (
+            pod.is_on("client-cert-auth") or pod.settings.get("trusted-ca-file")
+        ):
+            self.pair = await _mounted_pair(reader, pod)
+        self.ca = self.ca or await _authority(reader, pod, client_secret)
+        parts = dict(zip(("ca", "certificate", "key"), (self.ca, *(self.pair or ())), strict=False))
+        certificate, key = (each.value for each in self.pair) if self.pair else (None, None)
+        tls = Tls(self.ca.value, certificate, key)
+        try:
+            tls.validate()
+        except InvalidInput as error:
+            raise CredentialsUnavailable(f"{parts[error.field].source}: {error.fault}") from None
+        return tls
+
+
+async def certified_names(reader: Reader, pod: EtcdPod) -> list[str]:
+    """Return the names in the server's certificate; none if it cannot be read."""
+    chain = await _server_chain(reader, pod)
+    names = _extension(chain[0], x509.SubjectAlternativeName) if chain else None
+    kinds = (x509.DNSName, x509.IPAddress)
+    return [str(each.value).lower() for each in names or () if isinstance(each, kinds)]
+
+
+def name_to_verify(host: str, certified: Sequence[str]) -> str:
+    """Return the host, unless the certificate is known to have only other names."""
+    if not certified or host in certified or f"*.{host.partition('.')[2]}" in certified:
+        return host
+    # A wildcard directly below a top-level name matches nothing.
+    best = min(certified, key=lambda name: ("*" in name, -len(name)))
+    return best.replace("*", "etcd")
+
+
+async def _authority(reader: Reader, pod: EtcdPod, client_secret: str | None) -> Credential:
+    """--trusted-ca-file signs the clients. Another CA may have signed the server."""
+    beside = posixpath.join(posixpath.dirname(pod.settings.get("cert-file", "")), "ca.crt")
+    paths = (
+        pod.settings.get("trusted-ca-file", ""),
+        pod.variables.get("ETCDCTL_CACERT", ""),
+        beside,
+    )
+    refs = [await pod.key_at(reader, path) for path in paths]
+    refs += [KeyRef(SECRETS, client_secret, "ca.crt")] if client_secret else []
+    issuers = {each.issuer for each in await _server_chain(reader, pod)}
+    fault = f"Pod {pod.name} names no Secret or ConfigMap with the CA that signs etcd's certificate"
+    for ref in filter(None, refs):
+        try:
+            value = (await reader.data(ref.resource, ref.name)).get(ref.key)
+        except Forbidden as error:
+            fault = str(error)
+            continue
+        if value and (not issuers or issuers & {each.subject for each in _chain(value)}):
+            return Credential(ref, value)
+    raise CredentialsUnavailable(f"{fault}. Give the CA with --cacert")
+
+
+async def _mounted_pair(reader: Reader, pod: EtcdPod) -> tuple[Credential, Credential]:
+    fault = f"Pod {pod.name} mounts none from a Secret"
+    for paths in (
+        [pod.variables.get(each, "") for each in ("ETCDCTL_CERT", "ETCDCTL_KEY")],
+        [pod.settings.get(each, "") for each in ("cert-file", "key-file")],
+    ):
+        certificate, key = [await pod.key_at(reader, path) for path in paths]
+        if certificate and key:
+            if not (why := _unfit(pem := await reader.value(certificate))):
+                return Credential(certificate, pem), Credential(key, await reader.value(key))
+            fault = f"{certificate} {why}"
+    raise CredentialsUnavailable(f"etcd asks for a client certificate, and {fault}. {_GIVE_PAIR}")
+
+
+async def _named_pair(reader: Reader, name: str) -> tuple[Credential, Credential]:
+    """Take tls.crt and tls.key, or else the Secret's only client certificate and key."""
+    data, names = await reader.data(SECRETS, name), ["tls.crt", "tls.key"]
+    certificates = [key for key, value in data.items() if not _unfit(value)]
+    keys = [key for key, value in data.items() if b"PRIVATE KEY-----" in value]
+    if len(certificates) == len(keys) == 1:
+        names = certificates + keys
+    refs = [KeyRef(SECRETS, name, each) for each in names]
+    certificate, key = [Credential(ref, await reader.value(ref)) for ref in refs]
+    if why := _unfit(certificate.value):
+        raise CredentialsUnavailable(f"{certificate.source} {why}. {_GIVE_PAIR}")
+    return certificate, key
+
+
+def _unfit(pem: bytes) -> str:
+    if not (chain := _chain(pem)):
+        return "holds no PEM certificate"
+    if (constraints := _extension(chain[0], x509.BasicConstraints)) and constraints.ca:
+        return "is a CA, whose key is not used"
+    usages = _extension(chain[0], x509.ExtendedKeyUsage)
+    return "is not issued for clients" if usages and _FOR_CLIENTS.isdisjoint(usages) else ""
+
+
+async def _server_chain(reader: Reader, pod: EtcdPod) -> list[x509.Certificate]:
+    with suppress(Forbidden, CredentialsUnavailable):
+        if ref := await pod.key_at(reader, pod.settings.get("cert-file", "")):
+            return _chain(await reader.value(ref))
+    return []
+
+
+def _chain(pem: bytes) -> list[x509.Certificate]:
+    try:
+        return x509.load_pem_x509_certificates(pem)
+    except (ValueError, x509.InvalidVersion):
+        return []
+
+
+def _extension(certificate: x509.Certificate, kind: type[_Extension]) -> _Extension | None:
+    try:
+        return certificate.extensions.get_extension_for_class(kind).value
+    except (x509.ExtensionNotFound, x509.DuplicateExtension, ValueError):
+        return None

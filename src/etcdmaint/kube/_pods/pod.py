@@ -1,0 +1,162 @@
+"""Reads etcd's settings from a Pod, and follows their paths to what is mounted there.
+
+It reads flags and variables, and no configuration file.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
+
+from etcdmaint.api.containers import Json, containers_of, program_flags
+from etcdmaint.api.objects import part_of
+from etcdmaint.etcd.endpoint import DEFAULT_PORT, Endpoint
+from etcdmaint.kube._pods.reader import KeyRef, Reader
+from etcdmaint.kube.client import Forbidden
+from etcdmaint.kube.resources import CONFIG_MAPS, SECRETS
+
+_SOURCES = (("secret", SECRETS), ("configMap", CONFIG_MAPS))
+_KUBELETS_VARIABLE = re.compile(r"\$\(([\w.-]+)\)")
+_SHELLS_VARIABLE = re.compile(r"\$\{(\w+)\}|\$(\w+)")
+# The host may be a variable that only the running container knows.
+_URL = re.compile(r"(https?)://\[?([^,\s]*?)\]?:(\d{1,5})/?(?=[,;\s]|$)")
+
+
+def etcd_container(pod: Json) -> Json:
+    """Return the container that runs etcd, by its name, port, command or image; empty if none does."""
+
+    def signs(container: Json) -> tuple[bool, ...]:
+        return (
+            container.get("name") == "etcd",
+            any(each.get("containerPort") == DEFAULT_PORT for each in container.get("ports") or ()),
+            program_flags(container, "etcd") is not None,
+            bool(re.search(r"(^|/)etcd([:@][^/]*)?$", container.get("image", ""))),
+        )
+
+    return max((each for each in containers_of(pod) if any(signs(each))), key=signs, default={})
+
+
+@dataclass(slots=True, repr=False)
+class EtcdPod:
+    """`settings` are by the names of etcd's flags. `origins` has the variables that come from an object.
+
+    `unread` says which settings may be missing.
+    """
+
+    obj: Json
+    variables: dict[str, str] = field(default_factory=dict)
+    origins: dict[str, KeyRef] = field(default_factory=dict)
+    settings: dict[str, str] = field(default_factory=dict)
+    unread: list[str] = field(default_factory=list)
+
+    @property
+    def name(self) -> str:
+        """The Pod's name."""
+        return str(self.obj["metadata"]["name"])
+
+    @property
+    def dns_name(self) -> str:
+        """Its name behind the StatefulSet's headless Service; "" without one."""
+        service = self.obj["spec"].get("subdomain")
+        return f"{self.name}.{service}.{self.obj['metadata']['namespace']}.svc" if service else ""
+
+    @property
+    def listener(self) -> Endpoint | None:
+        """Where etcd listens for a forwarded connection; None if not on the loopback address."""
+        if urls := self.urls("listen-client-urls"):
+            return next((each for each in urls if each.is_local or "$" in (each.host or "$")), None)
+        ports = etcd_container(self.obj).get("ports") or ()
+        named = (each["containerPort"] for each in ports if "client" in each.get("name", ""))
+        return Endpoint("localhost", next(named, DEFAULT_PORT), "cert-file" in self.settings)
+
+    def urls(self, setting: str) -> list[Endpoint]:
+        """Return the URLs of a setting."""
+        found = _URL.findall(self.settings.get(setting, ""))
+        return [Endpoint(host, int(port), scheme == "https") for scheme, host, port in found]
+
+    def is_on(self, setting: str) -> bool:
+        """Whether a switch is set."""
+        return self.settings.get(setting, "false").lower() not in ("0", "f", "false")
+
+    def mounted(self, path: str) -> tuple[Json, str]:
+        """Return the volume that holds a path, and the path within it; empty if none does."""
+        container = etcd_container(self.obj)
+        file = PurePosixPath(
+            posixpath.normpath(posixpath.join(container.get("workingDir", ""), path))
+        )
+        mounts = [
+            m for m in container.get("volumeMounts") or () if file.is_relative_to(m["mountPath"])
+        ]
+        if not (path and mounts):
+            return {}, ""
+        mount = max(mounts, key=lambda each: len(PurePosixPath(each["mountPath"]).parts))
+        below = mount.get("subPath") or self._expand(mount.get("subPathExpr", ""))
+        volumes = {each["name"]: each for each in self.obj["spec"].get("volumes") or ()}
+        return volumes.get(mount["name"], {}), str(below / file.relative_to(mount["mountPath"]))
+
+    async def key_at(self, reader: Reader, path: str) -> KeyRef | None:
+        """Return the key of a Secret or a ConfigMap that would be mounted at a path."""
+        volume, inner = self.mounted(path)
+        found = []
+        for source in part_of(volume, "projected").get("sources") or (volume,):
+            for kind, resource in _SOURCES:
+                if it := part_of(source, kind):
+                    keys = {posixpath.normpath(i["path"]): i["key"] for i in it.get("items") or ()}
+                    if key := keys.get(inner) if keys else inner:
+                        found.append(KeyRef(resource, it.get("secretName") or it["name"], key))
+        # A later source of a projected volume replaces the files of an earlier one.
+        while found[1:] and found[-1].key not in await reader.data(
+            found[-1].resource, found[-1].name
+        ):
+            found.pop()
+        return found[-1] if found else None
+
+    @classmethod
+    async def read(cls, reader: Reader, obj: Json) -> EtcdPod:
+        """Take envFrom, then env, then the flags. Raises KubeError."""
+        pod, container = cls(obj), etcd_container(obj)
+        pod.variables["HOSTNAME"] = pod.name
+        for entry in (*(container.get("envFrom") or ()), *(container.get("env") or ())):
+            try:
+                await (pod._add_one if "name" in entry else pod._add_all)(reader, entry)
+            except Forbidden as error:
+                pod.unread.append(str(error))
+        for name, value in pod.variables.items():
+            if name.startswith("ETCD_") and value:
+                pod.settings[name.removeprefix("ETCD_").lower().replace("_", "-")] = value
+        env = [{"name": name, "value": value} for name, value in pod.variables.items()]
+        flags = program_flags({**container, "name": "etcd", "env": env}, "etcd") or {}
+        pod.settings |= {flag[2:]: pod._expand(v, _SHELLS_VARIABLE) for flag, v in flags.items()}
+        if pod.settings.get("config-file"):  # etcd then ignores all others
+            pod.settings = {}
+            pod.unread.append("etcd has a configuration file")
+        return pod
+
+    async def _add_all(self, reader: Reader, entry: Json) -> None:
+        for kind, resource in _SOURCES:
+            if source := part_of(entry, f"{kind}Ref").get("name"):
+                for key, value in (await reader.data(resource, source)).items():
+                    name = entry.get("prefix", "") + key
+                    self.variables[name] = value.decode(errors="replace")
+                    self.origins[name] = KeyRef(resource, source, key)
+
+    async def _add_one(self, reader: Reader, entry: Json) -> None:
+        name, source = entry["name"], part_of(entry, "valueFrom")
+        value = None if source else self._expand(entry.get("value") or "")
+        self.origins.pop(name, None)
+        self.variables.pop(name, None)
+        if ref := source.get("secretKeyRef"):  # It is read only if it is needed.
+            self.origins[name] = KeyRef(SECRETS, ref["name"], ref["key"])
+        elif ref := source.get("configMapKeyRef"):
+            value = (await reader.data(CONFIG_MAPS, ref["name"])).get(ref["key"], b"").decode()
+        elif ref := source.get("fieldRef"):
+            path, _, key = ref["fieldPath"].removesuffix("']").partition("['")
+            *parts, last = filter(None, (*path.split("."), key))
+            value = part_of(self.obj, *parts).get(last)
+        if isinstance(value, str):
+            self.variables[name] = value
+
+    def _expand(self, text: str, form: re.Pattern[str] = _KUBELETS_VARIABLE) -> str:
+        return form.sub(lambda found: self.variables.get(found[1] or found[2], found[0]), text)

@@ -1,0 +1,133 @@
+"""Forwards one local port to a Pod, over one WebSocket of the API server for each TCP connection.
+
+The first byte of a message is its channel: 0 for data, 1 for an error. Each channel begins with the port.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import re
+import time
+from contextlib import suppress
+from http import HTTPStatus
+
+import aiohttp
+
+from etcdmaint.errors import InvalidInput, KubeError
+from etcdmaint.kube.auth.access import ApiAccess
+from etcdmaint.kube.auth.session import open_session
+from etcdmaint.kube.client import Forbidden
+from etcdmaint.kube.resources import PODS
+
+_PROTOCOL = "v4.channel.k8s.io"
+_DATA, _ERROR = b"\0", b"\1"
+_OPENING_SECONDS = 60.0
+# The runtime has reached the port, and the program there has hung up.
+_HUNG_UP = re.compile("reset by peer|broken pipe")
+
+
+class PortForward:
+    """`opened_at` and `failed_at` are of the last connections that did so, by `time.monotonic`."""
+
+    def __init__(self, access: ApiAccess, namespace: str, pod: str, port: int) -> None:
+        self._url = f"{access.server}{PODS.path(namespace, pod, 'portforward')}?ports={port}"
+        self._namespace = namespace
+        self._session = open_session(access, self._explain_refusal)
+        self._server: asyncio.Server | None = None
+        self._listening = asyncio.Lock()
+        self.opened_at = self.failed_at = -math.inf
+        self.failure = ""
+        self.refused = False
+        """Whether the node has said that nothing listens in the Pod."""
+
+    async def listen(self) -> int:
+        """Return the port on 127.0.0.1."""
+        async with self._listening:
+            self._server = self._server or await asyncio.start_server(self._serve, "127.0.0.1", 0)
+        return int(self._server.sockets[0].getsockname()[1])
+
+    async def close(self) -> None:
+        """Stop listening, and drop the connections."""
+        if self._server:
+            self._server.close()
+        await self._session.close()
+
+    async def open(self) -> aiohttp.ClientWebSocketResponse:
+        """Open one tunnel. Raises KubeError."""
+        try:
+            async with asyncio.timeout(_OPENING_SECONDS):
+                return await self._session.ws_connect(self._url, protocols=[_PROTOCOL])
+        except (aiohttp.ClientError, OSError, InvalidInput) as error:
+            why = re.sub(r" ssl:\S*(?: object at \w+>)?", "", str(error)) or type(error).__name__
+            raise KubeError(f"the Kubernetes API did not answer: {why}") from None
+
+    async def _explain_refusal(
+        self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+    ) -> aiohttp.ClientResponse:
+        """Aiohttp would drop the body, which has the reason."""
+        response = await handler(request)
+        if (status := response.status) == HTTPStatus.SWITCHING_PROTOCOLS:
+            return response
+        async with response:
+            text = f"the answer is HTTP {status}, and no WebSocket"
+            with suppress(ValueError, LookupError, TypeError):
+                text = str((await response.json(content_type=None))["message"])[:500]
+        if status != HTTPStatus.FORBIDDEN:
+            raise KubeError(text, status=status)
+        if verb := re.search(r"cannot (\w+) resource", text):
+            text = (
+                f"you lack the right to {verb[1]} pods/portforward in namespace {self._namespace}"
+            )
+        raise Forbidden(f"{text}. Forwarding needs the verbs get and create", status=status)
+
+    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        try:
+            async with await self.open() as socket, asyncio.TaskGroup() as group:
+                self.opened_at = time.monotonic()
+                both = [
+                    group.create_task(self._send(reader, socket)),
+                    group.create_task(self._receive(socket, writer)),
+                ]
+                await asyncio.wait(both, return_when=asyncio.FIRST_COMPLETED)
+                writer.close()
+                for task in both:
+                    task.cancel()
+        except KubeError as error:
+            self._fail(str(error))
+        except asyncio.CancelledError:
+            writer.transport.abort()  # asyncio would log a handler that ends as cancelled
+        finally:
+            writer.close()
+
+    async def _send(
+        self, reader: asyncio.StreamReader, socket: aiohttp.ClientWebSocketResponse
+    ) -> None:
+        with suppress(OSError):
+            while data := await reader.read(1 << 16):
+                # What the node has said before it hung up must still be read.
+                with suppress(OSError, aiohttp.ClientError):
+                    await socket.send_bytes(_DATA + data)
+
+    async def _receive(
+        self, socket: aiohttp.ClientWebSocketResponse, writer: asyncio.StreamWriter
+    ) -> None:
+        begun, answered = set(), False
+        with suppress(OSError):
+            while (message := await socket.receive()).type is aiohttp.WSMsgType.BINARY:
+                channel = message.data[:1]
+                data = message.data[1 if channel in begun else 3 :]
+                begun.add(channel)
+                if data and channel == _DATA:
+                    answered = True
+                    writer.write(data)
+                    await writer.drain()
+                elif data and channel == _ERROR:
+                    if not (answered or _HUNG_UP.search(text := data.decode(errors="replace"))):
+                        self._fail(text[-500:], refused="connection refused" in text.lower())
+                    return
+            if not answered and message.type is not aiohttp.WSMsgType.CLOSE:
+                self._fail("the tunnel broke before etcd answered")
+
+    def _fail(self, text: str, *, refused: bool = False) -> None:
+        self.failed_at, self.failure, self.refused = time.monotonic(), text, refused

@@ -1,0 +1,78 @@
+"""What the kubelet says of etcd's container, and what its probes do to it. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+
+from etcdmaint._control_plane.probes import Probes, pod_probes
+from etcdmaint.api.containers import Json
+from etcdmaint.api.objects import part_of
+from etcdmaint.kube._pods.pod import etcd_container
+from etcdmaint.kube.client import read_time
+
+_STARTING = ("CrashLoopBackOff", "ContainerCreating", "PodInitializing")
+# The kubelet forgets its back-off when a container has run for this long.
+_STABLE = timedelta(minutes=10)
+_NEW = timedelta(minutes=1)
+
+
+@dataclass(frozen=True, slots=True)
+class PodState:
+    """`text` follows the Pod's name. `restarting`: it is about to start, or has just started."""
+
+    text: str
+    stopped: bool = False
+    restarting: bool = False
+    ready: bool | None = None
+    """None unless it is known to run."""
+
+
+def state_of(pod: Json, now: datetime) -> PodState:
+    """Describe a Pod; an empty one does not exist."""
+    if not pod:
+        return PodState("does not exist", stopped=True, restarting=True)
+    status, name = part_of(pod, "status"), etcd_container(pod).get("name")
+    own: Json = next((c for c in status.get("containerStatuses") or () if c["name"] == name), {})
+    running, ended = (part_of(own, "state", each) for each in ("running", "terminated"))
+    if pod["metadata"].get("deletionTimestamp"):
+        return PodState("is Terminating", stopped=not running, restarting=True)
+    past = ""
+    if last := ended or part_of(own, "lastState", "terminated"):
+        why = "OOMKilled" if last.get("reason") == "OOMKilled" else f"code {last.get('exitCode')}"
+        past = f" (restarts: {own.get('restartCount', 0)}, last exit: {why})"
+    if running:
+        recent = _age(running.get("startedAt"), now) < (_STABLE if last else _NEW)
+        conditions = {each["type"]: each["status"] for each in status.get("conditions") or ()}
+        ready = conditions.get("Ready") == "True"
+        text = f"is Running{'' if ready else ' and not Ready'}{past}"
+        return PodState(text, restarting=recent, ready=ready)
+    if ended:
+        return PodState(f"has exited{past}", stopped=True, restarting=True)
+    reason = part_of(own, "state", "waiting").get("reason")
+    text = f"is in {reason}{past}" if reason else f"is {status.get('phase', 'Pending')}"
+    is_new = not reason and _age(pod["metadata"].get("creationTimestamp"), now) < _NEW
+    return PodState(text, stopped=True, restarting=is_new or reason in _STARTING)
+
+
+def _age(time: object, now: datetime) -> timedelta:
+    return now - (read_time(time) or now)
+
+
+def probes_of(pod: Json) -> Probes:
+    """Return the liveness probe of etcd's container."""
+    return pod_probes({**pod, "spec": {"containers": [{**etcd_container(pod), "name": "etcd"}]}})
+
+
+def life_when_full(pod: Json) -> float | None:
+    """Return the seconds for which a full etcd runs, if a probe may fail under NOSPACE; else None.
+
+    /health fails then, and so does `etcdctl endpoint health`, which a script may run.
+    """
+    for kind in ("startupProbe", "livenessProbe"):
+        probe = part_of(etcd_container(pod), kind)
+        path, _, query = part_of(probe, "httpGet").get("path", "").partition("?")
+        if "exec" in probe or (path.strip("/") == "health" and "exclude=NOSPACE" not in query):
+            failing = (probe.get("failureThreshold", 3) - 1) * probe.get("periodSeconds", 10)
+            return float(probe.get("initialDelaySeconds", 0) + failing + 1)
+    return None

@@ -1,0 +1,129 @@
+"""The tunnels to a StatefulSet's Pods, and why one leads nowhere. A Pod's endpoint has its name as the host.
+
+They have a thread of their own, because a command runs several event loops and blocks them for a question.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from collections.abc import Coroutine, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, TypeVar
+
+from etcdmaint.errors import EtcdError, KubeError, MemberUnreachable
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.types import Member
+from etcdmaint.kube._pods.port_forward import PortForward
+from etcdmaint.kube._pods.reader import Reader
+from etcdmaint.kube._pods.state import PodState, state_of
+from etcdmaint.kube._pods.statefulset import StatefulSet
+from etcdmaint.kube.auth.access import ApiAccess
+from etcdmaint.kube.client import Forbidden, Json, KubeApi
+from etcdmaint.kube.resources import PODS
+
+_T = TypeVar("_T")
+_API_SECONDS = 3.0
+
+
+class PodTunnels:
+    """Implements `Tunnels`. `names` has each Pod's endpoint, with the name that TLS verifies there."""
+
+    def __init__(
+        self, access: ApiAccess, statefulset: StatefulSet, names: Mapping[Endpoint, str]
+    ) -> None:
+        self.delay = 0.0
+        self.endpoints = {each.host: each for each in names}
+        self._access, self._statefulset, self._names = access, statefulset, names
+        self._api = KubeApi(access, timeout=_API_SECONDS)
+        self._forwards: dict[str, PortForward] = {}
+        self._loop, self._closing = asyncio.new_event_loop(), asyncio.Event()
+        self._thread = threading.Thread(target=self._run, name="tunnels", daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        """End the tunnels and their thread."""
+        self._loop.call_soon_threadsafe(self._closing.set)
+        self._thread.join(_API_SECONDS)
+
+    async def check(self) -> None:
+        """Raise Forbidden if the user may not forward, and measure `delay`."""
+
+        async def attempt() -> None:
+            try:
+                async with asyncio.timeout(_API_SECONDS):
+                    await (await self._forward(next(iter(self._names))).open()).close()
+            except (KubeError, TimeoutError) as error:
+                if isinstance(error, Forbidden):
+                    raise
+
+        began = time.monotonic()
+        await self._in_thread(attempt())
+        self.delay = min(2 * (time.monotonic() - began), _API_SECONDS)
+
+    def endpoints_of(self, member: Member, members: Sequence[Member]) -> list[Endpoint]:
+        """Return the endpoints of the Pods that may run a member."""
+        return [self.endpoints[pod.name] for pod in self._statefulset.pods_of(member, members)]
+
+    async def route(self, endpoint: Endpoint) -> tuple[Endpoint, str]:
+        """Return the local end of the tunnel to a port of a Pod, and the name to verify."""
+        if endpoint.host not in self.endpoints:
+            fault = f"it is no Pod of StatefulSet {self._statefulset}"
+            raise MemberUnreachable(fault, observed=Unreachable.NOT_FORWARDED)
+
+        async def listen() -> int:
+            return await self._forward(endpoint).listen()
+
+        local = Endpoint("127.0.0.1", await self._in_thread(listen()), endpoint.secure)
+        return local, self._names[self.endpoints[endpoint.host]]
+
+    async def fault(self, endpoint: Endpoint, since: float) -> EtcdError | None:
+        """Call a member stopped only if its node says so. Behind a broken tunnel, it may be at work."""
+        forward = self._forwards[endpoint.target]
+        failed = forward.failed_at >= since
+        if not failed and forward.opened_at >= since:
+            return None
+        why = forward.failure if failed else "no tunnel was opened in time"
+        if refused := failed and forward.refused:
+            why = f"nothing listens on port {endpoint.port} of its loopback address"
+        state = await self.state(endpoint.host)
+        pod = f"Pod {endpoint.host} {state.text}"
+        if state.stopped or (refused and not state.ready):
+            fault = f"etcd {'is stopped' if state.stopped else 'does not listen'}: {pod}"
+            return MemberUnreachable(fault, observed=Unreachable.POD_NOT_RUNNING)
+        fault = f"{pod}, and forwarding fails: {why}"
+        return MemberUnreachable(fault, observed=Unreachable.NOT_FORWARDED)
+
+    async def pod(self, name: str) -> Json:
+        """Read a Pod as it is now; empty if it does not exist. Raises KubeError."""
+        return await self._in_thread(Reader(self._api, self._statefulset.namespace).get(PODS, name))
+
+    async def state(self, name: str) -> PodState:
+        """Read a Pod's state."""
+        try:
+            return state_of(await self.pod(name), self._api.server_now())
+        except KubeError as error:
+            return PodState("cannot be read" + (f" ({error})" if error.status else ""))
+
+    def _forward(self, to: Endpoint) -> PortForward:
+        if to.target not in self._forwards:
+            namespace = self._statefulset.namespace
+            self._forwards[to.target] = PortForward(self._access, namespace, to.host, to.port)
+        return self._forwards[to.target]
+
+    async def _in_thread(self, work: Coroutine[Any, Any, _T]) -> _T:
+        return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, self._loop))
+
+    def _run(self) -> None:
+        async def serve() -> None:
+            await self._closing.wait()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(1):
+                    await asyncio.gather(
+                        self._api.close(), *(f.close() for f in self._forwards.values())
+                    )
+
+        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+            runner.run(serve())

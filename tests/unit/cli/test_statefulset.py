@@ -1,0 +1,340 @@
+"""What --statefulset takes from the Pods, and what it refuses. No etcd runs here."""
+
+from datetime import UTC, datetime
+
+import click
+import pytest
+
+from etcdmaint.cli._pod_advice import repeat_flags
+from etcdmaint.cli.runs._crash_loop import CrashLoop
+from etcdmaint.cli.source.connection import with_connection
+from etcdmaint.defrag.record import MemberRow
+from etcdmaint.etcd.access import Login
+from etcdmaint.etcd.types import Member
+from etcdmaint.kube._pods.credentials import name_to_verify
+from etcdmaint.kube._pods.state import life_when_full, state_of
+from tests.controlplane.certificates import CertificateAuthority
+from tests.unit.kube.hosting import BACKING_OFF, FLAG, RUNNING, Hosting, from_secret, variables
+
+CA = CertificateAuthority()
+SERVER, CLIENT = CA.issue("server"), CA.issue("root")
+TLS = ("--cert-file=/pki/s.pem", "--key-file=/pki/s-key.pem", "--trusted-ca-file=/pki/trust.pem")
+HEALTH = {"httpGet": {"path": "/health"}, "initialDelaySeconds": 10}
+
+
+@pytest.fixture
+def hosting(tmp_path, monkeypatch):
+    with Hosting(tmp_path) as started:
+        monkeypatch.setenv("KUBECONFIG", str(started.kubeconfig))
+        yield started
+    repeat_flags("")
+
+
+def reached(*flags, etcd="--statefulset=etcd"):
+    command = click.command("any")(with_connection(lambda connection: connection))
+    return command.main([etcd, *flags], standalone_mode=False)
+
+
+def with_tls(hosting, server=SERVER, trusted=CA):
+    hosting.secret(
+        "pki",
+        {"s.pem": server.certificate, "s-key.pem": server.key, "trust.pem": trusted.certificate},
+    )
+    hosting.secret("root", {"a": CLIENT.certificate, "b": CLIENT.key, "ca.crt": CA.certificate})
+    hosting.statefulset(*TLS, mounts={"/pki/": from_secret("pki"), "/other": from_secret("other")})
+
+
+URLS = "http://0.0.0.0:{}".format
+FROM_MAP = {"envFrom": [{"prefix": "ETCD_", "configMapRef": {"name": "settings"}}]}
+FROM_ENV = {**FROM_MAP, "env": variables(P="2", ETCD_LISTEN_CLIENT_URLS=URLS("$(P)"))}
+
+
+@pytest.mark.parametrize(
+    ("container", "port"),
+    [
+        ({}, 2379),
+        (FROM_MAP, 1),
+        (FROM_ENV, 2),
+        ({**FROM_ENV, "command": ["etcd", "--listen-client-urls", URLS("3$(P)")]}, 32),
+        (
+            {
+                **FROM_ENV,
+                "command": ["sh", "-c", f"exec etcd --listen-client-urls={URLS('4${P}')}"],
+            },
+            42,
+        ),
+        ({**FROM_ENV, "command": ["etcd", "--config-file=/etcd.yaml"]}, 2379),
+        ({"name": "db", "image": "x/etcd:3", "ports": [{"name": "client", "containerPort": 5}]}, 5),
+        ({"command": ["etcd", "--listen-client-urls=https://10.0.0.1:1,http://[::1]:6"]}, 6),
+    ],
+)
+def test_flags_go_before_env_and_env_before_env_from(hosting, container, port):
+    hosting.add("configmaps", "settings", data={"LISTEN_CLIENT_URLS": URLS(1)})
+    hosting.statefulset(sidecars=[{"name": "backup"}], **container)
+    del hosting.objects["pods", "etcd-1"]
+    hosting.add("pods", "etcd-of-a-job", spec={})
+    assert [each.url for each in reached().target.seeds] == [
+        f"http://etcd-{i}:{port}" for i in range(3)
+    ]
+
+
+IN_FILE = variables(ETCD_ROOT_PASSWORD_FILE="/run/auth/pw")
+
+
+@pytest.mark.parametrize(
+    "pod",
+    [
+        {"mounts": {"/run/auth": from_secret("auth"), "/run": from_secret("x"), "/run/auth/p": {}}},
+        {"mounts": {"/run": from_secret("auth", items=[{"key": "pw", "path": "auth/pw"}])}},
+        {
+            "mounts": {
+                "/run/auth": {
+                    "projected": {
+                        "sources": [{"secret": {"name": "auth"}}, {"configMap": {"name": "x"}}]
+                    }
+                }
+            }
+        },
+        {
+            "mounts": {"v": from_secret("auth")},
+            "volumeMounts": [{"name": "v", "mountPath": "/run/auth/pw", "subPath": "pw"}],
+        },
+        {
+            "env": [
+                {
+                    "name": "ETCD_ROOT_PASSWORD",
+                    "valueFrom": {"secretKeyRef": {"name": "auth", "key": "pw"}},
+                }
+            ]
+        },
+    ],
+)
+def test_the_password_is_followed_to_its_secret_and_never_shown(hosting, capsys, pod):
+    hosting.secret("auth", {"pw": b"sesame\n"})
+    hosting.statefulset(**{"env": IN_FILE, **pod})
+    found = reached()
+    assert found.target.access.login == Login("root", "sesame")
+    assert hosting.read("secrets") == {"auth"}
+    said = capsys.readouterr().err
+    assert "Password: from Secret auth (pw)" in said
+    assert "sesame" not in said + repr(found)
+
+
+def test_the_servers_pair_serves_unless_a_secret_is_named(hosting):
+    with_tls(hosting)
+    tls = reached().target.access.tls
+    assert (tls.ca, tls.key, hosting.read("secrets")) == (CA.certificate, SERVER.key, {"pki"})
+    assert reached("--client-secret=root").target.access.tls.key == CLIENT.key
+
+
+def test_a_ca_that_signs_only_clients_does_not_verify_the_server(hosting, etcdmaint):
+    with_tls(hosting, trusted=CertificateAuthority("of clients"))
+    assert "Give the CA with --cacert" in etcdmaint("status", FLAG).err
+    assert reached("--client-secret=root").target.access.tls.ca == CA.certificate
+
+
+@pytest.mark.parametrize(
+    ("server", "why"),
+    [(CA.issue("s", for_clients=False), "not issued for clients"), (CA.pair, "a CA")],
+)
+def test_an_unfit_pair_is_not_used_and_no_other_is_searched(hosting, etcdmaint, server, why):
+    with_tls(hosting, server)
+    said = etcdmaint("status", FLAG).err
+    assert f"Secret pki (s.pem) is {why}" in said
+    assert "--client-secret" in said
+    assert hosting.read("secrets") == {"pki"}
+
+
+def test_flags_win_without_the_right_to_secrets_and_variables_do_not(
+    hosting, tmp_path, monkeypatch
+):
+    with_tls(hosting)
+    monkeypatch.setenv("ETCDCTL_USER", "of:another")
+    monkeypatch.setenv("ETCDCTL_CACERT", "/of/another")
+    assert reached().target.access.login is None
+    hosting.denied.add("secrets")
+    files = [
+        f"--cacert={CA.write(tmp_path)}",
+        *map("--{}={}".format, ("cert", "key"), CLIENT.write(tmp_path, "c")),
+    ]
+    found = reached(*files, "--user=me:mine", "--dial-timeout=3s")
+    access = found.target.access
+    assert (access.tls.key, access.login, found.dial_timeout) == (
+        CLIENT.key,
+        Login("me", "mine"),
+        3,
+    )
+    assert found.flags.split() == [FLAG, *files, "--user=me"]
+    assert found.named_kubernetes is None
+
+
+@pytest.mark.parametrize(
+    ("certified", "name"),
+    [
+        ([], "a.b.c"),
+        (["x", "*.b.c"], "a.b.c"),
+        (["*.c", "localhost"], "localhost"),
+        (["*.x.y"], "etcd.x.y"),
+    ],
+)
+def test_a_name_is_verified_that_the_certificate_has(certified, name):
+    assert name_to_verify("a.b.c", certified) == name
+
+
+@pytest.mark.parametrize(
+    ("source", "size"),
+    [
+        ({"csi": {"driver": "ebs.csi.aws.com"}}, 4 << 30),
+        ({"awsElasticBlockStore": {}}, 4 << 30),
+        ({"csi": {"driver": "efs.csi.aws.com"}}, None),
+        ({"local": {}}, None),
+        ({"hostPath": {}}, None),
+    ],
+)
+def test_only_the_size_of_a_disk_is_believed(hosting, capsys, source, size):
+    hosting.statefulset()
+    hosting.claims(source)
+    del hosting.objects["pods", "etcd-1"]
+    assert reached().target.volume_size == size
+    assert ("4Gi (claim data-etcd-1)" if size else "may share its disk") in capsys.readouterr().err
+    hosting.denied.add("persistentvolumes")
+    assert reached().target.volume_size is None
+
+
+@pytest.mark.parametrize(
+    "right", ["get statefulsets/etcd", "list pods", "get secrets/pki", "get pods/portforward"]
+)
+def test_a_missing_right_is_named_with_its_verb(hosting, etcdmaint, right):
+    with_tls(hosting)
+    hosting.denied.add(right.split()[1].removesuffix("/etcd").removesuffix("/pki"))
+    said = etcdmaint("status", FLAG)
+    assert said.code == 1
+    assert f"you lack the right to {right} in namespace apps" in said.err
+
+
+@pytest.mark.parametrize("name", ["etdc", "redis"])
+def test_a_wrong_name_lists_what_looks_like_etcd(hosting, etcdmaint, name):
+    hosting.statefulset()
+    hosting.add(
+        "statefulsets", "redis", spec={"template": {"spec": {"containers": [{"name": "x"}]}}}
+    )
+    assert etcdmaint("status", f"--statefulset={name}").err.endswith("like etcd: apps/etcd\n")
+
+
+@pytest.mark.parametrize(
+    ("args", "replicas", "why"),
+    [
+        (["--auto-tls", "--listen-client-urls=https://0.0.0.0:2379"], 1, "--auto-tls"),
+        (["--listen-client-urls=http://10.0.0.1:2379"], 1, "does not listen on the loopback"),
+        ([], 0, "scaled to 0"),
+    ],
+)
+def test_an_etcd_that_cannot_be_reached_is_refused_with_the_reason(
+    hosting, etcdmaint, args, replicas, why
+):
+    hosting.statefulset(*args, replicas=replicas)
+    assert why in etcdmaint("status", FLAG).err
+    assert not hosting.read("pods/portforward")
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "compression status",
+        "compression enable pods",
+        "gateway status",
+        "storage purge pods",
+        "storage verify-downgrade",
+        "storage scan --from-apiserver",
+        "rescue --brake=pods",
+        "protect --keep=75s --keep-when-critical=10s",
+        "status --endpoints=x",
+        "status --profile=k3s",
+        "status --connection=a/b",
+    ],
+)
+def test_what_would_mix_up_two_clusters_is_refused_before_any_request(hosting, etcdmaint, words):
+    said = etcdmaint(*words.split(), FLAG)
+    assert (said.code, hosting.asked) == (2, [])
+    assert any(why in said.err for why in ("runs etcd's Pods", "beside --statefulset", "For Pods"))
+
+
+def test_a_member_is_looked_for_in_its_pod_or_in_those_of_no_member(hosting):
+    hosting.statefulset()
+    members = [Member(1, "etcd-0"), Member(2, "b", ("http://etcd-2.peers:2380",)), Member(3, "c")]
+    tunnels = reached().target.access.tunnels
+    found = [[each.host for each in tunnels.endpoints_of(member, members)] for member in members]
+    assert found == [["etcd-0"], ["etcd-2"], ["etcd-1"]]
+
+
+@pytest.mark.parametrize(
+    ("state", "stopped", "restarting"),
+    [
+        (RUNNING, False, False),
+        ({"running": {"startedAt": "2020-01-01T23:59:00Z"}}, False, True),
+        (BACKING_OFF, True, True),
+        ({"terminated": {"exitCode": 0}}, True, True),
+        ({"waiting": {"reason": "ImagePullBackOff"}}, True, False),
+    ],
+)
+def test_only_a_pod_that_will_start_counts_as_restarting(state, stopped, restarting):
+    own = {"name": "etcd", "state": state, "lastState": {"terminated": {"exitCode": 1}}}
+    pod = {
+        "metadata": {},
+        "spec": {"containers": [{"name": "etcd"}]},
+        "status": {"containerStatuses": [own]},
+    }
+    found = state_of(pod, datetime(2020, 1, 2, tzinfo=UTC))
+    assert (found.stopped, found.restarting) == (stopped, restarting)
+
+
+@pytest.mark.parametrize(
+    ("probe", "life"),
+    [
+        (HEALTH, 31),
+        ({"exec": {}, "initialDelaySeconds": 60, "periodSeconds": 30, "failureThreshold": 5}, 181),
+        ({"httpGet": {"path": "/health?exclude=NOSPACE"}}, None),
+        ({"httpGet": {"path": "/livez"}}, None),
+    ],
+)
+def test_probes_that_fail_under_nospace_are_known(probe, life):
+    assert (
+        life_when_full({"spec": {"containers": [{"name": "etcd", "livenessProbe": probe}]}}) == life
+    )
+
+
+@pytest.mark.parametrize(
+    ("in_use", "mounts", "warned", "deletes"),
+    [
+        (2 << 30, {}, True, True),
+        (1 << 27, {}, False, False),
+        (2 << 30, {"/data/etcd": {"emptyDir": {}}}, True, False),
+    ],
+)
+def test_new_pods_are_advised_only_if_time_is_short_and_the_data_stays(
+    hosting, capsys, in_use, mounts, warned, deletes
+):
+    hosting.statefulset(livenessProbe=HEALTH | {"initialDelaySeconds": 60}, mounts=mounts)
+    found = reached("--context=x")
+    row = MemberRow(member_id=1, name="etcd-0", db_size_in_use_before=in_use)
+    CrashLoop(found, found.pods, ()).advise_before([row])
+    said = capsys.readouterr().err
+    assert ("warning" in said) is warned
+    assert ("kubectl --context=x --namespace=apps delete pod" in said) is deletes
+
+
+def test_a_connection_names_the_keys_of_existing_secrets(hosting):
+    with_tls(hosting)
+    hosting.secret("app", {"pw": b"sesame", "username": b"of the application"})
+    spec = {
+        "endpoints": ["etcd"],
+        "tls": {
+            "caSecretRef": {"name": "root"},
+            "clientCertSecretRef": {"name": "root", "certificateKey": "a", "privateKeyKey": "b"},
+        },
+        "auth": {"credentialsSecretRef": {"name": "app", "passwordKey": "pw"}},
+    }
+    metadata = {"creationTimestamp": "2020-01-01T00:00:00Z", "resourceVersion": "1"}
+    hosting.add("etcdconnections", "etcd", spec=spec, metadata=metadata)
+    access = reached(etcd="--connection=apps/etcd").target.access
+    assert (access.tls.key, access.login) == (CLIENT.key, Login("root", "sesame"))
