@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from etcdmaint.diagnosis import _cures, _snapshots, _writers
 from etcdmaint.diagnosis._advice import flat, grouped, without
-from etcdmaint.diagnosis._deletion import room_for_live_data, why_undeletable
+from etcdmaint.diagnosis._deletion import is_refused, room_for_live_data, why_undeletable
 from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._fill import RECLAIMABLE, SURPLUS, Fill
 from etcdmaint.diagnosis._pace import HOUR
@@ -40,6 +40,11 @@ class Cause:
     evidence: tuple[Evidence, ...] = ()
     steps: tuple[Step, ...] = ()
     part: str = ""
+
+    @property
+    def deletable(self) -> int:
+        """The bytes that its deletion is expected to gain."""
+        return next((each.gain or 0 for each in self.steps if Effect.DELETES in each.effect), 0)
 
 
 def cause_of(fill: Fill) -> Cause:
@@ -218,7 +223,8 @@ def _against_part(fill: Fill) -> Iterator[Step]:
     may_not_fit = fill.armed and not fill.rescue_suffices
     if fill.excess:
         yield from _against_excess(fill, fill.excess)
-        yield from [_SHRINK_LATER] * _rescue_goes_first(fill)
+        if _rescue_goes_first(fill) or is_refused(facts, fill.excess):
+            yield _SHRINK_LATER
     elif most not in RECLAIMABLE:
         # To rescue a stopped member takes long, so it is not tried first.
         leads = may_not_fit and facts.is_stopped

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdmaint.diagnosis import _snapshots, _volume
-from etcdmaint.diagnosis._calls import Call, Verb
+from etcdmaint.diagnosis._calls import SPARSE, Call, Verb
 from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, shrink_learners, sparing_leases
 from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._fill import Fill
@@ -22,7 +22,7 @@ from etcdmaint.storage.account import FREE, LEASES, OLD, UNEXPLAINED, USERS
 _AFTER_DELETION = "Only after a deletion: "
 
 
-def reclaim(fill: Fill) -> Iterator[Step]:
+def reclaim(fill: Fill, deletable: int) -> Iterator[Step]:
     """They are the cure only if they gain enough. Otherwise they follow the step that does."""
     facts, history = fill.facts, _drops_history(fill)
     deleted = _is_deleted(fill)
@@ -40,18 +40,26 @@ def reclaim(fill: Fill) -> Iterator[Step]:
     helps = fill.is_counted and 20 * gain >= fill.size
     if can_begin and (leads or deleted or helps):
         yield from _defragmentation(
-            fill, role, gain, "" if 10 * fill.parts[FREE] > fill.size else after
+            fill,
+            role,
+            gain,
+            deletable * deleted,
+            "" if 10 * fill.parts[FREE] > fill.size else after,
         )
     yield from shrink_learners(facts, full_learners(facts), role)
 
 
-def _defragmentation(fill: Fill, role: Role, gain: int, condition: str) -> list[Step]:
+def _defragmentation(fill: Fill, role: Role, gain: int, deleted: int, condition: str) -> list[Step]:
     if not (due := _due(fill)):
         return []
     facts, freed = fill.facts, droppable(fill) if _drops_history(fill) else 0
-    rule = due_rule(due, max(freed - (fill.live.most - fill.live.likely), 0))
+    error = fill.live.most - fill.live.likely
+    rule = due_rule(due, max(freed - error, 0))
+    if deleted and rule and rule.all:
+        # A person may keep many of the objects, so the default would ask for too much.
+        rule = due_rule(due, max(droppable(fill) + deleted - error, 0)) or SPARSE
     call = run_of(facts, Verb.DEFRAG, rule, accept_down=bool(facts.silent))
-    call = replace(call, after_compaction=bool(freed))
+    call = replace(call, after_compaction=bool(freed or deleted))
     step = replace(facts.step(condition + _give_back(fill), call, role), gain=gain)
     # What a deletion leaves is not known yet. The command warns by what it finds then.
     if _is_deleted(fill):

@@ -77,7 +77,7 @@ def while_writable(fill: Fill, cause: Cause, *, is_urgent: bool) -> tuple[Step, 
         each.as_role(Role.FOLLOW_UP) if is_first and each.role is Role.CURE else each
         for each in grouped(cause.steps)
     )
-    room = reclaim(fill) if is_urgent or fill.history_fills else ()
+    room = reclaim(fill, cause.deletable) if is_urgent or fill.history_fills else ()
     steps = [*stop, *flat(own), *room, *lasting]
     if fill.left < math.inf:
         text, command = "See who writes what, live:", facts.command("top")

@@ -234,7 +234,10 @@ def all_is_printed_only_where_the_rule_may_skip_a_member(case):
         in_use = member.db_size_in_use
         if (case.running(Verb.COMPACT) or case.facts.growth) and case.true.is_counted:
             # At worst, it leaves each page a quarter full.
-            in_use = min(in_use, 4 * (case.facts.live_range.most + case.true.leases * MIB))
+            kept = min(case.facts.live_range.most, in_use) + case.true.leases * MIB
+            for each in case.doing(Effect.DELETES)[:1] if step.role is Role.FOLLOW_UP else ():
+                kept -= each.source.gain
+            in_use = min(in_use, 4 * kept)
         sizes = MemberSizes(member.db_size, in_use, member.quota)
         yield evaluate(rule, sizes)[0]
         yield rule.all is not evaluate(SPARSE, sizes)[0]
