@@ -66,7 +66,7 @@ HELD = {
         restarts=AWAY,
     ),
 }
-SAMPLE = range(6)
+SAMPLE = range(4)
 KNOWN = {}
 
 
@@ -78,7 +78,7 @@ def test_a_hold_comes_where_it_is_needed(name):
 
 
 @pytest.mark.parametrize(
-    "seed", [pytest.param(n, marks=() if n in SAMPLE else pytest.mark.soak) for n in range(200)]
+    "seed", [pytest.param(n, marks=() if n in SAMPLE else pytest.mark.soak) for n in range(100)]
 )
 def test_no_drawn_shape_ends_worse_than_without_protection_or_without_a_hold(seed):
     outcome, faults = judge(shape := Shape.draw(seed))

@@ -127,7 +127,8 @@ class LogCounter:
             self._index_before = 0
         added = reading.logged_since(last)
         if is_first:
-            self._interval = SnapshotCount(reading, reading.index)
+            # A restart seldom raises the count, and more entries without a snapshot then show that.
+            self._interval = SnapshotCount(reading, reading.index, most=self._interval.most)
             self._span = reading.index, log.logged + added, now
             if not self._paces:
                 self._paces.append(Pace(added // max(reading.puts, 1)))

@@ -66,13 +66,12 @@ async def with_stored_counts(
 
 async def store_counts(
     client: MemberClient,
-    counters: LogCounters,
+    ours: dict[int, Count],
     members: Collection[int],
     stored: StoredCounts,
     timeout: float,
 ) -> None:
-    """Write the counts of these members, if the `stored` ones would mislead a successor. Raises EtcdError."""
-    ours = {i: count for i in counters.keys() & members if (count := counters[i].count)}
+    """Write our counts if the `stored` ones would mislead a successor. Raises EtcdError."""
     if not any(_is_news(count, stored.counts.get(i)) for i, count in ours.items()):
         return
     # Another process may have a later reading.

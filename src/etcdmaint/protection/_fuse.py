@@ -15,7 +15,7 @@ from dataclasses import replace
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import IncidentCause
 from etcdmaint.clock import Clock
-from etcdmaint.defrag._locking.tickets import Tickets, leave_to_a_person, read_tickets
+from etcdmaint.defrag._locking.tickets import SUPPLY, Tickets, leave_to_a_person, read_tickets
 from etcdmaint.errors import EtcdError, NoDiskSpace, PermissionDenied
 from etcdmaint.etcd._local_disk import SEGMENT
 from etcdmaint.etcd.client import MemberClient
@@ -65,7 +65,7 @@ class Fuse:
         self._hold: Overload | None = None
         self._is_left_full = self._has_news = False
         self._index = 0
-        self._asked_at = self._written = self._renew_at = -math.inf
+        self._asked_at = self._written = self._renew_at = self._retry_at = -math.inf
 
     @property
     def hold(self) -> Condition | None:
@@ -132,7 +132,8 @@ class Fuse:
         limit, goes_on = HEADROOM_LIMIT * self._quota, again or self._hold is not None
         # Below its quota, a member logs the writes that it refuses. So a rescue that is half done goes on.
         full = [each.db_size > limit for each in self._sampler.sizes.values()]
-        if tickets.held and not (tickets.left_to_a_person or (takes_over and all(full))):
+        is_half_done = 0 < tickets.count < SUPPLY and not all(full)
+        if not tickets.left_to_a_person and (is_half_done or (tickets.held and not takes_over)):
             return None
         found = None
         if any(full):
@@ -142,11 +143,14 @@ class Fuse:
             found = found or ANY_OVERLOAD
         else:
             for measure in live:
-                if found and (size := await measure()):
-                    # With too much live data there is no next fill, and a rescue is not the cure.
+                if found and 0 < (size := await measure()) <= limit:
                     fill = Fill.after_rescue(self._quota, size, goes_on=goes_on)
-                    found = self._overload(target, fill) if size <= limit else None
-            if found and not await leave_to_a_person(member, tickets, timeout=timeout):
+                    found = self._overload(target, fill)
+                elif found and size and measure is live[-1]:
+                    found = None  # There is no next fill, and a rescue is not the cure.
+            # Another client's rescue may have ended since the sample.
+            is_still_full = found and (await member.status(timeout=timeout)).errors
+            if not (is_still_full and await leave_to_a_person(member, tickets, timeout=timeout)):
                 found = None
         self._hold, self._is_left_full = found, found is not None
         return self.hold
@@ -185,15 +189,19 @@ class Fuse:
             ):
                 counters[member_id].begin_to_let_in()
                 self._has_news = True
+        if now < self._retry_at:
+            return
         if renews := now >= self._renew_at:
             self._renew_at = now + TTL / 6
         is_due = renews or any(pages) or self._has_news
         # What cannot be stored under NOSPACE is stored right after it.
         self._has_news &= bool(self._sampler.alarms)
         if counters and is_due and self.watched(target):
-            # Protection goes on without the key, as for a user who may only compact.
-            with suppress(EtcdError):
+            try:
                 await self._exchange(cluster, target, renews=renews)
+            except EtcdError:
+                # Protection goes on without the key, as beside a slow leader.
+                self._retry_at = now + (0 if self._sampler.alarms else _RETRY)
 
     async def _exchange(self, cluster: ClusterClient, target: Target, *, renews: bool) -> None:
         """Take over the stored counts, and store ours."""
@@ -206,7 +214,11 @@ class Fuse:
         largest = max(each.db_size for each in sampler.sizes.values())
         if largest + _ROOM_TO_STORE < self._quota and not (sampler.alarms or target.paused):
             members = [each.id for each in cluster.members]
-            await store_counts(client, counters, members, stored, METRICS_SECONDS)
+            # An old reading may be from before a restart that another replica has seen.
+            since = self._clock.monotonic() - _RETRY
+            fresh = (i for i, (at, _) in self._readings.items() if at > since and i in counters)
+            ours = {i: count for i in fresh if (count := counters[i].count)}
+            await store_counts(client, ours, members, stored, METRICS_SECONDS)
 
 
 def _writer(cause: IncidentCause | None) -> str:

@@ -156,3 +156,10 @@ def test_a_snapshot_that_a_member_has_received_does_not_lengthen_the_forecast():
 
     usual = after(*map(at, range(1, 8)))
     assert after(at(1), at(2), *(at(n, 300_000) for n in range(3, 8))).forecast == usual.forecast
+
+
+@pytest.mark.parametrize(("entries", "is_kept"), [(5000, True), (12_000, False)])
+def test_a_count_that_was_seen_outlasts_a_restart_until_it_is_contradicted(entries, is_kept):
+    before = [reading(100 * n, n, index=10_000 * n, puts=10_000 * n) for n in (1, 2, 3)]
+    since = [reading(1, start=2.0, index=30_000 + n, puts=n) for n in (1, entries)]
+    assert (after(*before, *since).forecast.seen < math.inf) is is_kept

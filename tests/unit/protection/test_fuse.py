@@ -2,6 +2,7 @@
 
 import math
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -10,6 +11,7 @@ from etcdmaint.cli.runs._log_warning import log_warning
 from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd._raft_log import LogForecast, RaftLog
 from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.protection.contents import Contents
 from tests.unit.defrag.pretended import MIB, timeless
 
@@ -220,6 +222,32 @@ def test_a_policys_run_ends_what_it_has_begun_under_nospace(scene):
     scene.world.nospace = True
     scene.before("defragmented", lambda: holds(scene, 3700))
     assert (scene.run(**POLICY).state.defragmented, scene.world.nospace) == (3, False)
+
+
+@pytest.mark.parametrize(("spent", "reason"), [(0, "NoDiskSpace"), (6, "Rescued")])
+def test_one_small_file_prevents_a_hold_only_if_a_rescue_has_left_it(scene, spent, reason):
+    on_volume(scene, 8192)
+    holds(scene, 3700)
+    scene.move_tickets(spent)
+    scene.use(1)
+    scene.world.members[3].db_size = scene.world.members[3].in_use = scene.live
+    scene.world.nospace = True
+    assert timeless(scene.step(RESCUE)) == reason
+
+
+def test_an_estimate_of_too_much_live_data_dismisses_no_hold(scene, monkeypatch):
+    on_volume(scene, 8192)
+    holds(scene, 5200)
+    monkeypatch.setattr(LiveData, "estimate", AsyncMock(return_value=1950 * MIB))
+    assert (timeless(fill(scene)), len(scene.tickets)) == ("NoDiskSpace", 30)
+
+
+def test_an_etcd_that_was_rescued_since_the_sample_keeps_its_tickets(scene):
+    on_volume(scene, 8192)
+    holds(scene, 5200)
+    scene.before("range", lambda: scene.world.set_nospace(False))
+    timeless(fill(scene))
+    assert (len(scene.tickets), scene.protector.holds) == (256, False)
 
 
 def test_too_much_live_data_is_no_hold(scene):

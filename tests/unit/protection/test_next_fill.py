@@ -41,7 +41,10 @@ async def obstacle(quotas, volume):
         )
     )
     cluster.metrics.return_value = MemberMetrics(log=RaftLog(LOG, counted=LOG))
-    member = Mock(range=AsyncMock(return_value=RangeResult(FULL.header, (), False, 0)))
+    member = Mock(
+        status=AsyncMock(return_value=FULL),
+        range=AsyncMock(return_value=RangeResult(FULL.header, (), False, 0)),
+    )
     target = Target(seeds=("seed",), volume_size=volume * MIB)
     environment = Mock(probes=AsyncMock(return_value=Probes()))
     deps = rescue_dependencies(environment, Mock(), FakeClock(), None, Timing())
