@@ -44,7 +44,7 @@ def readers(etcd, port):
 
 
 def measure(node):
-    etcd = EtcdSet(node, "plain", quota=2 * SIZE).start()
+    etcd = EtcdSet(node, "plain", quota=2 * SIZE, size=1).start()
     etcd.fill(SIZE, 0)
     with (log := etcd.folder / "forward.log").open("w") as output:
         # It ends with the node.
@@ -55,6 +55,7 @@ def measure(node):
     for name in [*commands] * RUNS:
         said = node.run(sys.executable, "-c", _MEASURED, commands[name], timeout=1200.0).stdout
         seconds, cpu, peak = map(float, said.split())
+        print(name, said, end="", file=sys.stderr)
         runs[name].append((seconds, (SIZE >> 20) / seconds, cpu, peak, os.getloadavg()[0]))
     rows = [
         (name, *(", ".join(f"{n:.0f}" for n in column) for column in zip(*each, strict=True)))

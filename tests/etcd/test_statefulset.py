@@ -8,6 +8,8 @@ from collections import Counter
 import pytest
 
 from etcdmaint.cli.runs import _crash_loop
+from etcdmaint.errors import ConnectionLost
+from etcdmaint.protection._rescue.rescue import Rescue
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.commandline import PatientCommandLine
 from tests.node.fill import write_until_full
@@ -166,6 +168,22 @@ def test_a_rescue_waits_for_pods_that_all_back_off_at_its_start_and_in_its_middl
     assert "for a majority to start: Pod etcd-0 is in CrashLoopBackOff" in said.err
     full.leader().gateway.put(b"after", b"x")
     assert all(each.status().db_size < 8 << 20 for each in full.members)
+
+
+@pytest.mark.parametrize(("state", "code"), [({"running": {}}, 0), (RUNNING, 1)])
+def test_a_rescue_begins_again_after_pods_that_are_back_at_once(
+    hosting, etcd_cluster_factory, etcdmaint, monkeypatch, state, code
+):
+    host(hosting, etcd_cluster_factory(size=1), livenessProbe=HEALTH)
+    look = Rescue.look
+
+    async def cut_off(_):
+        monkeypatch.setattr(Rescue, "look", look)
+        hosting.state("etcd-0", state)
+        raise ConnectionLost("the connection broke")
+
+    monkeypatch.setattr(Rescue, "look", cut_off)
+    assert etcdmaint("rescue", "--yes", FLAG).code == code
 
 
 def test_a_rescue_that_meets_no_majority_says_how_to_relax_the_probe(

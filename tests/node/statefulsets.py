@@ -26,12 +26,15 @@ class EtcdSet:
     node: Node
     name: str
     quota: int = 32 << 20
+    size: int = 3
 
     def __post_init__(self):
         self.flag = f"--statefulset={NAMESPACE}/{self.name}"
-        self.names = [f"{self.name}-{index}" for index in range(3)]
+        self.names = [f"{self.name}-{index}" for index in range(self.size)]
         self.domain = f"{self.name}-headless.{NAMESPACE}.svc.cluster.local"
-        self.addresses = [f"10.96.0.{100 + 10 * SHAPES.index(self.name) + i}" for i in range(3)]
+        self.addresses = [
+            f"10.96.0.{100 + 10 * SHAPES.index(self.name) + i}" for i in range(self.size)
+        ]
         self.aliases = [
             {"ip": address, "hostnames": [f"{name}.{self.domain}"]}
             for name, address in zip(self.names, self.addresses, strict=True)
@@ -42,7 +45,7 @@ class EtcdSet:
 
     def start(self):
         self.folder.mkdir(parents=True)
-        around = [each for index in range(3) for each in self._around(index)]
+        around = [each for index in range(self.size) for each in self._around(index)]
         self.node.apply(_object("Namespace", NAMESPACE), *around, *self._workload())
         self.wait_until_ready()
         if self.name == "password":
@@ -57,7 +60,7 @@ class EtcdSet:
         def ready():
             pods = [each for each in self.pods() if "deletionTimestamp" not in each["metadata"]]
             return (
-                sum(map(is_ready, pods)) == 3
+                sum(map(is_ready, pods)) == self.size
                 and not self.etcdctl("endpoint", "health", check=False).returncode
             )
 
@@ -172,7 +175,7 @@ class EtcdSet:
         }
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
         spec = {
-            "replicas": 3,
+            "replicas": self.size,
             "serviceName": f"{self.name}-headless",
             "podManagementPolicy": "Parallel",
             "updateStrategy": {"type": "RollingUpdate"},

@@ -145,11 +145,12 @@ def test_the_printed_commands_rescue_it_where_the_probe_leaves_no_time(sets, nod
     node.run(*etcd.client("history"))
     # It stands for gigabytes of live data.
     said = etcd.etcdmaint("rescue", "--yes", "--max-turn=1ms", check=False)
-    commands = re.findall(r"(?m)^   ((?:kubectl|etcdmaint) .*)", said.stderr)
+    commands = re.findall(r"(?m)^   ((?:kubectl|#) .*)", said.stderr)
     assert (said.returncode, len(commands)) == (1, 4), said
     for command in commands:
-        node.run("sh", "-c", command, stdin="y\n", timeout=500.0)
-        if command.startswith("etcdmaint"):
+        node.run("sh", "-c", command, timeout=500.0)
+        if command.startswith("# Run this rescue again"):
+            etcd.etcdmaint("rescue", "--yes")
             assert not any("livenessProbe" in pod["spec"]["containers"][0] for pod in etcd.pods())
     node.run("kubectl", "rollout", "status", WHERE, "statefulset/probe", timeout=300.0)
     etcd.wait_until_ready()
@@ -208,8 +209,10 @@ def test_the_operator_defragments_it_after_connect(sets, node, shape):
 def test_connect_keeps_what_a_person_has_set_and_the_connection_of_another_etcd(sets, node):
     etcd, patch = sets["probe"], ("kubectl", "patch", WHERE, "ec/probe", "--type=merge", "--patch")
     etcd.etcdmaint("connect")
-    node.run(*patch, json.dumps({"spec": {"volumeSize": "9Gi", "maxTurn": "5s"}}))
-    assert "apps/probe unchanged" in etcd.etcdmaint("connect").stdout
+    node.run(*patch, json.dumps({"spec": {"volumeSize": "9Gi", "maxTurn": "5m"}}))
+    said = etcd.etcdmaint("connect")
+    assert "apps/probe unchanged" in said.stdout
+    assert "stays 5m, but the liveness probe allows only 21s" in said.stderr
     other = node.get("ec", WHERE, "probe") | {"metadata": {"name": "probe", "namespace": NAMESPACE}}
     node.run("kubectl", "delete", WHERE, "ec/probe")
     node.apply(other | {"spec": {"endpoints": sets["password"].urls}, "status": {}})

@@ -14,7 +14,7 @@ from typing import Any
 
 import click
 
-from etcdmaint.cli._pod_advice import pod_advice
+from etcdmaint.cli._pod_advice import OF_RESTARTS, pod_advice
 from etcdmaint.cli.exits import missing_package
 from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
 from etcdmaint.cli.runs._preconditions import require_served, require_unpaused, state_before_round
@@ -38,7 +38,6 @@ from etcdmaint.etcd._absences import Absences
 from etcdmaint.etcd.cluster import ask_any
 
 _AS_ASKED = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
-_OF_RESTARTS = ("MemberUnreachable", "ConnectionLost", "NoQuorum", "NoLeader")
 _REMEDIES = NEXT_STEPS | {
     LockHeld.reason: f"wait for it. {BREAK_LOCK}",
     PermissionDenied.reason: "give it another --user",
@@ -72,7 +71,7 @@ async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
         except (TimeoutError, KubeError) as error:
             unknown.add(f"{doubt}: {str(error) or 'its checks take too long'}.")
         except (RunOver, EtcdmaintError) as error:
-            if call.verb is Verb.RESCUE and error.reason in _OF_RESTARTS and await restarts():
+            if call.verb is Verb.RESCUE and error.reason in OF_RESTARTS and await restarts():
                 return  # The rescue waits for such Pods.
             remedy = pod_advice(error.reason) or _REMEDIES.get(error.reason, "")
             obstacles[call] = _refusal(str(error), remedy)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from contextvars import ContextVar
 
+OF_RESTARTS = ("MemberUnreachable", "ConnectionLost", "RPCTimeout", "NoQuorum", "NoLeader")
+"""The reasons of failures that Pods cause by restarting."""
 _FLAGS = ContextVar("flags", default="")
 _COMMAND = re.compile(
     r"`etcdmaint (?:status|diagnose|top|storage scan|compact|defrag|rescue|connect)\b"

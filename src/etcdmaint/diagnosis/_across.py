@@ -103,7 +103,9 @@ def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
     told, where = {""}, _cures.where_flags_are(facts.profile)
     for step in steps:
         obstacle = facts.obstacles.get(step.call, "") if step.call else ""
-        for warning in (obstacle, *placeholders(step.command if facts.statefulset else "")):
+        deletes = facts.kubernetes and Effect.DELETES in step.effect
+        of_pods = placeholders(step.command, deletes=deletes) if facts.statefulset else ()
+        for warning in (obstacle, *of_pods):
             if warning not in told:
                 told.add(warning)
                 yield Step(warning, role=Role.WARNING)

@@ -360,7 +360,7 @@ class Facts:
                 else flag
                 for flag in self.run_flags
             )
-        if self.statefulset and words[:2] == ("storage", "purge"):
+        if self.statefulset and not {"purge", "gateway"}.isdisjoint(words[:2]):
             return f"etcdmaint {shlex.join(words)} {OWN_ENDPOINTS}"
         return f"etcdmaint {shlex.join(words)} {self.flags}".rstrip()
 

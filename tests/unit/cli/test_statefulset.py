@@ -66,6 +66,7 @@ FROM_ENV = {**FROM_MAP, "env": variables(P="2", ETCD_LISTEN_CLIENT_URLS=URLS("$(
         ({**FROM_ENV, "command": ["etcd", "--config-file=/etcd.yaml"]}, 2379),
         ({"name": "db", "image": "x/etcd:3", "ports": [{"name": "client", "containerPort": 5}]}, 5),
         ({"command": ["etcd", "--listen-client-urls=https://10.0.0.1:1,http://[::1]:6"]}, 6),
+        ({"command": ["etcd", f"--listen-client-urls=http://127.0.0.1:1,{URLS(7)}"]}, 7),
     ],
 )
 def test_flags_go_before_env_and_env_before_env_from(hosting, container, port):
@@ -187,6 +188,7 @@ def test_a_name_is_verified_that_the_certificate_has(certified, name):
         ({"csi": {"driver": "ebs.csi.aws.com"}}, 4 << 30),
         ({"awsElasticBlockStore": {}}, 4 << 30),
         ({"csi": {"driver": "efs.csi.aws.com"}}, None),
+        ({"csi": {"driver": "any"}, "accessModes": ["ReadWriteMany"]}, None),
         ({"local": {}}, None),
         ({"hostPath": {}}, None),
     ],
@@ -338,3 +340,39 @@ def test_a_connection_names_the_keys_of_existing_secrets(hosting):
     hosting.add("etcdconnections", "etcd", spec=spec, metadata=metadata)
     access = reached(etcd="--connection=apps/etcd").target.access
     assert (access.tls.key, access.login) == (CLIENT.key, Login("root", "sesame"))
+
+
+@pytest.mark.parametrize("risk", ["preStop", "start empty", "not rolled out", "is down"])
+def test_no_command_is_printed_where_new_pods_could_do_harm(hosting, capsys, risk):
+    hook = {"preStop": {"exec": {}}} if risk == "preStop" else {}
+    log = "/tmp/wal" if risk == "start empty" else "/data/wal"
+    hosting.statefulset(f"--wal-dir={log}", livenessProbe=HEALTH, lifecycle=hook)
+    if risk == "not rolled out":
+        hosting.objects["statefulsets", "etcd"]["status"] = {"updateRevision": "newer"}
+    found = reached()
+    CrashLoop(found, found.pods, ["etcd-1"] * (risk == "is down")).advise_before([])
+    said = capsys.readouterr().err
+    assert risk in said
+    assert "kubectl" not in said
+
+
+@pytest.mark.parametrize("fault", ["cut_off", "dropped"])
+def test_a_broken_tunnel_is_no_stopped_member_whatever_the_pod_last_said(hosting, etcdmaint, fault):
+    with_tls(hosting)
+    for pod in ("etcd-0", "etcd-1", "etcd-2"):
+        hosting.state(pod, BACKING_OFF)
+        getattr(hosting, fault).add(pod)
+    said = etcdmaint("rescue", "--yes", FLAG).err
+    assert "is in CrashLoopBackOff, and forwarding fails" in said
+    assert not any(words in said for words in ("is stopped", "waiting up to", "handshake"))
+
+
+@pytest.mark.parametrize(
+    ("value", "password"), [("$(A)", "sesame"), ("$(B)", None), ("a$$b", "a$b")]
+)
+def test_a_password_is_expanded_as_by_the_kubelet(hosting, value, password):
+    hosting.secret("auth", {"A": b"sesame"})
+    refs = ({"name": "auth", "key": key, "optional": True} for key in "AB")
+    env = [{"name": ref["key"], "valueFrom": {"secretKeyRef": ref}} for ref in refs]
+    hosting.statefulset(env=env + variables(ETCD_ROOT_PASSWORD=value))
+    assert reached().target.access.login == (password and Login("root", password))

@@ -23,7 +23,7 @@ class Hosting:
 
     def __init__(self, folder):
         self.objects, self.ports, self.asked = {}, {}, []
-        self.denied, self.cut_off = set(), set()
+        self.denied, self.cut_off, self.dropped = set(), set(), set()
         self.before_tunnel = lambda pod: None
         self.kubeconfig = folder / "hosting.conf"
         self._loop = asyncio.new_event_loop()
@@ -94,6 +94,7 @@ class Hosting:
 
     def state(self, pod, state):
         self.objects["pods", pod]["status"] = {
+            "phase": "Running",
             "conditions": [{"type": "Ready", "status": str(state == RUNNING)}],
             "containerStatuses": [{"name": "etcd", "state": state}],
         }
@@ -127,6 +128,9 @@ class Hosting:
         socket = web.WebSocketResponse(protocols=["v4.channel.k8s.io"])
         with suppress(OSError):
             await socket.prepare(request)
+            if pod in self.dropped:
+                await socket.close(code=1011)
+                return socket
             for channel in (b"\0", b"\1"):
                 await socket.send_bytes(channel + int(request.query["ports"]).to_bytes(2, "little"))
             try:

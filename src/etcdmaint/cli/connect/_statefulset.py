@@ -27,7 +27,7 @@ from etcdmaint.kube._pods.reader import KeyRef, needing
 from etcdmaint.kube._pods.statefulset import StatefulSet
 from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.resources import FIELD_MANAGER, SECRETS
-from etcdmaint.quantities import format_duration
+from etcdmaint.quantities import format_duration, parse_duration
 
 CRON_JOBS = Resource("batch", "v1", "cronjobs", "CronJob")
 
@@ -82,11 +82,10 @@ def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Mem
                 raise click.ClickException(
                     f"the operator needs {certificate} and {key} in one Secret. Name one in --client-secret"
                 )
-            tls["clientCertSecretRef"] = {
-                "name": key.name,
-                "certificateKey": certificate.key,
-                "privateKeyKey": key.key,
-            }
+            # An operator of an earlier release knows only the default keys.
+            keys = {"certificateKey": certificate.key, "privateKeyKey": key.key}
+            is_usual = (certificate.key, key.key) == ("tls.crt", "tls.key")
+            tls["clientCertSecretRef"] = {"name": key.name, **({} if is_usual else keys)}
         if any(name_to_verify(url.host, pods.certified[n]) != url.host for n, url in urls.items()):
             if not (common := set.intersection(*map(set, pods.certified.values()))):
                 raise click.ClickException(
@@ -163,6 +162,11 @@ async def _write(api: KubeApi, objects: list[Json], cluster_id: int, given: Json
             raise click.ClickException(
                 f"EtcdConnection {before['metadata']['name']} exists, and may describe another etcd. Print "
                 "the objects with -o yaml, and apply them under another name"
+            )
+        kept, limit = (each.get("maxTurn") for each in (before["spec"], spec))
+        if kept and limit and parse_duration(kept, "spec.maxTurn") > parse_duration(limit, ""):
+            console.print_note(
+                f"warning: spec.maxTurn stays {kept}, but the liveness probe allows only {limit}"
             )
         if owners(before, "volumeSize") - {FIELD_MANAGER}:
             spec.pop("volumeSize", None)

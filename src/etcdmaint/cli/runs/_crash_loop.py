@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import json
-import shlex
 from collections.abc import Awaitable, Callable, Collection, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-import click
-
-from etcdmaint.cli.console import print_note
+from etcdmaint.cli._pod_advice import OF_RESTARTS
+from etcdmaint.cli.runs._without_probes import advise
 from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.cli.source._statefulset import EtcdInPods
 from etcdmaint.cli.source.connection import ConnectionOptions
@@ -21,9 +17,7 @@ from etcdmaint.defrag.record import Ending, MemberRow, RunOver
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, StopRequested, TLSFailed
 from etcdmaint.etcd.cluster import ask_any
-from etcdmaint.kube._pods.pod import etcd_container
 from etcdmaint.kube._pods.state import life_when_full
-from etcdmaint.kube._pods.volume import data_volume
 from etcdmaint.protection._rescue.rescue import Rescue, Rescued
 from etcdmaint.quantities import rough_duration
 
@@ -44,6 +38,7 @@ class CrashLoop:
     connection: ConnectionOptions
     pods: EtcdInPods
     accept_down: Collection[str]
+    _fault: str = ""
     _seen: bool = False
     _advised: bool = False
 
@@ -57,44 +52,55 @@ class CrashLoop:
     async def outlast(
         self, rescue: Rescue, attempt: Callable[[], Awaitable[_T]], terminal: TerminalRun
     ) -> _T:
-        """Repeat a part of the rescue when a lost majority is back. The rescue waits for single members."""
-        rescue.deps = await self._patient(rescue.deps)
-        try:
-            await self._comes_back(terminal)
-            for _ in range(_RETRIES):
-                try:
-                    result = await attempt()
-                except (EtcdError, RunOver) as error:
-                    passing = (
-                        error.ending in _PASSING if isinstance(error, RunOver) else error.retryable
-                    )
-                    if not passing or rescue.harms or not await self._comes_back(terminal):
-                        raise
-                else:
-                    passing = isinstance(result, Rescued) and result.ending in _PASSING
-                    if not passing or rescue.harms or not await self._comes_back(terminal):
-                        return result
-            return await attempt()
-        except EtcdError:
-            self.advise_after_failure()
-            raise
+        """Repeat a part of the rescue that restarts have ended. The rescue waits for single members."""
+
+        async def is_worth_repeating(reason: str, began: float) -> bool:
+            if rescue.harms or terminal.asked_to_stop.is_set():
+                return False
+            has_waited = terminal.clock.monotonic() - began > BACK_OFF
+            # The first restarts have no back-off, so the members may be back already.
+            return await self._comes_back(terminal) or (
+                reason in OF_RESTARTS
+                and not has_waited
+                and bool(await self._restarting(unready=True))
+            )
+
+        await self._comes_back(terminal)
+        left = _RETRIES
+        while True:
+            rescue.deps, began = await self._patient(rescue.deps), terminal.clock.monotonic()
+            try:
+                result = await attempt()
+            except (EtcdError, RunOver) as error:
+                passing = (
+                    error.ending in _PASSING if isinstance(error, RunOver) else error.retryable
+                )
+                if not (passing and left and await is_worth_repeating(error.reason, began)):
+                    if error.reason in OF_RESTARTS:
+                        self.advise_after_failure()
+                    raise
+            else:
+                reason = (
+                    result.reason
+                    if isinstance(result, Rescued) and result.ending in _PASSING
+                    else ""
+                )
+                if not (reason and left and await is_worth_repeating(reason, began)):
+                    return result
+            left -= 1
 
     async def _comes_back(self, terminal: TerminalRun) -> bool:
         """Wait if etcd has no majority because Pods restart. Returns whether it has waited with success."""
         clock = terminal.clock
-        if terminal.asked_to_stop.is_set() or await self._answers():
+        if await self._answers():
             return False
-        # A Pod is still Running for a while after a probe has ended its container.
-        if not (pods := await self._restarting(unready=bool(self._life))):
+        if not (pods := await self._restarting(unready=True)):
             return False
         terminal.say(f"waiting up to {rough_duration(BACK_OFF)} for a majority to start: {pods[0]}")
         deadline = clock.monotonic() + BACK_OFF
         while not await self._answers():
             if clock.monotonic() > deadline:
-                states = ". ".join(await self._restarting() or pods)
-                fault = (
-                    f"no majority has run at one time within {rough_duration(BACK_OFF)}. {states}"
-                )
+                fault = f"no majority has answered within {rough_duration(BACK_OFF)}: {self._fault}"
                 self.advise_after_failure()
                 raise ClusterNotHealthy("MemberUnreachable", fault)
             if await wait_for_event(clock, _PAUSE, terminal.asked_to_stop):
@@ -108,12 +114,15 @@ class CrashLoop:
                 timeout = self.connection.command_timeout
                 await ask_any(cluster, lambda voter: voter.range(b"\0", timeout=timeout))
         except EtcdError as error:
-            return isinstance(error, TLSFailed) or not error.retryable
+            self._fault = str(error)
+            no_way = len(self.pods.tunnels.broken) == len(self.pods.statefulset.pods)
+            return no_way or isinstance(error, TLSFailed) or not error.retryable
         return True
 
     async def _restarting(self, *, unready: bool = False) -> list[str]:
-        found = await self.pods.restarting(self.accept_down, unready=unready)
-        self._seen |= bool(found)
+        # A Pod is still Running for a while after a probe has ended its container.
+        found = await self.pods.restarting(self.accept_down, unready=unready and bool(self._life))
+        self._seen |= any(each.restarting and not each.out_of_memory for each in found.values())
         return [f"Pod {name} {state.text}" for name, state in found.items()]
 
     @property
@@ -142,37 +151,6 @@ class CrashLoop:
             )
 
     def _advise(self, why: str) -> None:
-        if self._advised:
-            return
-        self._advised, found = True, self.pods.statefulset
-        if not all("persistentVolumeClaim" in data_volume(pod) for pod in found.pods):
-            print_note(
-                f"{why}. Do not change the StatefulSet or delete its Pods without a snapshot: etcd's data "
-                "is not known to be on a claim, so a new Pod may start empty"
-            )
-            return
-        chosen = self.connection.kubernetes
-        flags = {
-            "kubeconfig": chosen.kubeconfig,
-            "context": chosen.context,
-            "namespace": found.namespace,
-        }
-        kubectl = shlex.join(["kubectl", *(f"--{k}={v}" for k, v in flags.items() if v)])
-        # With a readiness probe that fails, the controller may never create the second Pod.
-        probes = dict.fromkeys(("livenessProbe", "readinessProbe", "startupProbe"))
-        container = {"name": etcd_container(found.pods[0].obj)["name"], **probes}
-        patch = json.dumps(
-            {"spec": {"template": {"spec": {"containers": [container]}}}}, separators=(",", ":")
-        )
-        print_note(
-            f"{why}. To rescue it without probes, run these instead. They restart all members, and the "
-            "last one puts the probes back:"
-        )
-        for command in (
-            f"{kubectl} patch statefulset {found.name} --patch={shlex.quote(patch)}",
-            f"{kubectl} delete pod --ignore-not-found {' '.join(pod.name for pod in found.pods)}",
-            f"etcdmaint rescue {self.connection.flags}",
-            f"{kubectl} rollout undo statefulset {found.name}",
-        ):
-            with suppress(OSError):
-                click.echo(f"   {command}", err=True)
+        if not self._advised:
+            self._advised = True
+            advise(why, self.connection, self.pods, self.accept_down)

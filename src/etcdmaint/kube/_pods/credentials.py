@@ -46,6 +46,8 @@ class Credentials:
         if self.password is None:
             ref = await pod.key_at(reader, pod.variables.get(f"{_PASSWORD}_FILE", ""))
             if ref := ref or pod.origins.get(_PASSWORD):
+                if ref.optional and ref.key not in await reader.data(ref.resource, ref.name):
+                    return None
                 self.password = Credential(ref, (await reader.value(ref)).rstrip(b"\r\n"))
             elif text := pod.variables.get(_PASSWORD):
                 self.password = Credential(f"the Pod's variable {_PASSWORD}", text.encode())

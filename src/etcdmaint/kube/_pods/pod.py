@@ -18,7 +18,7 @@ from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import CONFIG_MAPS, SECRETS
 
 _SOURCES = (("secret", SECRETS), ("configMap", CONFIG_MAPS))
-_KUBELETS_VARIABLE = re.compile(r"\$\(([\w.-]+)\)")
+_KUBELETS_VARIABLE = re.compile(r"\$\(([\w.-]+)\)|\$(\$)")
 _SHELLS_VARIABLE = re.compile(r"\$\{(\w+)\}|\$(\w+)")
 # The host may be a variable that only the running container knows.
 _URL = re.compile(r"(https?)://\[?([^,\s]*?)\]?:(\d{1,5})/?(?=[,;\s]|$)")
@@ -66,6 +66,7 @@ class EtcdPod:
     def listener(self) -> Endpoint | None:
         """Where etcd listens for a forwarded connection; None if not on the loopback address."""
         if urls := self.urls("listen-client-urls"):
+            urls.sort(key=lambda each: (not each.is_unspecified, not each.secure))
             return next((each for each in urls if each.is_local or "$" in (each.host or "$")), None)
         ports = etcd_container(self.obj).get("ports") or ()
         named = (each["containerPort"] for each in ports if "client" in each.get("name", ""))
@@ -105,7 +106,14 @@ class EtcdPod:
                 if it := part_of(source, kind):
                     keys = {posixpath.normpath(i["path"]): i["key"] for i in it.get("items") or ()}
                     if key := keys.get(inner) if keys else inner:
-                        found.append(KeyRef(resource, it.get("secretName") or it["name"], key))
+                        found.append(
+                            KeyRef(
+                                resource,
+                                it.get("secretName") or it["name"],
+                                key,
+                                bool(it.get("optional")),
+                            )
+                        )
         # A later source of a projected volume replaces the files of an earlier one.
         while found[1:] and found[-1].key not in await reader.data(
             found[-1].resource, found[-1].name
@@ -147,8 +155,11 @@ class EtcdPod:
         value = None if source else self._expand(entry.get("value") or "")
         self.origins.pop(name, None)
         self.variables.pop(name, None)
-        if ref := source.get("secretKeyRef"):  # It is read only if it is needed.
-            self.origins[name] = KeyRef(SECRETS, ref["name"], ref["key"])
+        alias = _KUBELETS_VARIABLE.fullmatch(entry.get("value") or "")
+        if alias and alias[1] in self.origins:
+            self.origins[name] = self.origins[alias[1]]
+        elif ref := source.get("secretKeyRef"):  # It is read only if it is needed.
+            self.origins[name] = KeyRef(SECRETS, ref["name"], ref["key"], bool(ref.get("optional")))
         elif ref := source.get("configMapKeyRef"):
             value = (await reader.data(CONFIG_MAPS, ref["name"])).get(ref["key"], b"").decode()
         elif ref := source.get("fieldRef"):
@@ -159,4 +170,5 @@ class EtcdPod:
             self.variables[name] = value
 
     def _expand(self, text: str, form: re.Pattern[str] = _KUBELETS_VARIABLE) -> str:
-        return form.sub(lambda found: self.variables.get(found[1] or found[2], found[0]), text)
+        known = {**self.variables, "$": "$"}
+        return form.sub(lambda found: known.get(found[1] or found[2], found[0]), text)

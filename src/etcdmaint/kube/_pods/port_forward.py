@@ -38,8 +38,8 @@ class PortForward:
         self._listening = asyncio.Lock()
         self.opened_at = self.failed_at = -math.inf
         self.failure = ""
-        self.refused = False
-        """Whether the node has said that nothing listens in the Pod."""
+        self.of_pod = False
+        """Whether the failure concerns the Pod, and not the way to its node."""
 
     async def listen(self) -> int:
         """Return the port on 127.0.0.1."""
@@ -94,7 +94,10 @@ class PortForward:
                 for task in both:
                     task.cancel()
         except KubeError as error:
-            self._fail(str(error))
+            # The Pod has no node, or does not exist.
+            self._fail(
+                str(error), of_pod=error.status in (HTTPStatus.BAD_REQUEST, HTTPStatus.NOT_FOUND)
+            )
         except asyncio.CancelledError:
             writer.transport.abort()  # asyncio would log a handler that ends as cancelled
         finally:
@@ -124,10 +127,10 @@ class PortForward:
                     await writer.drain()
                 elif data and channel == _ERROR:
                     if not (answered or _HUNG_UP.search(text := data.decode(errors="replace"))):
-                        self._fail(text[-500:], refused="connection refused" in text.lower())
+                        self._fail(text[-500:], of_pod=True)
                     return
-            if not answered and message.type is not aiohttp.WSMsgType.CLOSE:
+            if not answered and not (begun and message.type is aiohttp.WSMsgType.CLOSE):
                 self._fail("the tunnel broke before etcd answered")
 
-    def _fail(self, text: str, *, refused: bool = False) -> None:
-        self.failed_at, self.failure, self.refused = time.monotonic(), text, refused
+    def _fail(self, text: str, *, of_pod: bool = False) -> None:
+        self.failed_at, self.failure, self.of_pod = time.monotonic(), text, of_pod

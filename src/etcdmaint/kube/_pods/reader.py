@@ -22,6 +22,7 @@ class KeyRef:
     resource: Resource
     name: str
     key: str
+    optional: bool = False
 
     def __str__(self) -> str:
         return f"{self.resource.kind} {self.name} ({self.key})"

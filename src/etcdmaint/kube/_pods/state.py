@@ -27,6 +27,11 @@ class PodState:
     ready: bool | None = None
     """None unless it is known to run."""
 
+    @property
+    def out_of_memory(self) -> bool:
+        """Whether its last exit was for memory, and so not for a probe."""
+        return "OOMKilled" in self.text
+
 
 def state_of(pod: Json, now: datetime) -> PodState:
     """Describe a Pod; an empty one does not exist."""
@@ -69,10 +74,11 @@ def life_when_full(pod: Json) -> float | None:
 
     /health fails then, and so does `etcdctl endpoint health`, which a script may run.
     """
+    lives = []
     for kind in ("startupProbe", "livenessProbe"):
         probe = part_of(etcd_container(pod), kind)
         path, _, query = part_of(probe, "httpGet").get("path", "").partition("?")
         if "exec" in probe or (path.strip("/") == "health" and "exclude=NOSPACE" not in query):
             failing = (probe.get("failureThreshold", 3) - 1) * probe.get("periodSeconds", 10)
-            return float(probe.get("initialDelaySeconds", 0) + failing + 1)
-    return None
+            lives.append(float(probe.get("initialDelaySeconds", 0) + failing + 1))
+    return min(lives, default=None)

@@ -27,6 +27,8 @@ class StatefulSet:
     namespace: str
     name: str
     pods: tuple[EtcdPod, ...]
+    revision: str | None
+    """That of the template, which new Pods get."""
 
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}"
@@ -61,7 +63,9 @@ async def find(reader: Reader, name: str) -> StatefulSet:
     if not pods:
         raise ClusterNotReady("NoPods", f"{what} is scaled to 0, so etcd does not run")
     read = [await EtcdPod.read(reader, pod) for pod in pods.values()]
-    return StatefulSet(reader.namespace, name, tuple(read))
+    return StatefulSet(
+        reader.namespace, name, tuple(read), part_of(obj, "status").get("updateRevision")
+    )
 
 
 def _runs_etcd(obj: Json) -> bool:

@@ -63,6 +63,12 @@ class PodTunnels:
         await self._in_thread(attempt())
         self.delay = min(2 * (time.monotonic() - began), _API_SECONDS)
 
+    @property
+    def broken(self) -> set[str]:
+        """The Pods whose last tunnel has failed on the way to their node."""
+        last = {name: self._forwards.get(each.target) for name, each in self.endpoints.items()}
+        return {n for n, it in last.items() if it and it.failed_at > it.opened_at and not it.of_pod}
+
     def endpoints_of(self, member: Member, members: Sequence[Member]) -> list[Endpoint]:
         """Return the endpoints of the Pods that may run a member."""
         return [self.endpoints[pod.name] for pod in self._statefulset.pods_of(member, members)]
@@ -86,11 +92,13 @@ class PodTunnels:
         if not failed and forward.opened_at >= since:
             return None
         why = forward.failure if failed else "no tunnel was opened in time"
-        if refused := failed and forward.refused:
+        of_pod = failed and forward.of_pod
+        if refused := of_pod and "connection refused" in why.lower():
             why = f"nothing listens on port {endpoint.port} of its loopback address"
         state = await self.state(endpoint.host)
         pod = f"Pod {endpoint.host} {state.text}"
-        if state.stopped or (refused and not state.ready):
+        # A node that cannot be reached leaves an old state behind.
+        if (of_pod and state.stopped) or (refused and not state.ready):
             fault = f"etcd {'is stopped' if state.stopped else 'does not listen'}: {pod}"
             return MemberUnreachable(fault, observed=Unreachable.POD_NOT_RUNNING)
         fault = f"{pod}, and forwarding fails: {why}"

@@ -17,7 +17,7 @@ CLAIMS = Resource("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim")
 VOLUMES = Resource("", "v1", "persistentvolumes", "PersistentVolume", namespaced=False)
 _DISKS = {"csi", "awsElasticBlockStore", "azureDisk", "gcePersistentDisk"}
 # Such CSI drivers hand out a folder, and repeat the size that was asked for.
-_FOLDER_DRIVER = re.compile(r"\b(host-?path|local-?path|nfs|efs|smb)\b")
+_FOLDER_DRIVER = re.compile(r"\b(host-?path|local-?path|nfs|efs|smb|nasplugin|gcsfuse|juicefs)\b")
 
 
 def data_volume(pod: EtcdPod) -> Json:
@@ -41,7 +41,8 @@ async def volume_size(reader: Reader, pods: Sequence[EtcdPod]) -> tuple[int | No
         except KubeError as error:
             return None, str(error)
         is_folder = _FOLDER_DRIVER.search(part_of(spec, "csi").get("driver", ""))
-        if is_folder or _DISKS.isdisjoint(spec) or name in sizes:
+        is_share = "ReadWriteMany" in spec.get("accessModes", ())
+        if is_folder or is_share or _DISKS.isdisjoint(spec) or name in sizes:
             return None, f"claim {name} states {size}, but may share its disk"
         sizes[name] = parse_bytes(size, f"claim {name}")
     return min((size, f"claim {name}") for name, size in sizes.items())
