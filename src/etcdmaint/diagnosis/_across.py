@@ -9,7 +9,7 @@ from itertools import takewhile
 from etcdmaint.diagnosis import _cures, members
 from etcdmaint.diagnosis._advice import Advice, grouped
 from etcdmaint.diagnosis._effects import Effect
-from etcdmaint.diagnosis._in_pods import placeholders
+from etcdmaint.diagnosis._in_pods import caveats
 from etcdmaint.diagnosis._plan import CALM
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 
@@ -101,10 +101,17 @@ def _majority_first(facts: Facts, advice: list[Advice]) -> Iterator[Step]:
 def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
     """Add once what a command's checks have against it, and where etcd's flags are set."""
     told, where = {""}, _cures.where_flags_are(facts.profile)
+    if facts.statefulset:
+        where = (
+            f"Set etcd's flags in the chart or operator that makes StatefulSet {facts.statefulset}."
+        )
     for step in steps:
         obstacle = facts.obstacles.get(step.call, "") if step.call else ""
-        deletes = facts.kubernetes and Effect.DELETES in step.effect
-        of_pods = placeholders(step.command, deletes=deletes) if facts.statefulset else ()
+        of_pods = (
+            caveats(step.command, step.effect, kubernetes=facts.kubernetes)
+            if facts.statefulset
+            else ()
+        )
         for warning in (obstacle, *of_pods):
             if warning not in told:
                 told.add(warning)

@@ -235,7 +235,7 @@ def _protection(facts: Facts) -> Step:
         return _prevention(f"{lead} Run `{patch}{api_flags(facts)}`. {chart}")
     if facts.statefulset:
         return _prevention(
-            f"{lead} First check that the application needs no old revisions. Then install the operator, run "
+            f"{lead} Install the operator, run "
             f"`{facts.command('connect')}`, and set spec.quotaProtection of that EtcdConnection."
         )
     if facts.has_operator:

@@ -98,9 +98,9 @@ _ADVICE = {
     Unreachable.OTHER_CLUSTER: "Another cluster answers at this address. Check whether the member was "
     f"restored or started anew on its own. Otherwise {_ADDRESSES}",
     Unreachable.AUTH: "Give --user and the password of a user with the role root.",
-    Unreachable.POD_NOT_RUNNING: "Read the Pod's events and its previous log. If etcd is full, a probe may "
-    "restart it: `etcdmaint rescue` waits for such Pods.",
-    Unreachable.NOT_FORWARDED: "The member may be running. Check its Pod's node, and whether "
+    Unreachable.POD_NOT_RUNNING: "Read the Pod's events, and its log with `kubectl logs --previous`. "
+    "If etcd is full, a probe may restart it: `etcdmaint rescue` waits for such Pods.",
+    Unreachable.NOT_FORWARDED: "The member may be running. Check its Pod's log and node, and whether "
     "`kubectl port-forward` reaches the Pod.",
     Unreachable.UNKNOWN: "Try again, and read the member's log.",
 }

@@ -321,7 +321,7 @@ def test_new_pods_are_advised_only_if_time_is_short_and_the_data_stays(
     row = MemberRow(member_id=1, name="etcd-0", db_size_in_use_before=in_use)
     CrashLoop(found, found.pods, ()).advise_before([row])
     said = capsys.readouterr().err
-    assert ("warning" in said) is warned
+    assert ("warning: a probe" in said) is warned
     assert ("kubectl --context=x --namespace=apps delete pod" in said) is deletes
 
 
@@ -376,3 +376,21 @@ def test_a_password_is_expanded_as_by_the_kubelet(hosting, value, password):
     env = [{"name": ref["key"], "valueFrom": {"secretKeyRef": ref}} for ref in refs]
     hosting.statefulset(env=env + variables(ETCD_ROOT_PASSWORD=value))
     assert reached().target.access.login == (password and Login("root", password))
+
+
+@pytest.mark.parametrize(
+    ("quota", "mounts", "warning"),
+    [
+        (0, {}, "is full before"),
+        (1 << 28, {}, ""),
+        (0, {"/data/etcd": {"emptyDir": {}}}, "loses it"),
+    ],
+)
+def test_a_volume_that_fills_first_or_goes_with_its_pod_is_warned_of(
+    hosting, capsys, quota, mounts, warning
+):
+    hosting.statefulset(f"--quota-backend-bytes={quota}", mounts=mounts)
+    hosting.claims({"csi": {}}, ["1Gi"] * 3)
+    reached()
+    said = capsys.readouterr().err
+    assert warning in said if warning else "warning" not in said

@@ -210,6 +210,8 @@ def test_no_command_for_pods_is_refused_or_reaches_the_hosting_cluster(name):
     for step in steps:
         for command in (step.command, *re.findall("`(.*?)`", step.text)):
             assert not (flag in command and re.search("purge|protect|brake", command))
+        if "--auto-compaction-retention" in step.text and not facts.kubernetes:
+            assert any("needs old revisions" in text for each in steps for text in each.warnings)
         if re.match("kubectl|helm|etcdmaint (brake|storage purge)", step.command):
             assert guest in step.command
             assert any("GUEST_KUBECONFIG is" in text for each in steps for text in each.warnings)

@@ -79,7 +79,7 @@ class _Plan:
     is_flag=True,
     help="Also have etcd compacted every 5m. Members with space to give back are defragmented at night, "
     "and above 80% of the quota. A new connection also gets quota protection, which shortens "
-    "history when it would fill etcd.",
+    "history when it would fill etcd. With --statefulset, only the defragmentation is added.",
 )
 @click.option(
     "--renew",

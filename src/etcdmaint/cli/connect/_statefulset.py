@@ -56,6 +56,10 @@ async def connect_statefulset(
             await _write(api, objects, cluster.cluster_id, given)
         for warning in await _other_defragmenters(api, found):
             console.print_note(f"warning: {warning}")
+    if policy and len(cluster.members) == 1:
+        console.print_note(
+            "warning: etcd has one member, so all clients wait during each defragmentation"
+        )
     if policy:
         console.print_note(
             "the policy only defragments. To have old revisions dropped too, set spec.compaction or "
@@ -199,7 +203,7 @@ async def _other_defragmenters(api: KubeApi, found: StatefulSet) -> list[str]:
     except KubeError as error:
         warnings.append(f"whether a CronJob defragments too is not known: {error}")
     return warnings + [
-        f"{name} may defragment this etcd too. If so, turn it off: two members could be blocked at once"
+        f"{name} seems to defragment an etcd. If it is this one, turn it off: it ignores etcdmaint's lock"
         for name, containers in others.items()
         if any(
             "defrag" in word

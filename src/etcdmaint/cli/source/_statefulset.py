@@ -28,12 +28,15 @@ from etcdmaint.kube._pods.credentials import (
 )
 from etcdmaint.kube._pods.pod import EtcdPod
 from etcdmaint.kube._pods.reader import Reader
-from etcdmaint.kube._pods.state import PodState, probes_of
+from etcdmaint.kube._pods.state import PodState, life_when_full, probes_of
 from etcdmaint.kube._pods.statefulset import StatefulSet, find
 from etcdmaint.kube._pods.tunnels import PodTunnels
-from etcdmaint.kube._pods.volume import volume_size
+from etcdmaint.kube._pods.volume import data_volume, volume_size
+from etcdmaint.kube.client import Forbidden
 from etcdmaint.quantities import format_duration, format_size
 from etcdmaint.target import Target
+
+_DEFAULT_QUOTA = 2 << 30
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,8 +130,12 @@ async def reach(
                 "forwarded. Add 127.0.0.1 to its --listen-client-urls"
             )
         secure = bool(listener.secure or credentials.ca or credentials.pair or client_secret)
-        tls = await credentials.find_tls(reader, pod, client_secret) if secure else None
-        login = await credentials.find_login(reader, pod)
+        try:
+            tls = await credentials.find_tls(reader, pod, client_secret) if secure else None
+            login = await credentials.find_login(reader, pod)
+        except Forbidden as error:
+            flags = "--cacert, --cert and --key, or --user" if secure else "--user"
+            raise click.ClickException(f"{error}. Without it, give {flags}") from None
         certified = {p.name: await certified_names(reader, p) if tls else [] for p in found.pods}
         size, size_source = context.params.get("volume_size"), "--volume-size"
         if size is None:
@@ -141,6 +148,8 @@ async def reach(
     context.call_on_close(pods.tunnels.close)
     await pods.tunnels.check()
     print_note(". ".join(_sources(pods, api.address, size, size_source)))
+    for warning in _volume_warnings(pod, size):
+        print_note(f"warning: {warning}")
     # With this setting, the client port serves no /metrics.
     http = tuple(replace(each, host="::") for each in pod.urls("listen-client-http-urls"))
     # A password travels within the API server's TLS, and then on the Pod's loopback interface.
@@ -163,4 +172,23 @@ def _sources(pods: EtcdInPods, server: str, size: int | None, size_source: str) 
     yield from (f"{what}: from {each.source}" for what, each in used.items() if each)
     yield f"Volume size: {format_size(size) if size else 'unknown'} ({size_source})"
     if limit := pods.probe_limit:
-        yield f"The Pods' liveness probe allows {format_duration(limit)}"
+        full = (
+            ", and may restart a full etcd" if life_when_full(pods.statefulset.pods[0].obj) else ""
+        )
+        yield f"The liveness probe allows {format_duration(limit)} without an answer{full}"
+
+
+def _volume_warnings(pod: EtcdPod, size: int | None) -> Iterator[str]:
+    if "emptyDir" in data_volume(pod):
+        yield "etcd's data is on an emptyDir. A Pod that is deleted or replaced loses it"
+    stated = pod.settings.get("quota-backend-bytes", "0")
+    if (
+        size
+        and stated.isdecimal()
+        and not pod.unread
+        and size <= (quota := int(stated) or _DEFAULT_QUOTA)
+    ):
+        yield (
+            f"the volume of {format_size(size)} is full before etcd reaches the quota of {format_size(quota)} "
+            "that its Pod's settings give. Enlarge the claims"
+        )

@@ -59,7 +59,8 @@ class Credentials:
         """Add the CA, and a client certificate if etcd asks for one."""
         if pod.is_on("auto-tls") and not pod.settings.get("cert-file"):
             raise CredentialsUnavailable(
-                "etcd runs with --auto-tls. Each member signs its own certificate, which no CA can verify"
+                "etcd runs with --auto-tls. Each member signs its own certificate, which no CA can verify. "
+                "Give etcd certificates of a CA, or use etcdctl with --insecure-skip-tls-verify"
             )
         if client_secret:
             self.pair = await _named_pair(reader, client_secret)
