@@ -166,6 +166,7 @@ def test_a_rescue_waits_for_pods_that_all_back_off_at_its_start_and_in_its_middl
     said = etcdmaint("rescue", "--yes", FLAG)
     assert (said.code, len(stops)) == (0, 2), said
     assert "for a majority to start: Pod etcd-0 is in CrashLoopBackOff" in said.err
+    assert said.err.index("patch statefulset") < said.err.index("waiting up to")
     full.leader().gateway.put(b"after", b"x")
     assert all(each.status().db_size < 8 << 20 for each in full.members)
 

@@ -227,7 +227,7 @@ def rescue(
     code = _finish(result, style)
     if pods and rescued.ending in (Ending.DEFERRED, Ending.FAILED):
         reasons = {row.reason for sweep in rescued.sweeps for row in sweep.state.rows}
-        pods.advise_after_failure(too_long="TurnTooLong" in reasons)
+        pods.advise_of_restarts(too_long="TurnTooLong" in reasons)
     if leases:
         print_note(leases)
     if of_log and rescued.disarmed:

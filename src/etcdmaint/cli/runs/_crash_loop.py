@@ -77,7 +77,7 @@ class CrashLoop:
                 )
                 if not (passing and left and await is_worth_repeating(error.reason, began)):
                     if error.reason in OF_RESTARTS:
-                        self.advise_after_failure()
+                        self.advise_of_restarts()
                     raise
             else:
                 reason = (
@@ -92,16 +92,20 @@ class CrashLoop:
     async def _comes_back(self, terminal: TerminalRun) -> bool:
         """Wait if etcd has no majority because Pods restart. Returns whether it has waited with success."""
         clock = terminal.clock
-        if await self._answers():
-            return False
-        if not (pods := await self._restarting(unready=True)):
+        answers, pods = await self._answers(), await self._restarting(unready=True)
+        # Back-offs drift apart, so the wait can be long. NOSPACE fails the probes of all Pods.
+        if len(pods) == len(self.pods.statefulset.pods) and any(
+            "CrashLoop" in each for each in pods
+        ):
+            self.advise_of_restarts()
+        if answers or not pods:
             return False
         terminal.say(f"waiting up to {rough_duration(BACK_OFF)} for a majority to start: {pods[0]}")
         deadline = clock.monotonic() + BACK_OFF
         while not await self._answers():
             if clock.monotonic() > deadline:
                 fault = f"no majority has answered within {rough_duration(BACK_OFF)}: {self._fault}"
-                self.advise_after_failure()
+                self.advise_of_restarts()
                 raise ClusterNotHealthy("MemberUnreachable", fault)
             if await wait_for_event(clock, _PAUSE, terminal.asked_to_stop):
                 raise StopRequested("stopped while the Pods restart")
@@ -141,8 +145,8 @@ class CrashLoop:
                 "That may be too soon for the rescue. Each restart can then add five minutes"
             )
 
-    def advise_after_failure(self, *, too_long: bool = False) -> None:
-        """Say how to relax the probes, if they may be why the rescue has failed."""
+    def advise_of_restarts(self, *, too_long: bool = False) -> None:
+        """Say how to relax the probes, if they may be what holds up the rescue."""
         if too_long and self.pods.probe_limit:
             self._advise("the liveness probe leaves too little time for a defragmentation")
         elif self._seen and self._life:
