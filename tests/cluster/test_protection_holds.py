@@ -81,5 +81,5 @@ def test_the_members_live_and_only_a_persons_rescue_ends_the_hold(
 
         code, said = command("rescue", "--yes", "--keep=0s")
         assert (code, is_full(etcd), is_alive(etcd)) == (0, False, True), said
-        assert "Quota protection has left etcd full" in said
+        assert "warning: stop the client that fills etcd first." in said
         until(lambda: not (any(holding()) or waiting()), "the page ends", timeout=120)

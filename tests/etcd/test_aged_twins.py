@@ -93,7 +93,9 @@ def test_a_persons_rescue_ends_a_hold_also_if_protection_is_gone(tmp_path, stack
     said = etcdmaint("defrag", "--all", "--wait=0s", endpoints(cluster))
     assert "Stop the client that fills etcd, and run" in " ".join(said.everything.split())
     assert (bool(said.code), cluster.members[0].defrag_count()) == (True, 0)
-    assert etcdmaint("rescue", "--yes", endpoints(cluster)).code == 0
+    said = etcdmaint("rescue", "--yes", endpoints(cluster))
+    assert (said.code, is_full(cluster)) == (0, False)
+    assert "Quota protection has left etcd full" in " ".join(said.err.split())
     assert not asyncio.run(is_held(holds=False))
 
 

@@ -166,7 +166,12 @@ def rescue(
             async with await connection.open() as cluster:
                 return await asyncio.gather(
                     disk_warning(cluster, target, timeout),
-                    log_warning(cluster, target, is_protected=findings.lockable),
+                    log_warning(
+                        cluster,
+                        target,
+                        is_protected=findings.lockable,
+                        is_held=findings.left_to_a_person,
+                    ),
                 )
         return "", ""
 

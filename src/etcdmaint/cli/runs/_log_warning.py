@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import replace
 
-from etcdmaint.defrag._locking.tickets import read_tickets
 from etcdmaint.defrag.members import member_sizes
-from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health._disk import disk_of
 from etcdmaint.health._member_room import read_members
@@ -26,18 +23,18 @@ KEEP_IT_STOPPED = (
 )
 
 
-async def log_warning(cluster: ClusterClient, target: Target, *, is_protected: bool) -> str:
+async def log_warning(
+    cluster: ClusterClient, target: Target, *, is_protected: bool, is_held: bool = False
+) -> str:
     """Return why the writer has to be stopped first, or "".
 
     One reading does not show the log of a member that has taken a raft snapshot. If the cluster
     `is_protected`, a process that has counted the log may have left it full.
     """
-    seen, is_held = await read_members(cluster, _SECONDS), False
-    with suppress(EtcdError):
-        if seen.status(seen.leader):
-            leader = cluster.client(seen.leader)
-            is_held = (await read_tickets(leader, timeout=_SECONDS)).left_to_a_person
-            seen = await with_stored_counts(seen, leader, target.access.raft_logs, _SECONDS)
+    seen = await read_members(cluster, _SECONDS)
+    if seen.status(seen.leader):
+        leader = cluster.client(seen.leader)
+        seen = await with_stored_counts(seen, leader, target.access.raft_logs, _SECONDS)
     if why := next(_overloads(target, seen), ""):
         return f"{_FIRST} If it fills etcd once more, {why}"
     longest = {member_id: with_whole_log(metrics) for member_id, metrics in seen.metrics.items()}

@@ -92,6 +92,7 @@ class Findings:
     unsafe_versions: tuple[str, ...] = ()
     lockable: bool = False
     warnings: tuple[str, ...] = ()
+    left_to_a_person: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,6 +206,7 @@ class Rescue:
             live_keys=keys.count,
             untold=not await self.history.is_told(client, compacted),
             unsafe_versions=tuple(self._unsafe),
+            left_to_a_person=bool(full) and tickets.left_to_a_person,
             lockable=self._tickets.suffice(tickets),
             warnings=await self._warnings() if full and self.warns else (),
         )
