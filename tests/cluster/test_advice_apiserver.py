@@ -116,7 +116,7 @@ def test_a_flood_is_braked_and_a_full_etcd_is_rescued_with_a_brake(start, tmp_pa
         assert (create(), create("default")) == (403, 201)
 
         scene.diagnose()
-        scene.step("Delete the configmaps that are not needed")
+        scene.step("Delete the configmaps .*that are not needed")
         plane.api.request("DELETE", PATHS["configmaps"].format("scanner"))
         scene.step("Only after a deletion: Drop all history")
         scene.step("Give free space back")

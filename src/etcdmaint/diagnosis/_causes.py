@@ -244,7 +244,7 @@ def _against_excess(fill: Fill, excess: Evidence) -> list[Step]:
     facts, role = fill.facts, Role.CURE
     if _rescue_goes_first(fill):
         facts, role = replace(facts, alarms=frozenset()), Role.FOLLOW_UP
-    steps = room_for_live_data(facts, excess, role, rescue_suffices=fill.rescue_suffices)
+    steps = room_for_live_data(facts, excess, role)
     deletion = next(each for each in steps if Effect.DELETES in each.effect)
     if not deletion.gain or fill.stays - deletion.gain <= NEARLY_FULL * fill.quota:
         return steps

@@ -58,9 +58,7 @@ def why_undeletable(found: Undeletable) -> str:
     )
 
 
-def room_for_live_data(
-    facts: Facts, excess: Evidence, role: Role, *, rescue_suffices: bool
-) -> list[Step]:
+def room_for_live_data(facts: Facts, excess: Evidence, role: Role) -> list[Step]:
     """A larger quota or a deletion: first the one that loses nothing which is still wanted."""
     armed, stuck = AlarmKind.NOSPACE in facts.alarms, facts.undeletable
     lasting = _lasting(excess)
@@ -68,10 +66,7 @@ def room_for_live_data(
         when = "To keep all data"
         if not facts.is_stopped:
             when = f"The {excess.resource} cannot be deleted under NOSPACE: each is written again first. "
-            when += (
-                "If the rescue leaves NOSPACE armed" if rescue_suffices else "To make room for that"
-            )
-            role = Role.FOLLOW_UP if rescue_suffices else role
+            when += "To make room for that"
         later = (
             _release(facts, excess, stuck, Role.FOLLOW_UP)
             if stuck

@@ -55,7 +55,9 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> list[Step]:
         return [_of_helm(facts, most, role)]
     if has_command and resource == "pods" and kin and kin.phases:
         return _of_pods(facts, most, kin, role)
-    text = f"Delete the {kin.of(most.resource) if kin else most.resource} that are not needed."
+    objects = kin.of(most.resource) if kin else most.resource
+    objects += f" in namespace {kin.namespace}" if kin and kin.namespace else ""
+    text = f"Delete the {objects} that are not needed."
     is_object = not resource.startswith(("(", "-"))
     if armed and is_object and resource not in ("events", "pods") and not facts.is_stopped:
         text += _FINALIZERS if kin is None or kin.has_finalizer else ""

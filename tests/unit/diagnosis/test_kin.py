@@ -57,7 +57,7 @@ def largest(entries, resource="pods", writer="kubelet"):
 
 def advice(most, **facts):
     """The steps after the larger quota."""
-    return room_for_live_data(replace(FACTS, **facts), most, Role.CURE, rescue_suffices=False)[1:]
+    return room_for_live_data(replace(FACTS, **facts), most, Role.CURE)[1:]
 
 
 def selects(step, **labels):
@@ -102,7 +102,7 @@ def test_pods_that_are_created_between_the_commands_are_warned_of(age, spared):
 
 def test_pods_that_still_run_get_no_command():
     (step,) = advice(largest(pods("web", "Pending", 100)))
-    assert step.text.startswith("Delete the pods of Deployment/web that are not needed.")
+    assert step.text.startswith("Delete the pods of Deployment/web in namespace shop that")
     assert not step.command
 
 
@@ -187,7 +187,7 @@ def test_encrypted_objects_are_grouped_by_name_and_get_no_advice_for_helm():
     value = b"k8s:enc:aescbc:v1:key:".ljust(1000)
     entries = [stored(f"secrets/ci/{name}")._replace(value=value) for name in names]
     (step,) = advice(largest(entries, "secrets", ""))
-    assert step.text.startswith("Delete the secrets named build-token-* that are not needed.")
+    assert step.text.startswith("Delete the secrets named build-token-* in namespace ci that")
     assert "Helm" not in step.text
     assert not step.command
 
