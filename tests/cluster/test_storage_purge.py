@@ -25,7 +25,7 @@ from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.processes import wait_until
 from tests.controlplane.scale import unscaled
 from tests.etcd.commandline import PatientCommandLine, endpoints
-from tests.etcd.live_data import fill_with_live_data
+from tests.etcd.live_data import fill_with_live_data, share_in_use
 from tests.etcd.planting import plant
 from tests.unit.cli.commandline import Said, one_sentence
 from tests.unit.compression.encryption.files import document, entry, keyed
@@ -270,6 +270,12 @@ def test_the_advice_of_diagnose_leads_from_a_full_etcd_to_one_that_works(
 
         report("before")
         fill_with_live_data(etcd, lambda _: report("acme"))
+        # etcd counts the copies of its last commits as in use. Without them, a rescue alone could suffice.
+        while (
+            etcd.etcdctl("defrag", "--command-timeout=60s") and share_in_use(etcd.members[0]) < 0.93
+        ):
+            etcd.etcdctl("alarm", "disarm")
+            fill_with_live_data(etcd, lambda _: report("acme"))
         worst = diagnosis()["findings"][0]
         steps = worst["steps"]
         commands = [shlex.split(step["command"])[1:] for step in steps if step["command"]]
