@@ -67,7 +67,12 @@ class ContentsReader:
     async def _live(self, facts: Facts, found: Inventory) -> Facts:
         why: list[str] = []
         async with trying(why, "What fills etcd (`storage scan` counts it)", self.seconds):
-            await found.count_live()
+            # Counting millions of keys is one read, which only the deadline should end.
+            usual, self.client.read_timeout = self.client.read_timeout, self.seconds + 1
+            try:
+                await found.count_live()
+            finally:
+                self.client.read_timeout = usual
             return _with_inventory(facts, found)
         with suppress(EtcdmaintError):
             if found.keep_partial():

@@ -29,7 +29,7 @@ NOW = datetime(2027, 1, 15, 8, tzinfo=UTC)
 
 
 class Stalling(Ranges):
-    answers = 10**9
+    answers, read_timeout = 10**9, 5
 
     async def range(self, *arguments, **options):
         if self.load["requests"] >= self.answers:
@@ -67,6 +67,26 @@ async def test_what_was_read_by_the_deadline_is_kept():
         assert facts.largest[0].place == "reports.example.com"
         assert facts.live_range.least <= real <= facts.live_range.most
     assert all(facts.live_range.least > 0.9 * real for facts, _ in cuts[-4:])
+
+
+async def test_one_slow_count_may_use_the_whole_deadline():
+    class Slow(Stalling):
+        """Counting thousands of keys would take it 7 seconds, and then it answers no more."""
+
+        async def range(self, *arguments, **options):
+            answer = await super().range(*arguments, **options)
+            if answer.count > 1000:
+                self.answers = 0
+                if self.read_timeout < 7:
+                    raise TimeoutError
+            return answer
+
+    values = [(b"/registry/events/ci/e-%d" % n, 40_000) for n in range(5000)] + OTHERS
+    store = Slow(values)
+    reader = ContentsReader(store, size(values), Keyspace(), lambda *_: None, 10, [])
+    facts = await reader.add_to(FACTS, None, None)
+    assert [each.resource for each in facts.largest[:1]] == ["events"]
+    assert store.read_timeout == 5
 
 
 async def test_large_first_values_do_not_make_history_certain_to_be_live_data():
