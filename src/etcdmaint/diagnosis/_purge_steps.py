@@ -174,8 +174,8 @@ def _sparing_marked(facts: Facts, most: Evidence, kin: Kin, role: Role) -> list[
         *(f"--selector={labels}", f"--field-selector={others}", f"{_KEEP}=true"),
     )
     text = (
-        "Delete its Pods without that mark, running or not. So run this only directly after that command has "
-        "succeeded, each time."
+        "Delete the unmarked Pods with these labels, of any owner, running or not. So run this only directly "
+        "after that command has succeeded, each time."
     )
     flags = [f"--selector={labels},!{_KEEP}"]
     if kin.created_by and facts.taken_at - kin.created_by > _A_WHILE:
@@ -205,8 +205,10 @@ def _selected(facts: Facts, most: Evidence, text: str, role: Role) -> Step | Non
     which += f" that {most.writer} wrote" if most.writer else ""
     more = "more labels to its selector" if labels else "--selector=LABEL=VALUE"
     which += ", of any name" * bool(kin.prefix and not kin.owner)
+    is_over = kin.phase_label or plural == "events"
+    which += ", needed or not" if is_over else ", even those still in use"
     text += (
         f" To keep some, add --older-than=DURATION or {more}. Without those, this command deletes all "
-        f"{plural if most.kin else 'of them'}{which}, needed or not."
+        f"{plural if most.kin else 'of them'}{which}."
     )
     return _purge(facts, most, text, role, *flags)

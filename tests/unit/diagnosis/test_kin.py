@@ -100,6 +100,19 @@ def test_pods_that_are_created_between_the_commands_are_warned_of(age, spared):
     assert "running or not" in purge.text
 
 
+def test_a_purge_of_pods_says_that_it_takes_an_owner_that_the_sample_has_missed():
+    seen = [stored(f"pods/shop/p{n}", "DaemonSet/web", "Failed", app="web") for n in range(100)]
+    purge = advice(largest(seen))[1]
+    assert selects(purge, app="web", component="db")
+    assert "of any owner" in purge.text
+
+
+def test_a_purge_without_a_group_says_that_it_takes_what_runs():
+    entries = [stored(f"example.com/flows/ci/f{n}", phase="Running") for n in range(100)]
+    (step,) = advice(largest(entries, "flows.example.com", "runner"))
+    assert "even those still in use" in step.text
+
+
 def test_pods_that_still_run_get_no_command():
     (step,) = advice(largest(pods("web", "Pending", 100)))
     assert step.text.startswith("Delete the pods of Deployment/web in namespace shop that")
