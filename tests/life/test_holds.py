@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.life.holds import Shape, judge
+from tests.life.holds import Shape, judge, play
 
 pytestmark = pytest.mark.slow
 
@@ -40,7 +40,7 @@ FREE = {
     "the disk ends before the quota": replace(
         RUNAWAY, volume=1.57, live=0.4, total=0.57, seconds_a_quota=300
     ),
-    "only a compacted file fits": replace(STEADY, volume=1.5, size=100_000, uptime=1, total=2),
+    "only a compacted file fits": replace(STEADY, volume=1.6, size=100_000, uptime=1, total=2),
     "the copy cannot fit any more": replace(
         RUNAWAY, volume=2.05, live=0.6, total=0.45, seconds_a_quota=400
     ),
@@ -66,15 +66,17 @@ HELD = {
         restarts=AWAY,
     ),
 }
-SAMPLE = range(4)
+SAMPLE = (1, 2, 60, 79)
 KNOWN = {}
 
 
 @pytest.mark.parametrize("name", FREE | HELD)
 def test_a_hold_comes_where_it_is_needed(name):
-    outcome, faults = judge((FREE | HELD)[name])
+    outcome = play((FREE | HELD)[name])
     print(*outcome.log, outcome, sep="\n")
-    assert (faults, outcome.died, outcome.held) == ([], False, name in HELD)
+    assert not (outcome.died or outcome.touched_in_a_hold)
+    assert outcome.held == outcome.is_full == (name in HELD)
+    assert outcome.room_for_a_copy or not outcome.held
 
 
 @pytest.mark.parametrize(

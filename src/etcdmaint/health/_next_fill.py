@@ -21,6 +21,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.health._disk import Disk, Volumes, disk_of
 from etcdmaint.health.observation import Observation
+from etcdmaint.health.quota import NEARLY_FULL
 from etcdmaint.health.room import disk_need
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
@@ -176,7 +177,9 @@ def _fills_volume(disk: Disk, log: RaftLog, quota: int, fill: Fill) -> bool:
         least = min(log.counted + fill.anyway, _until_snapshot(log, fill)) - SEGMENT
         wal = max(OPEN_SEGMENTS * SEGMENT + least, min(disk.wal, STEADY_SEGMENTS * SEGMENT))
         ends_before_quota = quota + wal > disk.size
-        fits_as_it_is = disk.status.db_size + OPEN_SEGMENTS * SEGMENT + longest <= disk.size
+        # Early compaction keeps the file nearly full. Half of the reserve has to do then.
+        file = max(disk.status.db_size, int(NEARLY_FULL * quota))
+        fits_as_it_is = file + OPEN_SEGMENTS * SEGMENT + longest <= (room + disk.size) / 2
         if ends_before_quota or (fits_as_it_is and taken(fill.anyway) > room):
             return False
     can_be_rescued = taken(fill.anyway) + fill.copy <= disk.size
