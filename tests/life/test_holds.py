@@ -74,7 +74,7 @@ KNOWN = {}
 def test_a_hold_comes_where_it_is_needed(name):
     outcome = play((FREE | HELD)[name])
     print(*outcome.log, outcome, sep="\n")
-    assert not (outcome.died or outcome.touched_in_a_hold)
+    assert (outcome.died, outcome.touched_in_a_hold) == (False, False)
     assert outcome.held == outcome.is_full == (name in HELD)
     assert outcome.room_for_a_copy or not outcome.held
 
