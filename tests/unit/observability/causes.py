@@ -72,7 +72,7 @@ def policy(**reasons):
 
 def holds(*, is_full, is_urgent=False):
     def happens(it):
-        it.protector._fuse._hold = "m", Mock()
+        it.protector._fuse._hold = Mock()
         it.protector._prevention = Mock(urgent=is_urgent)
         it.protector.sampler.alarms = frozenset([AlarmKind.NOSPACE] * is_full)
 
