@@ -28,6 +28,8 @@ from tests.life.virtual.wal import PURGE_SECONDS, Wal
 USABLE, WELL_WITHIN = 0.95, 0.8
 """Shares of a volume."""
 _HOT = b"/registry/example.com/states/apps/hot"
+# A member that is further behind gets the file of another.
+_CATCH_UP_ENTRIES = 5000
 # Seconds. Two regular compactions give the policy its chance.
 _AFTER_THE_LAST_WRITE = 700
 
@@ -221,7 +223,10 @@ class _Stage(VirtualStage):
                 await replica.start()
         elif (member := self.etcd.members[-1]).on:
             member.stop()
+            index = self.etcd.index
             await self.sleep(seconds)
+            if self.etcd.index - index > _CATCH_UP_ENTRIES and self.etcd.door:
+                member.copy_from(self.etcd.door)
             member.at_start = _counters(member)
             member.start()
 

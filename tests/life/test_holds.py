@@ -1,6 +1,6 @@
 """Where the unprotected twin lives, the member lives. Where no hold is needed, nothing holds or pages.
 
-`make soak` plays all seeds. docs/decisions/0405 describes the shapes in `KNOWN`.
+`make soak` plays all seeds. docs/decisions/0405 says in which shapes that can fail.
 """
 
 from dataclasses import replace
@@ -67,7 +67,6 @@ HELD = {
     ),
 }
 SAMPLE = (1, 2, 60, 79)
-KNOWN = {}
 
 
 @pytest.mark.parametrize("name", FREE | HELD)
@@ -85,4 +84,4 @@ def test_a_hold_comes_where_it_is_needed(name):
 def test_no_drawn_shape_ends_worse_than_without_protection_or_without_a_hold(seed):
     outcome, faults = judge(shape := Shape.draw(seed))
     print(shape, *outcome.log, outcome, sep="\n")
-    assert faults == KNOWN.get(seed, [])
+    assert faults == []
