@@ -61,11 +61,18 @@ def every_field(name, endpoints):
     yield "EtcdConnection", name, connection
     elsewhere = {"endpoints": endpoints, "kubernetesStorage": {"prefix": "/elsewhere"}}
     yield "EtcdConnection", f"{name}-prefix", elsewhere
-    login = {"credentialsSecretRef": {"name": "any"}, "allowPlaintextPassword": True}
+    login = {
+        "credentialsSecretRef": {"name": "any", "passwordKey": "root"},
+        "allowPlaintextPassword": True,
+    }
     yield "EtcdConnection", f"{name}-login", {"endpoints": endpoints, "auth": login}
     tls = {
         "caSecretRef": {"name": "any", "key": "ca.crt"},
-        "clientCertSecretRef": {"name": "any"},
+        "clientCertSecretRef": {
+            "name": "any",
+            "certificateKey": "cert.pem",
+            "privateKeyKey": "key.pem",
+        },
         "serverName": "localhost",
     }
     bare = [url.removeprefix("http://") for url in endpoints]
