@@ -381,7 +381,9 @@ def test_history_is_compacted_early_through_the_election(etcd_cluster_factory):
         wait_until(write, "history is compacted", 120)
         wait_said(service, "Compacted history ahead")
     assert int(read_key(member).value) == compacted_to(member) < read_key(member).head
-    assert not cluster.etcdctl("get", "--prefix", "etcdmaint.io/").stdout
+    # The disk of a member on this host is measured, so a hold can come, and needs tickets.
+    keys = cluster.etcdctl("get", "--prefix", "--keys-only", "etcdmaint.io/").stdout.split()
+    assert {key.rstrip("0123456789") for key in keys} == {TICKETS_KEY.decode()}
 
 
 async def test_a_release_that_cannot_be_rescued_is_reported_before_the_outage(

@@ -250,6 +250,12 @@ def test_an_etcd_that_was_rescued_since_the_sample_keeps_its_tickets(scene):
     assert (len(scene.tickets), scene.protector.holds) == (256, False)
 
 
+def test_early_compaction_alone_writes_no_tickets_where_no_hold_can_come(scene):
+    scene.world.keys.clear()
+    assert timeless(scene.step(replace(BOTH, rescue=False))) == "Protected"
+    assert not scene.world.keys
+
+
 def test_too_much_live_data_is_no_hold(scene):
     on_volume(scene, 4096)
     holds(scene, 1900)
