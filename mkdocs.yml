@@ -121,10 +121,12 @@ nav:
       - glossary.md
   - Benchmarks:
       - Summary: benchmarks.md
+      - benchmarks/defragmentation.md
       - benchmarks/clients.md
       - benchmarks/protection.md
       - benchmarks/diagnose.md
       - benchmarks/scan.md
+      - benchmarks/tunnel.md
       - benchmarks/forecast.md
       - benchmarks/compression.md
       - benchmarks/migration.md
