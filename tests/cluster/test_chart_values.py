@@ -49,8 +49,10 @@ def check_that_it_only_observes(team):
         runs = team.get(RUNS)["items"]
         return [each for each in runs if each.get("status", {}).get("phase") == "Complete"]
 
-    (run,) = wait_until(complete, "a run of the policy", 120)
-    assert run["spec"]["dryRun"]
+    wait_until(lambda: len(complete()) >= 2, "the first dry run, and one for the condition", 120)
+    *_, first, run = complete()
+    assert first["metadata"]["name"].startswith("kube-etcd-dry-")
+    assert [each["spec"]["dryRun"] for each in (first, run)] == [True, True]
     assert etcd.members[0].defrag_count() == 0
     # Nothing was compacted, so the file has every key that was ever written.
     etcd.etcdctl("get", "any", "--rev=1")

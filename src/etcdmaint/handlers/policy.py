@@ -15,6 +15,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
+from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.objects import ClusterKey, part_of
@@ -121,6 +122,16 @@ class PolicyController(Controller[PolicyState]):
             return None
         found = (each.obj for each in controller if each.ref.key == key)
         return cluster_fault(key, next(found, None))
+
+    def _is_healthy_connection(self, key: ClusterKey) -> bool:
+        """By its status: a new policy has no sample until the next measurement."""
+        for each in self._clusters.get(ETCD_CONNECTIONS.kind, ()):
+            if each.ref.key == key:
+                conditions = part_of(each.obj, "status").get("conditions") or ()
+                healthy = find_condition(conditions, ConnectionCondition.HEALTHY) or {}
+                said = healthy.get("status"), healthy.get("observedGeneration")
+                return said == ("True", generation_of(each.obj))
+        return False
 
     def track(self, ref: ObjectRef, obj: Json) -> PolicyState:
         """Nothing is known of its cluster yet."""
@@ -337,6 +348,7 @@ class PolicyController(Controller[PolicyState]):
             attempt=attempt,
             cluster_fault=self._cluster_fault(key),
             hint=it.hint,
+            connection_healthy=self._is_healthy_connection(key),
         )
 
     async def _refusal(self, it: PolicyState) -> Condition | None:

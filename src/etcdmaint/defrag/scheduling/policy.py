@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
+from hashlib import sha256
 from itertools import islice
 from typing import Final
 
@@ -96,6 +97,8 @@ def decide(it: Situation) -> Decision:
         run, told, waits = _at_tick(it, status, ticks, due)
     if told is None and run is None and waits is None:
         run, told, waits = _on_condition(it, status)
+    if told is None and run is None and waits is None:
+        run = _preview(it, status)
     if told is not None and told.run.tick is not None and ticks is not None:
         following = ticks.following(told.run.tick)
         last = status.last_run
@@ -182,6 +185,23 @@ def _on_condition(it: Situation, status: EtcdDefragPolicyStatus) -> _Step:
     if status.last_run is not None and status.last_run.name == name:
         return None, None, None  # this minute's name is taken
     return (run, None, None) if it.room else (None, None, it.now)
+
+
+def _preview(it: Situation, status: EtcdDefragPolicyStatus) -> NewRun | None:
+    """A dry run ahead of the schedule: one for each spec, until the policy has made another run."""
+    spec, metadata = it.policy.spec, it.policy.metadata
+    # The annotation can go without a new generation. A repeated create would then make a real run.
+    if not spec.dry_run or spec.schedule is None:
+        return None
+    if not it.connection_healthy or it.cluster_fault or it.busy or not it.room:
+        return None
+    prefix = f"{metadata.name}-dry-"
+    # An earlier policy of this name may have left its runs.
+    name = prefix + sha256(f"{metadata.uid}/{it.generation}".encode()).hexdigest()[:6]
+    last = status.last_run
+    if last is not None and (last.name == name or not last.name.startswith(prefix)):
+        return None
+    return NewRun(name=name, cause=Cause.SCHEDULE, shares={})
 
 
 def _back_off(status: EtcdDefragPolicyStatus, now: datetime) -> timedelta:

@@ -104,6 +104,8 @@ class Situation:
     """Why no run would be made for the cluster, as far as that is known."""
     hint: str = ""
     """A sentence on the cluster that belongs into the condition Active."""
+    connection_healthy: bool = False
+    """Whether the cluster is an EtcdConnection whose present spec was found Healthy."""
 
 
 def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
