@@ -148,7 +148,8 @@ def test_the_examples_never_pull_it_and_their_job_mounts_what_the_charts_does():
     }
     del found["haproxy"]  # Its image is published.
     assert {each["containers"][0].get("imagePullPolicy") for each in found.values()} == {"Never"}
-    assert host_files(found["connect-job"]) == PROFILES["kubeadm"]["files"]
+    for name in ("connect-job", "defrag-cronjob"):
+        assert host_files(found[name]) == PROFILES["kubeadm"]["files"]
 
 
 def test_on_openshift_no_pod_asks_for_an_id(tmp_path):

@@ -145,3 +145,14 @@ def test_the_first_manifest_of_the_etcddefrag_page_defragments_three_members(tea
     status = team_a.get(*run)["status"]
     assert (status["phase"], status["clusterKind"]) == ("Complete", "EtcdConnection"), status
     assert [row["outcome"] for row in status["members"]] == ["Defragmented"] * 3
+
+
+def test_the_example_cron_job_defragments_three_members(connected):
+    connected.fill(live=0, deleted=70 * MIB)
+    page = ROOT / "docs/how-to/replace-a-cronjob.md"
+    try:
+        said = connected.follow("Or keep the CronJob", page.read_text())
+    finally:
+        made = ("job/defrag-now", "cronjob/etcdmaint-defrag")
+        connected.run("kubectl", "delete", WHERE, "--ignore-not-found", *made)
+    assert "3 of 3 members defragmented" in said

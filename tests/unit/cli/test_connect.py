@@ -6,6 +6,7 @@ from pathlib import Path
 
 import yaml
 
+from etcdmaint import __version__
 from etcdmaint.api.policy import EtcdDefragPolicySpec
 from etcdmaint.api.schema import parse
 from etcdmaint.cli.commands.connect import POLICY
@@ -31,3 +32,8 @@ def test_every_example_of_a_rule_takes_whoever_the_usual_alert_is_about() -> Non
         for name, rule in rules.items()
         if not rule.get("all") and rule.get("fragmentationAbove") != "45%"
     } == {}
+
+
+def test_the_example_jobs_name_the_image_of_this_release() -> None:
+    for name in ("connect-job.yaml", "defrag-cronjob.yaml"):
+        assert f"/etcdmaint:{__version__}\n" in (EXAMPLES / name).read_text(), name
