@@ -50,6 +50,8 @@ class Measurement:
     """Whether the measurement before this one was of another history."""
     earliest_revision: int = 0
     """Any lower revision was measured before a restore."""
+    reads_fail: bool = False
+    """Whether a linearizable read was tried in vain."""
 
     @property
     def checks_passed(self) -> Condition:
@@ -124,6 +126,7 @@ def measurement_of(survey: Survey, *, of_same_metrics: Sequence[Check] = ()) -> 
         alarms=frozenset(alarm.kind for alarm in observation.alarms),
         volume_usage={member_id: disk.usage for member_id, disk in first.items()},
         volume_limit=min(filter(None, limits), default=None),
+        reads_fail=survey.read_error is not None,
     )
 
 
@@ -142,10 +145,13 @@ def _reachable(
             told.append(str(fault) if name in str(fault) else f"member {name}: {fault}")
         return Condition(False, next(iter(silent.values())).reason, "; ".join(told))
     if probe_error is not None:
-        why = f"The cluster answers no linearizable read: {probe_error}"
-        return Condition(False, probe_error.reason, why)
+        return _no_read(probe_error)
     message = format_count(len(observation.members), "member answers.", "members answer.")
     return Condition(True, "AllMembersAnswer", message)
+
+
+def _no_read(error: EtcdmaintError) -> Condition:
+    return Condition(False, error.reason, f"The cluster answers no linearizable read: {error}")
 
 
 def _healthy(survey: Survey) -> Condition:
@@ -163,6 +169,8 @@ def _healthy(survey: Survey) -> Condition:
         return Condition(False, error.reason, str(error))
     if whose := ", ".join(each.owner for each in armed_alarms(observation)):
         return Condition(False, SpaceExceeded.reason, f"The NOSPACE alarm is armed for {whose}.")
+    if survey.read_error is not None:
+        return _no_read(survey.read_error)
     leader = observation.name(observation.leader)
     return Condition(True, "Healthy", f"Member {leader} leads, and no alarm is armed.")
 

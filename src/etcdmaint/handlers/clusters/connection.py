@@ -154,6 +154,9 @@ def wanted_status(obj: Json, found: Measurement, now: datetime) -> Json | None:
             )
     if found.protected is not None:
         conditions[ConnectionCondition.PROTECTED] = found.protected
+        if found.protected.status and found.reads_fail:
+            why = "Protection may be unable to act while etcd answers no linearizable read."
+            conditions[ConnectionCondition.PROTECTED] = Condition(None, found.reachable.reason, why)
     if found.certificate_expires is not None:
         ref = part_of(obj, "spec", "tls", "clientCertSecretRef")
         secret = f"{obj['metadata']['namespace']}/{ref.get('name')}"

@@ -249,3 +249,19 @@ def test_thirty_days_before_the_end_the_condition_says_what_will_happen_and_what
         assert "Secret kube-system/etcd-client" in condition["message"]
         assert "no EtcdDefrag of this cluster can run" in condition["message"]
         assert "`etcdmaint connect --profile kubeadm --renew`" in condition["message"]
+
+
+@pytest.mark.parametrize(
+    ("error", "protects", "shown"),
+    [
+        (None, True, ["True", "True", "True"]),
+        (RPCTimeout("no answer"), True, ["False", "False", "Unknown"]),
+        (RPCTimeout("no answer"), False, ["False", "False", "False"]),
+    ],
+)
+def test_a_cluster_that_answers_no_read_is_not_called_healthy_or_protected(error, protects, shown):
+    observation = Observation(members=MEMBERS, statuses={i: status(i) for i in (1, 2, 3)})
+    found = measured(9, observation, quota_bytes=None, probe_error=error)
+    found.protected = Condition(protects, "Reason", "")
+    written = {c["type"]: c["status"] for c in wanted_status(obj(look()), found, NOW)["conditions"]}
+    assert [written[kind] for kind in ("Reachable", "Healthy", "Protected")] == shown
