@@ -80,7 +80,7 @@ def test_the_picture_has_the_proportions_of_the_data(cluster, snapshot, etcdmain
         *diagnosis["unknown"],
         *(each["summary"] for each in diagnosis["findings"]),
     ):
-        assert text in seen["text"]
+        assert text.replace("`", "") in seen["text"]
     assert (seen["active"], seen["overflow"]) == (0, 0)
     for absent in ("some words", "url(", "@import"):
         assert absent not in page.read_text("utf-8")

@@ -22,6 +22,7 @@ from etcdmaint.quantities import format_size
 _FIELD = "--report"
 _DOCTYPE = b"<!doctype html"
 _ASPECT = 2.0
+_FLAG = re.compile(r"(?<!\S)(--?[a-z][\w-]*)")
 _CODE = re.compile(r"(`[^`]+`|(?<!\S)--[a-z][\w=-]*)")
 
 
@@ -60,7 +61,12 @@ def render(diagnosis: Diagnosis, facts: Facts, now: datetime, *, of_file: bool) 
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    environment.filters |= {"size": format_size, "number": "{:,}".format, "pieces": _pieces}
+    environment.filters |= {
+        "size": format_size,
+        "number": "{:,}".format,
+        "pieces": _pieces,
+        "flags": _FLAG.split,
+    }
     sizes = (max(each.db_size or 0, each.quota or 0) for each in facts.members)
     return environment.get_template("html_report.html").render(
         diagnosis=diagnosis,
