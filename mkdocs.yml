@@ -6,6 +6,7 @@ theme:
   icon:
     logo: lucide/database
   features:
+    - content.code.copy
     - navigation.footer
     - search.highlight
   palette:
@@ -48,6 +49,7 @@ nav:
       - runbooks/VolumeFull.md
       - runbooks/FullSoon.md
       - runbooks/CheckFailed.md
+      - runbooks/requests-fail.md
       - runbooks/LostMajority.md
       - runbooks/AfterRestore.md
       - runbooks/CompactionStalled.md

@@ -13,10 +13,13 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from html import escape
 from itertools import zip_longest
 from pathlib import Path
 
 from markdown_it import MarkdownIt
+
+from scripts import manual_search
 
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
@@ -28,6 +31,13 @@ MARKER = re.compile(r" *(?:[-*+]|\d+\.) +")
 BLOCKS = {"fence", "table_open", "paragraph_open"}
 LINK = re.compile(r"\[([^]]+)\]\((\.\./[^)#]*)(#[^)]*)?\)")
 STRUCTURE = re.compile(r"<(/?(?:ol|ul|li|table|tr|td|pre|blockquote|h\d))\b")
+COMMAND = re.compile(
+    r"""^[$#][ ](
+        (?:.*\\\n)*                          # lines that go on
+        (?:.*<<'?(\w+)'?.*\n(?:.*\n)*?\2$|.*)  # the last one, with its here-document
+    )""",
+    re.MULTILINE | re.VERBOSE,
+)
 
 
 def missing_from_navigation(configuration: str) -> list[str]:
@@ -88,12 +98,30 @@ def first_difference(text: str, html: str) -> str | None:
     return None
 
 
+def with_commands_to_copy(text: str, html: str) -> str:
+    """Let the copy button of a console block take its commands, without prompts and output."""
+    blocks = (token for token in GITHUB.parse(text) if token.type in ("fence", "code_block"))
+
+    def replace(tag: re.Match[str]) -> str:
+        block = next(blocks)
+        commands = "\n".join(found[1] for found in COMMAND.finditer(block.content))
+        if block.info != "console" or not commands:
+            return tag[0]
+        return f'{tag[0]} data-copy="{escape(commands)}"'
+
+    return re.sub(r"<pre\b", replace, html)
+
+
+def built_page(site: Path, page: Path) -> Path:
+    """Return the file that Zensical makes of a page."""
+    return site / manual_search.location(page.relative_to(DOCS).as_posix()) / "index.html"
+
+
 def differences(site: Path) -> Iterator[str]:
     """Yield a line for each page that the site shows otherwise than GitHub."""
     for page in sorted(DOCS.rglob("*.md")):
         name = page.relative_to(DOCS)
-        folder = name.parent if name.name == "README.md" else name.with_suffix("")
-        html = (site / folder / "index.html").read_text("utf-8")
+        html = built_page(site, page).read_text("utf-8")
         if (place := first_difference(page.read_text("utf-8"), html)) is not None:
             yield f"docs/{name} differs from GitHub's rendering near: {place}"
 
@@ -116,6 +144,16 @@ def main() -> None:
         if failed := subprocess.run(command, cwd=folder, check=False).returncode:
             sys.exit(failed)
         if wrong := list(differences(folder / "site")):
+            sys.exit("\n".join(wrong))
+        for page in DOCS.rglob("*.md"):
+            built = built_page(folder / "site", page)
+            html = with_commands_to_copy(page.read_text("utf-8"), built.read_text("utf-8"))
+            built.write_text(html, "utf-8")
+        runbooks = (DOCS / "runbooks" / "README.md").read_text("utf-8")
+        manual_search.adapt(folder / "site", CONFIGURATION.read_text("utf-8"), runbooks)
+        if shutil.which("node") is None:
+            print("The search was not tried: that needs Node.js.")
+        elif wrong := list(manual_search.misses(folder / "site", runbooks)):
             sys.exit("\n".join(wrong))
         shutil.rmtree(SITE, ignore_errors=True)
         shutil.copytree(folder / "site", SITE)

@@ -1,8 +1,10 @@
 """What `make site` does to the pages before Zensical reads them, and what it checks afterwards."""
 
+import json
+
 import pytest
 
-from scripts import manual_site
+from scripts import manual_search, manual_site
 from scripts.manual_site import CONFIGURATION, DOCS
 
 STEPS = """\
@@ -61,3 +63,24 @@ def test_steps_that_run_into_one_paragraph_are_noticed():
 )
 def test_a_link_that_leaves_the_manual_goes_to_the_repository(link, project, expected):
     assert manual_site.with_repository_links(link, DOCS / "how-to/pause.md", project) == expected
+
+
+def test_a_copy_has_the_commands_without_prompts_and_output():
+    block = "# a \\\n  --b <<'END'\n# c\nEND\noutput\n$ d\nEND\n"
+    text = f"```yaml\n# comment\n```\n```console\n{block}```\n"
+    assert manual_site.with_commands_to_copy(text, "<pre><pre>") == (
+        '<pre><pre data-copy="a \\\n  --b &lt;&lt;&#x27;END&#x27;\n# c\nEND\nd">'
+    )
+
+
+def test_the_index_gains_the_messages_and_loses_the_pages_for_contributors(tmp_path):
+    """`make site` asks the real search for each message."""
+    runbooks = (DOCS / "runbooks/README.md").read_text()
+    wanted = set(manual_search.shortcuts(runbooks).values())
+    hidden = {"decisions/", "decisions/0404-room/#a-compaction", "how-to/release/"}
+    items = [{"location": each, "title": each} for each in wanted | hidden]
+    (file := tmp_path / "search.json").write_text(json.dumps({"items": items}))
+    manual_search.adapt(tmp_path, CONFIGURATION.read_text(), runbooks)
+    found = {each["title"]: each["location"] for each in json.loads(file.read_text())["items"]}
+    assert found["etcdserver: no leader"] == "runbooks/LostMajority/"
+    assert set(found.values()) == wanted
