@@ -101,7 +101,9 @@ class RecordWriter:
         if state.phase.terminal:
             if state.phase is Phase.COMPLETE:
                 severity = Severity.WARNING if state.obstacles else Severity.NORMAL
-                self._deps.recorder.event(severity, "Complete", state.message)
+                # A rescue checks by dry runs. Their summary would read as if it changed nothing.
+                if not (state.dry_run and self._deps.is_rescue):
+                    self._deps.recorder.event(severity, "Complete", state.message)
             else:
                 told = f"{state.reason}: {state.message}"
                 self._deps.recorder.event(Severity.WARNING, "DefragFailed", told)

@@ -79,7 +79,8 @@ def evaluate(rule: Rule, sizes: MemberSizes) -> tuple[bool, str]:
     texts = [text for _, text in arms]
     if rule.fragmentation_above is None and free * 2 > sizes.db_size:
         # The usual alert on fragmentation fires here (P41).
-        texts.append(f"{_free_percent(sizes)}% of the file is free: see rule.fragmentationAbove")
+        setting = "--fragmentation-above, or rule.fragmentationAbove in a manifest"
+        texts.append(f"{_free_percent(sizes)}% of the file is free: see {setting}")
     return False, "; ".join((told, *texts))
 
 

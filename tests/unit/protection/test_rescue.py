@@ -13,6 +13,7 @@ from etcdmaint.cli.reports.rescue_report import result_of
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import RPCTimeout
+from etcdmaint.protection._rescue.progress import LoggedProgress
 from tests.unit.defrag.pretended import MIB, PretendedClient, World, timeless
 from tests.unit.protection.rescues import FakeHistory, full, heal, look, rescuing
 
@@ -254,3 +255,16 @@ def test_a_member_that_an_earlier_attempt_has_defragmented_is_left_alone():
     world.members[2].db_size = world.members[2].in_use = 100 * MIB
     assert timeless(heal(world, FakeHistory(world))).ending is Ending.DONE
     assert asked(world) == [1, 0, 1]
+
+
+def test_its_log_has_the_result_and_speaks_of_no_dry_run(caplog) -> None:
+    async def main() -> None:
+        world = full(live=True)
+        rescue = rescuing(world, FakeHistory(world))
+        logged = replace(rescue.deps, recorder=LoggedProgress("etcd"))
+        await replace(rescue, deps=logged).carry_out(0.0)
+
+    with caplog.at_level("INFO", "etcdmaint.protection"):
+        timeless(main())
+    assert "3 of 3 members defragmented" in caplog.text
+    assert "dry run" not in caplog.text
