@@ -126,7 +126,14 @@ nav:
       - benchmarks/defragmentation.md
       - benchmarks/clients.md
       - benchmarks/protection.md
+      - benchmarks/protection-busy.md
+      - benchmarks/protection-large.md
+      - benchmarks/protection-costs.md
+      - benchmarks/rescue.md
+      - benchmarks/flood.md
+      - benchmarks/operator.md
       - benchmarks/diagnose.md
+      - benchmarks/files.md
       - benchmarks/scan.md
       - benchmarks/tunnel.md
       - benchmarks/forecast.md

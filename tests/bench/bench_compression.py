@@ -26,6 +26,7 @@ import google_crc32c
 from isal import igzip_lib, isal_zlib
 from zlib_ng import zlib_ng
 
+from etcdmaint import __version__
 from etcdmaint.compression import frame
 from etcdmaint.compression.frame_size import api_server_frame_size
 from etcdmaint.compression.rule import CompressionAlgorithm, CompressionRule
@@ -295,7 +296,8 @@ def page(
         "",
         (
             "Made by `python -m tests.bench.bench_compression --write docs/benchmarks/compression.md` "
-            f"with Python {platform.python_version()}, {versions['go']} and k8s.io/apiserver "
+            f"with etcdmaint {__version__}, "
+            f"Python {platform.python_version()}, {versions['go']} and k8s.io/apiserver "
             f"{versions['k8s.io/apiserver']}, on {os.cpu_count()} shared CPUs ({_processor()}) at a load "
             f"average of {os.getloadavg()[0]:.0f}. Because other work shares the machine, all speeds except "
             "those of threads are by CPU time. The objects are generated from a seed: Pods, Nodes and "
