@@ -15,7 +15,7 @@ from etcdmaint.defrag.record import MemberRow, Outcome, Role
 from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
 from etcdmaint.defrag.run import DesiredMember, LeaderTransfer
 from etcdmaint.errors import ClusterNotHealthy, NoDiskSpace
-from etcdmaint.health._distance import distant_peers
+from etcdmaint.health._distance import delays_as_leader
 from etcdmaint.health._member_room import quota_of, stated_quota
 from etcdmaint.health.observation import Observation
 from etcdmaint.target import Target
@@ -23,8 +23,9 @@ from etcdmaint.target import Target
 RESTARTS_LIMIT = 5
 """From so many restarts on, another operator's self-heal may delete a member that is not ready (D18)."""
 
-AUTO_TRANSFER_SECONDS = 2.0
-"""With `leaderTransfer: Auto`, leadership stays for a turn that is expected to be no longer."""
+AUTO_TRANSFER_SECONDS = 5.0
+"""With `leaderTransfer: Auto`, leadership stays for a turn that is expected to be no longer, unless a lease
+is at risk. A write that a transfer drops hangs for 7 s."""
 
 
 def member_sizes(target: Target, observation: Observation, member_id: int) -> MemberSizes:
@@ -100,21 +101,27 @@ def next_member(waiting: Collection[int], observation: Observation) -> int | Non
 
 
 def transferee(
-    observation: Observation, defragmented: Collection[int], *, failed: Sequence[int] = ()
+    observation: Observation,
+    defragmented: Collection[int],
+    *,
+    failed: Sequence[int] = (),
+    earlier: Observation | None = None,
 ) -> int | None:
-    """The voter that leadership moves to: one that is not distant, then defragmented, then the least behind.
+    """The voter that leadership moves to: one that slows no writes, then defragmented, then the least behind.
 
-    `failed` names a voter each time that it did not take or keep leadership. After two, even a distant one is
+    `failed` names a voter each time that it did not take or keep leadership. After two, even a slow one is
     better. The observation has passed the gate, so that every voter in it is healthy and caught up (D31).
+    An `earlier` one tells how fast the disks have been since.
     """
     others = [m.id for m in observation.voters if m.id != observation.leader]
     others = [each for each in others if failed.count(each) < 2] or others
-    distant = distant_peers(observation.metrics.get(observation.leader), others)
+    before = earlier.metrics if earlier else {}
+    delays = delays_as_leader(observation.metrics, before, observation.leader, others)
 
-    def rank(voter: int) -> tuple[bool, bool, bool, int, int]:
+    def rank(voter: int) -> tuple[float, bool, bool, int, int]:
         status = observation.status(voter)
         applied = status.raft_applied_index if status else 0
-        return (voter in distant, voter in failed, voter not in defragmented, -applied, voter)
+        return (delays[voter], voter in failed, voter not in defragmented, -applied, voter)
 
     return min(others, key=rank, default=None)
 
@@ -126,7 +133,7 @@ def gone(rows: Iterable[int], observation: Observation) -> tuple[int, ...]:
 
 
 def why_leadership_stays(wanted: LeaderTransfer, observation: Observation, expected: float) -> str:
-    """Why leadership is not moved before the leader's turn of `expected` seconds, or "" (D31)."""
+    """Why leadership is not moved before a turn of `expected` seconds if no lease is at risk, or "" (D31)."""
     if wanted is LeaderTransfer.NEVER:
         return "leadership stays: leaderTransfer is Never"
     if len(observation.voters) == 1:

@@ -1,6 +1,7 @@
-"""Which members are far from the others, by the round trips that etcd measures between them. Pure.
+"""Which members make slow leaders, by the round trips and the fsyncs that etcd measures. Pure.
 
-Every write passes the leader, so a distant leader slows all of them, and a distant follower slows none.
+Every write passes the leader, so a leader that is distant or has a slow disk slows all of them. Such a follower
+slows only its own clients.
 """
 
 from __future__ import annotations
@@ -13,10 +14,13 @@ from typing import Final
 from etcdmaint.etcd.metrics import Durations, MemberMetrics
 from etcdmaint.health.timed_reads import TimedReads
 
-# Seconds by which a round trip must be longer. To choose another successor costs nothing, whereas advice
+# Seconds by which a time must be longer. To choose another successor costs nothing, whereas advice
 # costs a change of leader, and a busy member answers late too.
 _PASS_OVER, _REPORT = 0.005, 0.025
 _TIMES: Final = 2
+_ENOUGH_FSYNCS: Final = 3
+
+_Pages = Mapping[int, MemberMetrics | None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,10 +33,22 @@ class DistantLeader:
     nearest_seconds: float
 
 
-def distant_peers(page: MemberMetrics | None, peers: Collection[int]) -> set[int]:
-    """Return the peers that are markedly farther from the member of this page than another of them."""
-    known = {peer: seconds for peer in peers if (seconds := _round_trip(page, peer))}
-    return {peer for peer in known if _is_longer(known[peer], min(known.values()), _PASS_OVER)}
+def delays_as_leader(
+    pages: _Pages, earlier: _Pages, leader: int, peers: Collection[int]
+) -> dict[int, float]:
+    """Return the seconds that each peer would add to a write; 0 unless another is markedly quicker."""
+    distant = _excess({peer: _round_trip(pages.get(leader), peer) for peer in peers})
+    disks = {peer: _fsync(pages.get(peer), earlier.get(peer)) for peer in peers}
+    slow = _excess({peer: now for peer, (now, _) in disks.items()})
+    slow = slow or _excess({peer: mean for peer, (_, mean) in disks.items()})
+    return {peer: distant.get(peer, 0.0) + slow.get(peer, 0.0) for peer in peers}
+
+
+def _excess(seconds: Mapping[int, float]) -> dict[int, float]:
+    least = min(filter(None, seconds.values()), default=0.0)
+    return {
+        peer: own - least for peer, own in seconds.items() if _is_longer(own, least, _PASS_OVER)
+    }
 
 
 def distant_leader(
@@ -67,18 +83,29 @@ def _is_longer(seconds: float, other: float, margin: float) -> bool:
 def _round_trip(page: MemberMetrics | None, peer: int) -> float:
     """Return the usual seconds to a peer; 0 if they were not measured."""
     found = page.round_trips.get(peer) if page else None
-    return _usual(found) if found and found.count > 0 and found.buckets else 0.0
-
-
-def _usual(found: Durations) -> float:
-    """Return the mean, held within the bucket of the median so that a past stall does not count."""
+    if not (found and found.count > 0 and found.buckets):
+        return 0.0
     # etcd records zeros until a peer first answers (rafthttp/probing_status.go).
-    zeros = found.buckets[0][1]
+    return _usual(found, zeros=found.buckets[0][1])
+
+
+def _fsync(page: MemberMetrics | None, earlier: MemberMetrics | None) -> tuple[float, float]:
+    """Return the usual seconds of an fsync of late, and the mean of all; 0 if they were not measured."""
+    if not (page and (total := page.wal_fsync) and total.count > 0):
+        return 0.0, 0.0
+    recent = total
+    if earlier and earlier.wal_fsync and earlier.process_start == page.process_start:
+        recent = total.since(earlier.wal_fsync)
+    return _usual(recent if recent.count >= _ENOUGH_FSYNCS else total), total.seconds / total.count
+
+
+def _usual(found: Durations, zeros: int = 0) -> float:
+    """Return the mean, held within the bucket of the median so that a past stall does not count."""
     measured = found.count - zeros
     if measured <= 0:
         return found.seconds / found.count
     mean = found.seconds / measured
-    for (low, _), (high, count) in pairwise(found.buckets):
+    for (low, _), (high, count) in pairwise(((0.0, 0), *found.buckets)):
         if 2 * (count - zeros) >= measured:
             return min(max(mean, low), high)
     return mean

@@ -1,15 +1,19 @@
 """D31: a transfer of leadership that meets a fault is tried again."""
 
+from dataclasses import replace
+
 import pytest
 
+from etcdmaint.api.vocabulary import LeaderTransfer
 from etcdmaint.defrag._cluster.write_load import WriteLoad
 from etcdmaint.defrag.record import Ending
 from etcdmaint.errors import ConnectionLost, RPCTimeout
+from etcdmaint.etcd.metrics import Durations
 from etcdmaint.health._lease_sample import LeaseSampler
 from etcdmaint.health._leases import Lease, Leases
 from tests.unit.health.observations import MIB, with_status
 
-from .pretended import PretendedClient, Process, World, now, timeless
+from .pretended import PretendedClient, PretendedCluster, Process, World, now, timeless
 
 RESET, TIMEOUT, RETURNS = ConnectionLost("reset"), RPCTimeout("no answer"), None
 
@@ -98,6 +102,49 @@ def test_a_policy_does_not_wait_for_the_keys_that_its_first_attempt_has_prolonge
     assert scene.run(RETURNS, waits_for_room=True).state.defragmented == 3
     assert (scene.targets, scene.in_place) == ([2, 3], False)
     assert [ttl for ttl, _ in scene.world.leases.values()].count(3603) == 1
+
+
+@pytest.mark.parametrize(
+    ("seconds", "leases", "stays"),
+    [
+        (4.0, [], True),
+        (7.0, [], False),
+        (0.5, [Lease(ttl=2, age=1, size=100)], False),
+        (4.0, [Lease(ttl=15, age=1, size=100)], False),
+        (4.0, [Lease(ttl=15, age=1, size=100, of_kubernetes=True)], True),
+        (4.0, [Lease(ttl=60, age=1, size=100)], True),
+        (0.5, None, False),
+    ],
+)
+def test_auto_stays_for_a_short_block_only_if_no_lease_is_at_risk(
+    scene, monkeypatch, seconds, leases, stays
+):
+    async def sample(*_):
+        if leases is None:
+            raise TIMEOUT
+        return Leases(tuple(leases))
+
+    monkeypatch.setattr(LeaseSampler, "sample", sample)
+    monkeypatch.setattr(LeaseSampler, "look_again", sample)
+    for member in scene.world.members.values():
+        member.takes = seconds
+    assert scene.run(leader_transfer=LeaderTransfer.AUTO).state.defragmented == 3
+    assert (scene.in_place, len(scene.targets)) == (stays, 1 - stays)
+
+
+def test_a_disk_that_is_slow_only_of_late_gets_no_leadership(scene, monkeypatch):
+    metrics = PretendedCluster.metrics
+
+    async def with_fsyncs(cluster, member_id, timeout):
+        old, new = 10**7, int(5 * now())
+        slow = new * (member_id == 2)
+        buckets = ((0.001, old + new - slow), (0.128, old + new - slow), (0.256, old + new))
+        fsyncs = Durations(old + new, (old + new) / 2000 + slow / 5, buckets)
+        return replace(await metrics(cluster, member_id, timeout), wal_fsync=fsyncs)
+
+    monkeypatch.setattr(PretendedCluster, "metrics", with_fsyncs)
+    scene.run()
+    assert scene.targets == [3]
 
 
 def test_pages_that_expired_keys_have_just_freed_are_room_for_the_leaders_file():

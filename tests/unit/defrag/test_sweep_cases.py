@@ -950,6 +950,11 @@ class TestAMemberThatRestartsInItsTurn:
         assert "db.tmp.* of up to 98Mi" in row.message
         assert [member.asked for member in world.members.values()] == [1, 0]
 
+    def test_no_file_is_to_be_deleted_unless_the_restart_was_seen(self) -> None:
+        row = timeless(self.killed(World([120.0, 1.0], leader=2, tells=False), 90.0)).state.rows[0]
+        assert "may have restarted" in row.message
+        assert "delete" not in row.message.lower()
+
     def test_it_is_kept_though_the_api_server_is_away(self) -> None:
         """D34: as it is with stacked etcd just then, and it knows the time that the turn had."""
 

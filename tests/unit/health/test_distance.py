@@ -9,7 +9,7 @@ from etcdmaint.defrag.members import transferee
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.evidence import of_summary
 from etcdmaint.diagnosis.summary import summarize
-from etcdmaint.etcd.metrics import parse_metrics
+from etcdmaint.etcd.metrics import Durations, MemberMetrics, parse_metrics
 from etcdmaint.health._distance import distant_leader
 from tests.unit.health.surveys import SLOW, survey, timed, took
 
@@ -49,6 +49,28 @@ def page(trips):
 def test_a_distant_successor_is_passed_over(trips, failed, successor):
     """D31: also where only the distant one is defragmented."""
     assert transferee(observation(metrics={1: page(trips)}), {2}, failed=failed) == successor
+
+
+def disk(times):
+    buckets = tuple((2**n / 1000, sum(each <= 2**n for each in times)) for n in range(14))
+    return MemberMetrics(wal_fsync=Durations(len(times), sum(times) / 1000, buckets))
+
+
+@pytest.mark.parametrize(
+    ("second", "third", "trip", "successor"),
+    [
+        pytest.param([200] * 9, [1] * 9, 1, 3, id="slow"),
+        pytest.param([1] * 90 + [900] * 5, [1] * 9, 1, 3, id="it stalls"),
+        pytest.param([3] * 9, [0.3] * 9, 1, 2, id="both quick"),
+        pytest.param([200] * 9, [150] * 9, 1, 2, id="both slow"),
+        pytest.param([200] * 9, [], 1, 2, id="the other is not measured"),
+        pytest.param([200] * 9, [1] * 9, 30, 3, id="slower than the other is distant"),
+        pytest.param([12] * 9, [1] * 9, 60, 2, id="the other is more distant than it is slow"),
+    ],
+)
+def test_a_successor_with_a_slow_disk_is_passed_over(second, third, trip, successor):
+    pages = {1: page({2: [1], 3: [trip]}), 2: disk(second), 3: disk(third)}
+    assert transferee(observation(metrics=pages), {2}) == successor
 
 
 def along_a_line(*places):

@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     flag_value="always",  # etcd-defrag takes it without a value.
     help="Whether another member becomes the leader before the leader is defragmented: always, auto or never. "
     "If the leader stays, short etcd leases may be lost. If it changes, some writes may fail, and keys such "
-    "as Events expire later. auto leaves it for up to 2s, or if those keys have no room and "
-    "no lease is at risk.",
+    "as Events expire later. auto moves it if a lease is at risk. Otherwise auto leaves it for "
+    "up to 5s, or if those keys have no room.",
 )
 @click.option(
     "--wait",

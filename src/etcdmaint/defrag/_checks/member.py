@@ -5,13 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import timedelta
 
+from etcdmaint.api.vocabulary import LeaderTransfer
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.context import Candidate
 from etcdmaint.defrag._checks.result import GO, Result, Verdict
 from etcdmaint.defrag._cluster.inputs import Inputs
 from etcdmaint.defrag._copy_room import why_copy_does_not_fit
-from etcdmaint.defrag._duration.turn_limit import restart_of
+from etcdmaint.defrag._duration.turn_limit import RUNBOOK, restart_of
 from etcdmaint.defrag._member.turns import TURNS_KEY
 from etcdmaint.defrag.members import judge_member, member_sizes, why_leadership_stays
 from etcdmaint.defrag.record import Outcome, Role
@@ -56,12 +57,14 @@ def room_beside_leftover(it: Candidate) -> Result:
     version = status and parse_version(status.version)
     if not (restart and volume_size) or (version and version < (3, 7)):
         return GO
+    size, key = format_size(restart.size), TURNS_KEY.decode()
     left = (
-        f"its last restart may have left a file db.tmp.* of {format_size(restart.size)}. Delete that and "
-        f"the key {TURNS_KEY.decode()}. Beside it, "
+        f"its last restart may have left a file db.tmp.* of {size}. Delete that and the key {key}"
     )
+    if restart.presumed:
+        left = f"its last defragmentation gave no answer, and may have left a copy of {size} ({RUNBOOK})"
     smaller = replace(it.view.target, volume_size=max(1, volume_size - restart.size))
-    return _copy_fits(it, smaller, left)
+    return _copy_fits(it, smaller, f"{left}. Beside it, ")
 
 
 def _copy_fits(it: Candidate, target: Target, preface: str = "") -> Result:
@@ -128,6 +131,9 @@ async def warn_of_transfer(it: Candidate) -> None:
 async def _transfer(it: Candidate, inputs: Inputs) -> Result:
     deps = it.deps
     stays = why_leadership_stays(deps.request.leader_transfer, it.seen, inputs.expected)
+    if stays and deps.request.leader_transfer is LeaderTransfer.AUTO and len(it.seen.voters) > 1:
+        leases = (await it.leadership.observe(it.seen, inputs.expected)).leases
+        stays = stays if leases and leases.outlast(inputs.expected) else ""
     # The plan of a rescue is made before history is dropped, so the room is not known yet.
     if stays or it.seen.leader in it.leadership.outcomes or (inputs.full and inputs.dry_run):
         return replace(GO, message=stays)

@@ -134,6 +134,8 @@ class ClusterView(ClusterConnection):
         """Whether the latest check of the cluster has not passed the gate."""
         self.observed: Observation | None = None
         """What the members said in that check, if it came so far."""
+        self.first: Observation | None = None
+        """What they said in the first check that has passed."""
         self._looked = self._gated = self.counted_at = -math.inf
         self._waiting = 0
         """How many members had no outcome at the last look."""
@@ -225,6 +227,7 @@ class ClusterView(ClusterConnection):
             if (status := observation.status(member.id)) is not None:
                 self.allow(member.id, status.db_size_in_use)
         self._gated, self.refused = self._deps.clock.monotonic(), False
+        self.first = self.first or observation
         self.load.note(observation)
 
     async def compare(self, observation: Observation, *, thorough: bool = True) -> None:

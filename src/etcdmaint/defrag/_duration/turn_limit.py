@@ -31,6 +31,7 @@ LONG_FOR_API_SERVER = 40.0
 """Seconds without their API server after which nodes are about to be NotReady."""
 CONTROLLERS = "spec.controlPlane.renewDeadline"
 """The source of a budget that the controllers set."""
+RUNBOOK = "docs/runbooks/run-waits-or-failed.md"
 _RESTART = 60.0
 """Seconds in which a kubelet stops a container and starts it again."""
 
@@ -206,12 +207,13 @@ def restarted_message(seconds: float, size: int, *, presumed: bool = False) -> s
     when = "in its defragmentation"
     if seconds >= 1:
         when += f", after at least {rough_duration(seconds)}"
-    what = f"it restarted {when}, so nothing was reclaimed"
     if presumed:
-        what = (
+        # A member that defragments without blocking looks the same, and exits if its copy is deleted.
+        return (
             f"it may have restarted {when}: no answer came, its file is no smaller, "
-            "and its /metrics cannot be read"
+            "and its /metrics cannot be read. Its log tells whether it has"
         )
+    what = f"it restarted {when}, so nothing was reclaimed"
     return f"{what}. A file db.tmp.* of up to {format_size(size)} may be left beside its database: delete it"
 
 

@@ -87,7 +87,7 @@ class Leadership:
         """Ask the leader to hand over, once. `confirm` sees what came of it."""
         done = {r.member_id for r in self._record.state.with_outcome(Outcome.DEFRAGMENTED)}
         attempts = self._attempts.get(row.member_id, _Attempts())
-        target = transferee(observation, done, failed=attempts.reached)
+        target = transferee(observation, done, failed=attempts.reached, earlier=self._view.first)
         assert target is not None
         failure: EtcdError | None = None
         try:
