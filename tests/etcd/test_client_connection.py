@@ -7,7 +7,9 @@ import asyncio
 import pytest
 
 from etcdmaint import errors
+from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient, MemberIdentity
+from etcdmaint.etcd.metrics import read_metrics
 from etcdmaint.etcd.types import Compare, PutOp
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
@@ -162,6 +164,31 @@ async def test_a_hundred_calls_share_one_connection_and_one_attempt_to_connect(s
         member.resume()
         assert {type(result) for result in results} == {errors.MemberUnreachable}
         await client.status()
+
+
+@pytest.mark.parametrize("version", ["3.7", "3.5"])
+async def test_metrics_show_a_read_whose_caller_has_given_up(etcd_cluster_factory, version) -> None:
+    cluster = etcd_cluster_factory(size=1, version=version)
+    cluster.fill(bytes_live=8 * MIB)
+    member = cluster.members[0]
+
+    async def reads() -> int | None:
+        return (await read_metrics(client.endpoint, Access())).hashes
+
+    async def has_ended() -> bool:
+        return await reads() == 0
+
+    async with client_of(member) as client, asyncio.TaskGroup() as group:
+        assert await reads() == 0
+        # A defragmentation that cannot end holds up the read.
+        with cluster.hold_snapshot(member):
+            group.create_task(client.defragment(60))
+            await defragmenting(member)
+            with pytest.raises(errors.RPCTimeout):
+                await client.hash(timeout=1.0)
+            assert await reads() == 1
+        await until(has_ended)
+        assert await client.hash() > 0
 
 
 async def test_a_cancelled_call_is_cancelled_and_the_next_one_works(single) -> None:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdmaint.api.vocabulary import Severity
+from etcdmaint.defrag._checks.result import READING_FILE
 from etcdmaint.defrag.record import MemberRow, Outcome, Phase, RunState
 from etcdmaint.defrag.run import RunDependencies
 
@@ -110,6 +111,8 @@ class RecordWriter:
             self._deps.instrumentation.run_finished(state.phase, state.reason)
         elif state.begun and not before.begun:
             self._deps.recorder.event(Severity.NORMAL, "Running", state.message)
+        elif state.reason == READING_FILE != before.reason:
+            self._deps.recorder.event(Severity.NORMAL, READING_FILE, state.message)
         elif state.waiting and state.reason != before.reason:
             self._deps.instrumentation.deferred(state.reason)
             told = f"{state.reason}: {state.message}"

@@ -13,12 +13,13 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
-from etcdmaint.defrag._checks import checklist
+from etcdmaint.defrag._checks import checklist, quota
 from etcdmaint.defrag._checks.context import Candidate, Intent, run_checks
 from etcdmaint.defrag._checks.member import warn_of_transfer
 from etcdmaint.defrag._checks.result import NoRoom, Result, Verdict
 from etcdmaint.defrag._dry_run import foresee
 from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._member.reading import Reading
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.admission import Admission
 from etcdmaint.defrag.alarms import settle_alarms
@@ -46,6 +47,7 @@ class Steps:
         self._admission = admission
         self._candidate = Candidate(lock, Turns(lock))
         self._members = Defragmenter(lock, self._candidate.turns)
+        self._reading = Reading(lock)
         self.over: RunOver | None = None
         """Why the run is cut short."""
         self._ending = Ending.FAILED
@@ -92,6 +94,8 @@ class Steps:
         it = self._candidate
         observation = await it.require(checklist.BEFORE_MEMBER)
         it.leadership.confirm(observation)
+        if await self._reading.has_just_ended(observation):
+            return None
         waiting = {row.member_id for row in self._record.state.waiting_members}
         for missing in gone(waiting, observation):
             return await self._members.record_gone(self._record.state.row(missing))
@@ -113,7 +117,7 @@ class Steps:
         return None
 
     async def _follow(self, result: Result) -> None:
-        """Wait, move leadership off the member, or defragment it."""
+        """Wait, move leadership off the member, have it read its file, or defragment it."""
         it, row = self._candidate, self._candidate.row
         if isinstance(result.error, NoRoom):
             await self._admission.make_way(result.error)
@@ -123,6 +127,10 @@ class Steps:
             intent = Intent(self._lock, it.seen, row, self._deps.timing.transfer_timeout)
             if (await run_checks(checklist.BEFORE_MOVE_LEADER, intent)).enforce():
                 await it.leadership.move(intent.seen, row)
+            return
+        # The compaction of a rescue has just read the file.
+        reads = not self._deps.is_rescue and quota.read_fits(it.inputs)
+        if reads and not await self._reading.read(row.member_id):
             return
         if sentence := it.leadership.outcomes.get(row.member_id, result.message):
             # The role that it had when its turn came, though it may have moved on since.

@@ -52,6 +52,8 @@ _MEMBER_LIST = Rpc("/etcdserverpb.Cluster/MemberList", pb.MemberListResponse, un
 _ALARM = Rpc("/etcdserverpb.Maintenance/Alarm", pb.AlarmResponse)
 _STATUS = Rpc("/etcdserverpb.Maintenance/Status", pb.StatusResponse, unary=True)
 _DEFRAGMENT = Rpc("/etcdserverpb.Maintenance/Defragment", pb.DefragmentResponse)
+# Its request is empty, and its answer has the first two fields of HashKV's.
+_HASH = Rpc("/etcdserverpb.Maintenance/Hash", pb.HashKVResponse)
 _HASH_KV = Rpc("/etcdserverpb.Maintenance/HashKV", pb.HashKVResponse)
 _MOVE_LEADER = Rpc("/etcdserverpb.Maintenance/MoveLeader", pb.MoveLeaderResponse)
 
@@ -137,6 +139,10 @@ class MemberClient(Caller):
             # etcd 3.4 sends no header here, so another call has to prove who answers.
             await self.member_list(linearizable=False, timeout=timeout)
         return answer
+
+    async def hash(self, *, timeout: float | None = None) -> int:
+        """Maintenance/Hash. The member reads every page in use, while it serves. It cannot be cancelled."""
+        return int((await self.unary(_HASH, pb.StatusRequest(), timeout)).hash)
 
     async def hash_kv(self, revision: int, *, timeout: float | None = None) -> KeyValueHash:
         """Maintenance/HashKV up to a revision. The member reads its whole file, and writes wait for it."""

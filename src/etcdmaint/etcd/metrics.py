@@ -40,7 +40,7 @@ _SAMPLE = re.compile(
         )\w*
         | process_(?:start_time_seconds|resident_memory_bytes|cpu_seconds_total|open_fds|max_fds)
         | grpc_server_started_total
-        | grpc_server_handled_total(?=.*"(?:Snapshot|MoveLeader)")
+        | grpc_server_handled_total(?=.*"(?:Snapshot|MoveLeader|Hash)")
     )(?:\{(.*)\})?\ (\S+)""",
     re.VERBOSE,
 )
@@ -114,7 +114,7 @@ class MemberMetrics:
     of the members to which it is connected. `compactions_begun` counts each once it has cleared the index,
     and begins with the file. `lease_checkpoints`: whether that feature is on, which etcd tells from 3.6.
     `round_trips`: `peer_round_trip` by the ID of the peer. `log` is counted from `log_reading`, and from this
-    process's earlier readings of the member.
+    process's earlier readings of the member. `hashes`: calls of Maintenance/Hash that have not ended.
     """
 
     defrag_count: int | None = None
@@ -150,6 +150,7 @@ class MemberMetrics:
     round_trips: Mapping[int, Durations] = field(default_factory=dict)
     log_reading: LogReading | None = None
     log: RaftLog | None = None
+    hashes: int | None = None
 
     @property
     def has_snapshot(self) -> bool:
@@ -248,6 +249,11 @@ def parse_metrics(page: str) -> MemberMetrics | None:
                 sums[operation[1]] = sums.get(operation[1], 0) + value
         return sums
 
+    def running(method: str) -> int | None:
+        started = total("grpc_server_started_total", f'grpc_method="{method}"')
+        handled = total("grpc_server_handled_total", f'grpc_method="{method}"')
+        return None if started is None else int(started - (handled or 0))
+
     load = LoadMetrics(
         resident_bytes=_whole(total("process_resident_memory_bytes")),
         cpu_seconds=total("process_cpu_seconds_total"),
@@ -267,8 +273,6 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         deletions=_whole(total("etcd_mvcc_delete_total")),
     )
     has_leader = total("etcd_server_has_leader")
-    started = total("grpc_server_started_total", 'grpc_method="Snapshot"')
-    handled = total("grpc_server_handled_total", 'grpc_method="Snapshot"')
     compaction = "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds"
     milliseconds = total(f"{compaction}_sum")
     checkpoints = total("etcd_server_feature_enabled", 'name="LeaseCheckpoint"')
@@ -278,7 +282,8 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         defrag_inflight=_whole(total("etcd_disk_defrag_inflight")),
         process_start=total("process_start_time_seconds"),
         quota=_whole(total("etcd_server_quota_backend_bytes")),
-        snapshot_streams=None if started is None else int(started - (handled or 0)),
+        snapshot_streams=running("Snapshot"),
+        hashes=running("Hash"),
         raft_snapshots_in_flight=int(
             (total("etcd_network_snapshot_send_inflights_total") or 0)
             + (total("etcd_network_snapshot_receive_inflights_total") or 0)

@@ -19,7 +19,7 @@ from tests.life.virtual.loop import PROCESS
 
 _RELEASES = {"3.7": "3.7.3", "3.6": "3.6.16", "3.5": "3.5.35"}
 _COMMIT, _KEEPALIVE, _RAFT_TIMEOUT = 0.002, 20.0, 7.0
-_LOCAL = {"Status", "Defragment", "HashKV", "RangeStream", "LeaseLeases"}
+_LOCAL = {"Status", "Defragment", "Hash", "HashKV", "RangeStream", "LeaseLeases"}
 _PROPOSALS = {"Put", "Txn", "DeleteRange", "Compact", "LeaseGrant", "LeaseRevoke", "MoveLeader"}
 _FIELDS = {
     pb.Compare.VERSION: "version",
@@ -242,6 +242,9 @@ class _Call:
             )
         if revision and revision < store.compacted:
             raise Refusal("OUT_OF_RANGE", "etcdserver: mvcc: required revision has been compacted")
+
+    def Hash(self, _):
+        return Message(hash=1)
 
     def HashKV(self, request):
         self._require(request.revision)

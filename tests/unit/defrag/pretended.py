@@ -141,6 +141,9 @@ class PretendedMember:
     """Its process has ended: connections are refused."""
     lags_until: float = 0.0
     lost_writes: int = 0
+    reads: float = 0.0
+    """The seconds that it takes to read its file, until that is in memory."""
+    reads_until: float = 0.0
     by_lock: bool = False
     sender: Process | None = None
 
@@ -280,6 +283,7 @@ class World:
         told = "\n".join(self.trail)
         assert process.leads, f"sent without the Lease\n{told}"
         assert not member.broken_off, f"asked after its restart\n{told}"
+        assert member.reads_until <= now(), f"asked while it reads its file\n{told}"
         for other in self.members.values():
             assert other.busy is None, f"{other.id} is still at it\n{told}"
             assert not other.lost_writes, f"{other.id} has other data\n{told}"
@@ -536,6 +540,7 @@ class PretendedCluster:
                     defrag_inflight=int(member.busy is not None),
                     process_start=BEGINNING.timestamp() + member.started,
                     server_id=member_id,
+                    hashes=int(member.reads_until > now()),
                     compactions=0,
                     compactions_begun=0,
                     peers=frozenset(
@@ -730,6 +735,18 @@ class PretendedClient:
             return lease, ttl
 
         return await self._process.at("grant", grant, sent=True)
+
+    async def hash(self, *, timeout: float) -> None:
+        member = self._member
+
+        def begin() -> None:
+            member.reads_until, member.reads = max(member.reads_until, now() + member.reads), 0.0
+
+        await self._free(timeout)
+        await self._process.at("hash", begin, sent=True)
+        await self._process.sleep(min(timeout, left := member.reads_until - now()))
+        if left > timeout:
+            raise RPCTimeout("no answer")
 
     async def hash_kv(self, revision: int, *, timeout: float) -> None:
         """Only the question whether the user is root."""

@@ -45,6 +45,16 @@ def compaction(it: Inputs) -> Result:
     return replace(GO, warnings=(("Compacting", "A later run may give back more", why),))
 
 
+def read_fits(it: Inputs) -> bool:
+    """Whether the member has time and room to read its file before its turn.
+
+    No freed page is used again during a read, and a compaction may then copy every page in use.
+    """
+    if it.full or it.burst or any(each.full_in < _BURST_LASTS for each in it.files):
+        return False
+    return it.sizes.db_size_in_use + it.write_rate * it.uncompacted <= _room(it)
+
+
 def _room(it: Inputs) -> float:
     """Return what can be written once the member is defragmented."""
     return max(0, it.sizes.quota - it.sizes.db_size_in_use) if it.sizes.quota else math.inf
