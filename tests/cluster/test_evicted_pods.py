@@ -1,9 +1,10 @@
-"""The steps of `diagnose` for the evicted Pods of one Deployment. No kubelet runs, so the test sets phases."""
+"""The steps of `diagnose` for finished Pods and Jobs. No kubelet or controller runs, so the tests set phases."""
 
 import os
 import re
-import shlex
 import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
@@ -34,7 +35,52 @@ def create(plane, app, name, phase):
     return metadata["name"]
 
 
-def test_evicted_pods_are_deleted_and_their_running_siblings_stay(start, tmp_path, monkeypatch):
+def nearly_full(scene, plane):
+    scene.etcdctl(f"compact --physical {scene.first.status().revision}")
+    scene.etcdctl("defrag")
+    quota = int(scene.first.status().db_size / 0.86)
+    scene.restart(scene.first, f"--quota-backend-bytes={quota}")
+    wait_until(lambda: not plane.kubectl("get", "pods", check=False).returncode, "served", 60)
+
+
+@pytest.fixture
+def shell(tmp_path):
+    (tmp_path / "kubectl").symlink_to(build.program("kubectl"))
+    env = {"PATH": f"{tmp_path}:{Path(sys.executable).parent}:{os.defpath}", "HOME": str(tmp_path)}
+    return lambda command: subprocess.run(["/bin/sh", "-c", command], env=env, check=True)
+
+
+def test_complete_jobs_are_deleted_and_one_that_is_half_done_stays(
+    start, tmp_path, monkeypatch, shell
+):
+    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
+    scene, path, at = (
+        start(quota=64),
+        "/apis/batch/v1/namespaces/default/jobs",
+        "2026-01-01T00:00:00Z",
+    )
+    container = {"name": "main", "image": "none", "args": ["x" * 60_000]}
+    spec = {
+        "completions": 2,
+        "template": {"spec": {"restartPolicy": "Never", "containers": [container]}},
+    }
+    ended = [{"type": each, "status": "True"} for each in ("SuccessCriteriaMet", "Complete")]
+    complete = {"succeeded": 2, "startTime": at, "completionTime": at, "conditions": ended}
+    needed = {"other": complete, "sync-0": {"succeeded": 1, "active": 1, "startTime": at}}
+    with ControlPlane(tmp_path / "plane", etcd=scene.cluster) as plane:
+        for name, status in (needed | {f"sync-n{n}": complete for n in range(100)}).items():
+            job = plane.api.request("POST", path, {"metadata": {"name": name}, "spec": spec})
+            plane.api.request("PUT", f"{path}/{name}/status", job | {"status": status})
+        nearly_full(scene, plane)
+        scene.diagnose(f"--kubeconfig={plane.kubeconfig()}")
+        shell((portion := scene.step(r"kubectl get jobs .*head -n (\d+).*"))[0])
+        left = [each["metadata"]["name"] for each in plane.api.request("GET", path)["items"]]
+        assert (left[:2], len(left)) == (list(needed), 102 - int(portion[1]))
+
+
+def test_evicted_pods_are_deleted_and_their_running_siblings_stay(
+    start, tmp_path, monkeypatch, shell
+):
     monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
     scene = start(quota=64, arguments=["--compaction-batch-limit=6"])
     with ControlPlane(tmp_path / "plane", etcd=scene.cluster, compaction_interval="1s") as plane:
@@ -45,27 +91,23 @@ def test_evicted_pods_are_deleted_and_their_running_siblings_stay(start, tmp_pat
         ]
         for number in range(250):
             create(plane, "thumbs", f"n{number}", "Failed")
-        scene.etcdctl(f"compact --physical {scene.first.status().revision}")
-        scene.etcdctl("defrag")
-        quota = int(scene.first.status().db_size / 0.86)
-        scene.restart(scene.first, f"--quota-backend-bytes={quota}")
-        wait_until(lambda: not plane.kubectl("get", "pods", check=False).returncode, "served", 60)
+        nearly_full(scene, plane)
 
         # First one portion as it is printed for any other owner.
         with monkeypatch.context() as patch:
             patch.setattr(_purge_steps, "_REPLICATED", ())
             scene.diagnose(f"--kubeconfig={plane.kubeconfig()}")
         portion = scene.step("kubectl get pods .*")[0]
-        (tmp_path / "kubectl").symlink_to(build.program("kubectl"))
-        environment = {"PATH": f"{tmp_path}:{os.defpath}", "HOME": str(tmp_path)}
-        subprocess.run(["/bin/sh", "-c", portion], env=environment, check=True, capture_output=True)
+        shell(portion)
         deleted = 253 - len(plane.api.request("GET", PODS)["items"])
         assert deleted == int(re.search(r"head -n (\d+)", portion)[1]) > 1
 
         assert scene.diagnose(f"--kubeconfig={plane.kubeconfig()}") == "AT RISK"
         assert "failed pods of Deployment/thumbs" in scene.findings[0]["cause"]
-        plane.kubectl(*shlex.split(scene.step("kubectl (label .* --kubeconfig=.*)")[1]))
-        scene.step("storage purge pods")
+        command = scene.step("kubectl label .* && etcdmaint storage purge pods .*")[0]
+        shell(f"{command} --dry-run")
+        needed.insert(0, create(plane, "thumbs", "later", "Running"))
+        shell(f"{command} --yes")
 
         left = [each["metadata"]["name"] for each in plane.api.request("GET", PODS)["items"]]
         assert (left, scene.etcdctl("alarm list").strip()) == (needed, "")

@@ -307,7 +307,7 @@ def test_releases_are_upgraded_and_a_downgrade_is_cancelled(start):
     scene.step("Finish the upgrade")
     upgrade(scene.cluster.members[1], "etcd-3.6")
     scene.etcdctl("downgrade enable 3.5")
-    scene.etcdctl(scene.refused("defrag --all", "`etcdctl (downgrade cancel)`")[1])
+    scene.etcdctl(scene.refused("defrag --all", "`etcdctl (downgrade cancel) ")[1])
     scene.run("defrag --all --yes")
     scene.assert_works()
 

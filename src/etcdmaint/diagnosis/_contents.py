@@ -95,6 +95,8 @@ class ContentsReader:
         if 10 * (most.bytes or 0) < (member.limit or 0) and member.usage <= NEARLY_FULL:
             return facts
         async with trying(self.unknown, "What the largest objects have in common", half):
+            most = replace(most, may_run=found.picks.may_run(most.resource))
+            facts = replace(facts, largest=(most, *others))
             kin = found.picks.kin(most.resource, most.namespace)
             if kin and found.picks.are_neighbors:
                 kin = await found.picks.counted(self.client, kin, most.resource, most.namespace)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from dataclasses import replace
 
@@ -37,13 +38,14 @@ _FINALIZERS = (
 _REPLICATED = ("Deployment/", "ReplicaSet/", "DaemonSet/")
 _FINISHED_PODS = "status.phase!=Pending,status.phase!=Running,status.phase!=Unknown"
 _KEEP = "etcdmaint.io/keep"
-# Seconds that a person may take between two commands.
+_NAME = re.compile(r"[a-z0-9.-]+")
+# Seconds that marking Pods may take, with any difference between clocks.
 _A_WHILE = 600
 _PURGED_A_SECOND = 100
 
 
 def deletion(facts: Facts, most: Evidence, role: Role) -> list[Step]:
-    """A command is given for Helm's history, finished Pods, Events and custom resources."""
+    """A command is given for Helm's history, finished Pods and Jobs, Events and custom resources."""
     resource, kin = most.resource.rpartition("/")[2], most.kin
     if most.resource in facts.subtrees:
         text = f"Have the application that owns {most.resource} remove what it no longer needs."
@@ -53,8 +55,8 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> list[Step]:
     has_command = most.percent > 50 and not (armed and facts.is_stopped)
     if has_command and most.is_of_helm:
         return [_of_helm(facts, most, role)]
-    if has_command and resource == "pods" and kin and kin.phases:
-        return _of_pods(facts, most, kin, role)
+    if has_command and _plural(most) in ("pods", "jobs") and kin and kin.phases:
+        return [_of_finished(facts, most, kin, role)]
     objects = kin.of(most.resource) if kin else most.resource
     objects += f" in namespace {kin.namespace}" if kin and kin.namespace else ""
     text = f"Delete the {objects} that are not needed."
@@ -84,6 +86,10 @@ def _hint(facts: Facts, most: Evidence) -> str:
     if most.kin and most.resource.rpartition("/")[2] not in (*_NEVER_PURGED, "nodes", "namespaces"):
         return " If they are too many for kubectl, see docs/how-to/purge.md."
     return ""
+
+
+def _plural(most: Evidence) -> str:
+    return most.resource.rpartition("/")[2].removesuffix(".batch")
 
 
 def _gain(most: Evidence) -> int | None:
@@ -138,34 +144,46 @@ def _of_helm(facts: Facts, most: Evidence, role: Role) -> Step:
     return _purge(facts, most, text, role, selector)
 
 
-def _of_pods(facts: Facts, most: Evidence, kin: Kin, role: Role) -> list[Step]:
-    """A Pod is written again to mark or delete it. Each command may use a quarter of the room."""
-    member, size = facts.fullest, most.bytes or 0
-    file = (member and member.db_size) or size
-    room = max(((member and member.limit) or file) - file, 0)
+def _room(facts: Facts, most: Evidence) -> int:
+    """What one command may use: a quarter of the room. A Pod is written again to mark or delete it."""
+    member = facts.fullest
+    file = (member and member.db_size) or most.bytes or 0
     if AlarmKind.NOSPACE in facts.alarms or not (member and member.limit):
-        room = file // 10  # what a rescue leaves
-    marks_fit = 4 * size * kin.others_percent / 100 < room
-    if kin.owner.startswith(_REPLICATED) and kin.labels_suffice and marks_fit:
+        return file // 40  # A rescue leaves a tenth.
+    return max(member.limit - file, 0) // 4
+
+
+def _of_finished(facts: Facts, most: Evidence, kin: Kin, role: Role) -> Step:
+    """Only kubectl selects Pods or Jobs by their phase."""
+    plural, size, room = _plural(most), most.bytes or 0, _room(facts, most)
+    is_replicated = plural == "pods" and kin.owner.startswith(_REPLICATED)
+    if is_replicated and kin.labels_suffice and size * kin.others_percent / 100 < room:
         return _sparing_marked(facts, most, kin, role)
     namespace = f"--namespace={_namespace(most) or 'NAMESPACE'}"
-    phase = f"status.phase={kin.phases[0]}" if len(kin.phases) == 1 else _FINISHED_PODS
-    labels = [f"--selector={','.join(kin.labels)}"] * bool(kin.labels)
-    listed = kubectl(
-        facts, "get", "pods", namespace, *labels, f"--field-selector={phase}", "-oname"
-    )
-    number = max(room * most.objects // (4 * max(size, 1)), 1)
-    which = f"{Kin(0, phases=kin.phases).of('pods')}{' with these labels' * bool(labels)}"
+    get = ("get", plural, namespace, *[f"--selector={','.join(kin.labels)}"] * bool(kin.labels))
+    prefix = kin.prefix if _NAME.fullmatch(kin.prefix) else ""
+    if plural == "pods":
+        phase = f"status.phase={kin.phases[0]}" if len(kin.phases) == 1 else _FINISHED_PODS
+        listed = kubectl(facts, *get, f"--field-selector={phase}", "-oname")
+        listed += f" | grep -F pod/{prefix}" * bool(prefix)
+    else:
+        # Before Kubernetes 1.30, the table lacks this column, so nothing is selected.
+        rows = f"/^{prefix.replace('.', '[.]')}[^ ]* +({'|'.join(kin.phases)}) /"
+        listed = f"""{kubectl(facts, *get)} | awk '{rows} {{print "job/" $1}}'"""
+    number = max(room * most.objects // max(size, 1), 1)
+    which = Kin(0, phases=kin.phases, prefix=prefix).of(plural)
+    which += " with these labels" * bool(kin.labels) + ", of any owner"
+    which += ", with their Pods" * (plural == "jobs")
     text = (
         f"Delete the {kin.of(most.resource)} that are not needed. This deletes {number} of the namespace's "
-        f"{which}, of any owner, and does not ask. More may fill etcd, so compact before each repetition:"
+        f"{which}, and does not ask. More may fill etcd, so compact before each repetition:"
     )
     command = f"{listed} | head -n {number} | xargs -r {kubectl(facts, 'delete', namespace)}"
-    return [Step(text, command, role=role, effect=Effect.DELETES, gain=_gain(most))]
+    return Step(text, command, role=role, effect=Effect.DELETES, gain=_gain(most))
 
 
-def _sparing_marked(facts: Facts, most: Evidence, kin: Kin, role: Role) -> list[Step]:
-    """Only kubectl selects by phase, and only purge makes room for its deletions as it goes."""
+def _sparing_marked(facts: Facts, most: Evidence, kin: Kin, role: Role) -> Step:
+    """Only purge makes room for its deletions as it goes. It must not run without fresh marks."""
     labels, name = ",".join(kin.labels), _namespace(most)
     others = ",".join(f"status.phase!={each}" for each in kin.phases)
     mark = kubectl(
@@ -174,17 +192,16 @@ def _sparing_marked(facts: Facts, most: Evidence, kin: Kin, role: Role) -> list[
         *(f"--selector={labels}", f"--field-selector={others}", f"{_KEEP}=true"),
     )
     text = (
-        "Delete the unmarked Pods with these labels, of any owner, running or not. So run this only directly "
-        "after that command has succeeded, each time."
+        f"If the {kin.of(most.resource)} are not needed, delete them. Always run the whole command: kubectl "
+        "marks the Pods that must stay, and the purge takes all others with these labels, of any owner."
     )
     flags = [f"--selector={labels},!{_KEEP}"]
     if kin.created_by and facts.taken_at - kin.created_by > _A_WHILE:
         flags.append(f"--older-than={format_duration(_A_WHILE)}")
-    first = f"If the {kin.of(most.resource)} are not needed, delete them. First mark those that must stay:"
-    return [
-        Step(first, mark, role=role, effect=Effect.DELETES, gain=_gain(most)),
-        replace(_purge(facts, most, text, Role.SEQUEL, *flags), gain=0),
-    ]
+    else:
+        text += " That includes a Pod that is created between the two."
+    purge = _purge(facts, most, text, role, *flags)
+    return replace(purge, command=f"{mark} && {purge.command}")
 
 
 def _selected(facts: Facts, most: Evidence, text: str, role: Role) -> Step | None:
@@ -193,7 +210,7 @@ def _selected(facts: Facts, most: Evidence, text: str, role: Role) -> Step | Non
     plural = resource.partition(".")[0]
     if (plural in BUILT_IN and plural != "events") or resource in _NEVER_PURGED:
         return None
-    if (kin.may_run and not kin.phase_label) or (kin.owner and not kin.labels_suffice):
+    if (most.may_run and not kin.phase_label) or (kin.owner and not kin.labels_suffice):
         return None  # It would also delete those that still run, or those of other owners.
     labels = ",".join(dict.fromkeys(filter(None, (kin.phase_label, *kin.labels))))
     flags = [f"--writer={most.writer}"] * bool(most.writer) + [f"--selector={labels}"] * bool(

@@ -93,7 +93,9 @@ def facts_of_file(
     if not facts.largest:
         return facts
     most, *others = facts.largest
-    most = replace(most, kin=picks.kin(most.resource, most.namespace))
+    most = replace(
+        most, kin=picks.kin(most.resource, most.namespace), may_run=picks.may_run(most.resource)
+    )
     return replace(facts, largest=(most, *others), undeletable=picks.held(most.resource))
 
 

@@ -90,6 +90,8 @@ class Evidence:
     """Those that often wrote in the same second as `writer`, so that the writes may be theirs."""
     kin: Kin | None = field(default=None, compare=False, repr=False, metadata={"shown": False})
     """What most of their bytes have in common."""
+    may_run: bool = field(default=False, compare=False, repr=False, metadata={"shown": False})
+    """Whether objects of this kind tell a phase."""
 
     @property
     def who(self) -> str:

@@ -67,8 +67,6 @@ class Kin:
     """Whether a label names their owner, and no object of another owner was seen with all of the labels."""
     others_percent: float = 0.0
     """The share of the bytes that other objects with these labels have."""
-    may_run: bool = False
-    """Whether objects of this kind tell a phase."""
     has_finalizer: bool = True
 
     @property
@@ -203,7 +201,6 @@ def _with_selection(found: Kin, kin: Sequence[Traits], objects: Sequence[Traits]
         labels=tuple(map("=".join, sorted(shared))),
         labels_suffice=names_owner and all(each.owner == found.owner for each in met),
         others_percent=100 * (_weight(met) - _weight(kin)) / _weight(objects),
-        may_run=any(each.phase for each in objects),
         has_finalizer=any(each.has_finalizer for each in objects),
     )
 

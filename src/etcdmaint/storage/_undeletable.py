@@ -64,6 +64,10 @@ class Picks:
         """Return what most bytes of a resource share, in a namespace or in all. Raises KmsUnavailable."""
         return kin_of(self._traits(resource, namespace))
 
+    def may_run(self, resource: str) -> bool:
+        """Return whether objects of this kind tell a phase. Raises KmsUnavailable."""
+        return any(each.phase for each in self._traits(resource, ""))
+
     async def counted(
         self, member: MemberClient, kin: Kin, resource: str, namespace: str
     ) -> Kin | None:

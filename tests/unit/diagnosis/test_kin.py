@@ -51,8 +51,8 @@ def picked(entries):
 
 
 def largest(entries, resource="pods", writer="kubelet"):
-    kin = picked(entries).kin(resource, "")
-    return Evidence(resource, "", "", writer, len(entries), 80 * MIB, 95, kin=kin)
+    kin, may_run = picked(entries).kin(resource, ""), picked(entries).may_run(resource)
+    return Evidence(resource, "", "", writer, len(entries), 80 * MIB, 95, kin=kin, may_run=may_run)
 
 
 def advice(most, **facts):
@@ -61,7 +61,7 @@ def advice(most, **facts):
 
 
 def selects(step, **labels):
-    (flag,) = (each for each in shlex.split(step.command) if each.startswith("--selector="))
+    *_, flag = (each for each in shlex.split(step.command) if each.startswith("--selector="))
     return all(each(labels) for each in parse_selector(flag.partition("=")[2]))
 
 
@@ -81,8 +81,8 @@ def test_the_owner_is_also_named_by_its_writes_alone():
 
 
 def test_a_purge_of_pods_spares_those_that_were_marked_as_not_finished():
-    mark, purge, _ = advice(largest(EVICTED), api_flags=("--context=a b",))
-    assert shlex.split(mark.command)[3:] == [
+    purge, _ = advice(largest(EVICTED), api_flags=("--context=a b",))
+    assert shlex.split(purge.command.partition(" && ")[0])[3:] == [
         *("--namespace=shop", "--selector=app=web,pod-template-hash=6b8d7"),
         *("--field-selector=status.phase!=Failed", "etcdmaint.io/keep=true", "--context=a b"),
     ]
@@ -95,22 +95,23 @@ def test_a_purge_of_pods_spares_those_that_were_marked_as_not_finished():
 
 @pytest.mark.parametrize(("age", "spared"), [(60, False), (3600, True)])
 def test_pods_that_are_created_between_the_commands_are_warned_of(age, spared):
-    purge = advice(largest(EVICTED), taken_at=CREATED + age)[1]
+    purge = advice(largest(EVICTED), taken_at=CREATED + age)[0]
     assert ("--older-than=10m" in purge.command) is spared
-    assert "running or not" in purge.text
+    assert ("created between" in purge.text) is not spared
 
 
 def test_a_purge_of_pods_says_that_it_takes_an_owner_that_the_sample_has_missed():
     seen = [stored(f"pods/shop/p{n}", "DaemonSet/web", "Failed", app="web") for n in range(100)]
-    purge = advice(largest(seen))[1]
+    purge = advice(largest(seen))[0]
     assert selects(purge, app="web", component="db")
     assert "of any owner" in purge.text
 
 
-def test_a_purge_without_a_group_says_that_it_takes_what_runs():
-    entries = [stored(f"example.com/flows/ci/f{n}", phase="Running") for n in range(100)]
+@pytest.mark.parametrize("phase", ["Running", ""])
+def test_a_purge_without_a_group_is_printed_only_if_nothing_is_seen_to_run(phase):
+    entries = [stored(f"example.com/flows/ci/f{n}", phase=phase) for n in range(100)]
     (step,) = advice(largest(entries, "flows.example.com", "runner"))
-    assert "even those still in use" in step.text
+    assert bool(step.command) is ("even those still in use" in step.text) is (not phase)
 
 
 def test_pods_that_still_run_get_no_command():
@@ -144,7 +145,8 @@ def test_pods_that_still_run_get_no_command():
 def test_other_finished_pods_are_deleted_by_phase_in_portions_that_fit(entries):
     step, _ = advice(largest(entries))
     # A Pod has 0.8 MiB, and etcd has room for 10.
-    assert "--field-selector=status.phase=Failed -oname | head -n 3 |" in step.command
+    assert "--field-selector=status.phase=Failed -oname |" in step.command
+    assert "| head -n 3 |" in step.command
     assert "of any owner" in step.text
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import accumulate
@@ -151,8 +152,9 @@ def _tell_steps(part: Part) -> None:
             console.print_line(f"{step.number}. {step.text}")
             for text in step.warnings:
                 console.print_detail(f"Warning: {text}")
-            if step.command:
-                console.print_indented(step.command)
+            # A shell reads on in the next line.
+            for line in filter(None, re.split(r"(?<= &&) (?=etcdmaint )", step.command)):
+                console.print_indented(line)
             for text in step.notes:
                 console.print_detail(f"Note: {text}")
 

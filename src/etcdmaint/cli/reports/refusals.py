@@ -39,13 +39,13 @@ NEXT_STEPS = {
     "goes on without that member",
     "NoQuorum": f"start the members that are down; {_ADDRESSES}",
     "MemberNotStarted": "start that member. If the others are a majority, you can also remove it with "
-    "`etcdctl member remove ID`, or go on without it with --accept-down ID",
+    "`etcdctl member remove ID --endpoints=URL`, or go on without it with --accept-down ID",
     "MemberBusy": "run this again when the member answers, or give a longer --command-timeout",
     "RaftLag": "run this again when the member has caught up, or stop it and name it in --accept-down",
     "CorruptAlarm": "save a snapshot, replace the member whose data differs, and then run "
-    "`etcdctl alarm disarm`",
+    "`etcdctl alarm disarm --endpoints=URL`",
     "MixedClusters": "list only members of one cluster in --endpoints",
-    "DowngradeEnabled": "finish the downgrade, or run `etcdctl downgrade cancel`",
+    "DowngradeEnabled": "finish the downgrade, or run `etcdctl downgrade cancel --endpoints=URL`",
     "Paused": "remove the annotation, or use --profile or --endpoints instead of --connection",
     "ForeignDefragmentation": "run this again when the other client has finished",
     "NoDiskSpace": "enlarge the member's volume, then run this again with the new --volume-size, if any",

@@ -245,7 +245,8 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
     if where := where_flags_are(profile):
         advice += f". {where[:-1]}"
     if (left := min((quota - size for size, quota in full), default=0)) > 0:
-        advice += f". `etcdctl alarm disarm` lets etcd use the last {format_size(left)} meanwhile"
+        advice += ". `etcdctl alarm disarm --endpoints=URL` lets etcd use the last "
+        advice += f"{format_size(left)} meanwhile"
         if kubernetes and not with_brake:
             advice += ". If one writer floods etcd, --brake keeps that room for the others"
     return advice
