@@ -1,328 +1,226 @@
-"""A sweep of three members beside `etcdctl defrag --cluster`: `python -m tests.bench.bench_sweep`.
+"""A sweep of three members beside etcdctl and etcd-defrag: `python -m tests.bench.bench_sweep`, as root.
 
-Both work on copies of the same prepared databases, in turns, under 50 writes a second through all members
-and a lease that a client keeps alive, trying the next member after a second. etcd's own metrics say how
-many defragmentations each member ran and how long they took.
+docs/benchmarks/defragmentation.md has the method. etcd-defrag is measured if it is on the PATH.
 """
-
-from __future__ import annotations
 
 import argparse
 import asyncio
 import contextlib
-import json
-import math
+import itertools
 import os
+import random
 import shutil
+import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
-from dataclasses import dataclass, field
-from datetime import datetime
+from dataclasses import dataclass
 from pathlib import Path
 
 from etcdmaint.errors import EtcdError, LeaseNotFound
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.endpoint import Endpoint
+from tests.controlplane import build
 from tests.controlplane.etcd import EtcdCluster
 
+from . import page_cache
 from .page import installations, table
 
 MB = 1_000_000
-WRITES_PER_SECOND = 50
-AROUND_TRANSFER = 0.2
+QUOTA, LEASE_TTL, SLOW = 2 << 30, 2, 0.5
 
 
-@dataclass(frozen=True, slots=True)
-class Shape:
-    """What each member holds, and the lease that must survive."""
+@dataclass(frozen=True)
+class Scene:
+    """Each member has `live` bytes, and as many free. A share of its file is `evicted`."""
 
-    name: str
-    live: int
-    dead: int
-    lease_ttl: int
-
-
-SHAPES = (
-    Shape("480 MB, half reclaimable", 240 * MB, 240 * MB, 2),
-    Shape("1.1 GB, a quarter reclaimable", 825 * MB, 275 * MB, 5),
-)
+    evicted: float = 0.0
+    live: int = 240 * MB
+    value: int = 20_000
+    memory: int = 0
+    puts_per_second: int = 50
 
 
-@dataclass(slots=True)
-class Watched:
-    """What the clients of the cluster saw while a tool was at it."""
-
-    puts: list[tuple[float, float, str]] = field(default_factory=list)
-    """The start and the end of each, and its error if it has failed."""
-    lease_lost: bool = False
-    transfers: list[float] = field(default_factory=list)
-    overlap: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class Sample:
-    """One run of one tool."""
-
-    wall: float
-    running: float
-    """Seconds from Running to the end, nan where the tool does not say."""
-    rpcs: float
-    longest_rpc: float
-    stall: float
-    apart: int
-    failed_puts: tuple[str, ...]
-    lease_lost: bool
-    counts: tuple[int, ...]
-    overlap: bool
+SCENES = {
+    "cached": Scene(),
+    "evicted": Scene(1.0),
+    "half-evicted": Scene(0.5),
+    # A defragmentation holds 10,000 values in memory, so these are smaller.
+    "too-large": Scene(1.0, value=3000, memory=250 * MB),
+    "busy": Scene(live=50 * MB, puts_per_second=300),
+}
 
 
-class Bench:
-    """A prepared cluster that is put back to its first state before every run."""
-
-    def __init__(self, folder: Path, shape: Shape) -> None:
-        self.shape = shape
-        self._pristine = folder / "pristine"
-        self.cluster = EtcdCluster(folder / "etcd", quota_backend_bytes=8_000 * MB)
-
-    def prepare(self) -> None:
-        """Fill it once, and keep a copy of the members' data."""
-        (self.cluster.folder).mkdir(parents=True, exist_ok=True)
-        self.cluster.start()
-        self.cluster.fill(
-            bytes_live=self.shape.live, bytes_deleted=self.shape.dead, value_size=20_000
-        )
-        for member in self.cluster.members:
-            member.stop()
-            shutil.copytree(member.data_dir, self._pristine / member.name)
-
-    def restore(self) -> None:
-        """Every member as it was prepared, in a new process."""
-        for member in self.cluster.members:
-            member.kill()
-            shutil.rmtree(member.data_dir)
-            shutil.copytree(self._pristine / member.name, member.data_dir)
-        self.cluster.start()
-
-    def commands(self) -> dict[str, list[str]]:
-        """The tools that are compared."""
-        sweep = ["-m", "etcdmaint", "defrag", "--all", "-o", "json"]
-        sweep.append("--endpoints=" + ",".join(self.cluster.client_urls))
-        return {
-            **{name: [python, *sweep] for name, python in installations().items()},
-            "etcdmaint --move-leader never": [sys.executable, *sweep, "--move-leader", "never"],
-            "etcdctl --cluster": self.cluster.etcdctl_command(
-                "defrag", "--cluster", "--command-timeout=600s"
-            ),
-        }
+def tools(cluster):
+    at = "--endpoints=" + ",".join(cluster.client_urls)
+    sweep, patient = ["-m", "etcdmaint", "defrag", "--all", at], "--command-timeout=600s"
+    found = {name: [python, *sweep] for name, python in installations().items()}
+    found["etcdmaint --move-leader=never"] = [*found["etcdmaint"], "--move-leader=never"]
+    found["etcdctl"] = cluster.etcdctl_command("defrag", "--cluster", patient)
+    if shutil.which("etcd-defrag"):
+        found["etcd-defrag"] = ["etcd-defrag", at, "--cluster", "--move-leader", patient]
+    else:
+        print("etcd-defrag is not on the PATH, and is not measured.\n")
+    return found
 
 
-async def run(bench: Bench, commands: list[list[str]]) -> Sample:
-    """Run the commands at once while the clients write and keep their lease."""
-    watched = Watched()
-    clients = [MemberClient(Endpoint.parse(url), Access()) for url in bench.cluster.client_urls]
-    stop = asyncio.Event()
-    try:
+def prepare(folder, scene, cluster):
+    """Give each member a data directory to copy, with the same file and no log to replay."""
+    (folder / "source").mkdir()
+    with EtcdCluster(folder / "source", size=1, quota_backend_bytes=QUOTA) as source:
+        source.fill(bytes_live=scene.live, bytes_deleted=scene.live, value_size=scene.value)
+        source.members[0].stop()
+        for member in cluster.members:
+            flags = {
+                "name": member.name,
+                "data-dir": folder / "pristine" / member.name,
+                "initial-advertise-peer-urls": member.peer_url,
+                "initial-cluster": ",".join(f"{m.name}={m.peer_url}" for m in cluster.members),
+                "skip-hash-check": "true",
+            }
+            command = [build.program("etcdutl"), "snapshot", "restore", source.members[0].db_file]
+            command += (f"--{name}={value}" for name, value in flags.items())
+            subprocess.run(command, check=True, capture_output=True)
+
+
+def restore(folder, cluster):
+    for member in cluster.members:
+        member.kill()
+        shutil.rmtree(member.data_dir, ignore_errors=True)
+        shutil.copytree(folder / "pristine" / member.name, member.data_dir)
+    os.sync()
+    cluster.start()
+
+
+async def read_at_random(client):
+    """Leave a random part of a file that is too large in memory. A read from its beginning displaces that."""
+    count = (await client.range(b"\0", b"\0", count_only=True)).count
+    for at in random.Random(0).sample(range(0, count - 1, 200), count // 400):
+        keys = (b"fill/live/%08d" % (2 * each) for each in (at, at + 200))
+        assert (await client.range(*keys, serializable=True, timeout=60.0)).kvs
+
+
+async def write(clients, rate, stop):
+    """Puts arrive at random, also while earlier ones wait. Returns the start, end and failure of each."""
+
+    async def put(client):
+        began, failed = time.monotonic(), True
+        with contextlib.suppress(EtcdError):
+            await client.put(b"bench/put", b"x" * 100, timeout=60.0)
+            failed = False
+        return began, time.monotonic(), failed
+
+    puts, due = [], time.monotonic()
+    async with asyncio.TaskGroup() as group:
+        for client in itertools.takewhile(lambda _: not stop.is_set(), itertools.cycle(clients)):
+            puts.append(group.create_task(put(client)))
+            due += random.expovariate(rate)
+            await asyncio.sleep(due - time.monotonic())
+    return [each.result() for each in puts]
+
+
+async def loses_lease(clients, stop):
+    """The client turns to the next member after a third of the TTL."""
+    lease, _ = await clients[0].lease_grant(LEASE_TTL)
+    await clients[0].put(b"bench/leased", b"alive", lease=lease)
+    client = next(members := itertools.cycle(clients))
+    while True:
+        is_last = stop.is_set()
+        try:
+            await client.lease_keep_alive(lease, timeout=LEASE_TTL / 3)
+        except LeaseNotFound:
+            return True
+        except EtcdError:
+            client = next(members)
+            continue
+        if is_last:
+            return False
+        await asyncio.sleep(LEASE_TTL / 3)
+
+
+def stalled(puts):
+    """The seconds in which any slow put was waiting."""
+    seconds = until = 0.0
+    for began, ended, _ in sorted(puts):
+        if ended - began > SLOW and ended > until:
+            seconds, until = seconds + ended - max(began, until), ended
+    return seconds
+
+
+async def run(cluster, scene, command):
+    clients = [MemberClient(Endpoint.parse(url), Access()) for url in cluster.client_urls]
+    env = {k: v for k, v in os.environ.items() if not k.startswith(("ETCD", "PYTHONDONT"))}
+    async with contextlib.AsyncExitStack() as stack:
+        for client in clients:
+            await (await stack.enter_async_context(client)).put(b"bench/put", b"", timeout=60.0)
+        for member in cluster.members:
+            page_cache.evict(member, scene.evicted)
+            if scene.memory:
+                stack.enter_context(page_cache.limited(member, scene.memory))
+        await asyncio.gather(*map(read_at_random, clients if scene.memory else ()))
+        cached, stop = page_cache.cached(cluster.members[0]), asyncio.Event()
         async with asyncio.TaskGroup() as group:
-            for number, client in enumerate(clients):
-                group.create_task(_write(client, number, stop, watched))
-            group.create_task(_keep_lease(clients, bench.shape.lease_ttl, stop, watched))
-            group.create_task(_watch_members(bench.cluster, stop, watched))
+            writer = group.create_task(write(clients, scene.puts_per_second, stop))
+            lost = group.create_task(loses_lease(clients, stop))
             await asyncio.sleep(1.0)
             began = time.monotonic()
-            processes = [
-                await asyncio.create_subprocess_exec(
-                    *command,
-                    stdout=asyncio.subprocess.PIPE,
-                    stderr=asyncio.subprocess.DEVNULL,
-                    env={k: v for k, v in os.environ.items() if not k.startswith("ETCDCTL_")},
-                )
-                for command in commands
-            ]
-            said = [(await process.communicate())[0] for process in processes]
+            await asyncio.to_thread(
+                subprocess.run, command, env=env, check=True, capture_output=True
+            )
             wall = time.monotonic() - began
-            # A lease that was lost shows within its TTL, a put that hangs within etcd's own 7 s.
-            await asyncio.sleep(max(bench.shape.lease_ttl, 7.5))
+            await asyncio.sleep(1.0)
             stop.set()
-    finally:
-        for client in clients:
-            await client.close()
-    name = "etcd_disk_backend_defrag_duration_seconds"
-    pages = [await asyncio.to_thread(member.metrics) for member in bench.cluster.members]
-    sums = [page[f"{name}_sum"] for page in pages]
-    counts = tuple(int(page[f"{name}_count"]) for page in pages)
-    calm, apart, failed = _stalls(watched)
-    return Sample(
-        wall=wall,
-        running=_running(said[0]),
-        rpcs=sum(sums),
-        longest_rpc=max(s / max(1, c) for s, c in zip(sums, counts, strict=True)),
-        stall=calm,
-        apart=apart,
-        failed_puts=failed,
-        lease_lost=watched.lease_lost,
-        counts=counts,
-        overlap=watched.overlap,
-    )
+        assert [each.defrag_count() for each in cluster.members] == [1, 1, 1]
+        blocks = [
+            m.metric("etcd_disk_backend_defrag_duration_seconds_sum") for m in cluster.members
+        ]
+    puts = writer.result()
+    return {
+        "Stalled s": f"{stalled(puts):.1f}",
+        "Blocked s": f"{sum(blocks):.1f}",
+        "Longest put s": f"{max(ended - began for began, ended, _ in puts):.1f}",
+        "Puts failed": str(sum(failed for *_, failed in puts)),
+        "Lease lost": "yes" if lost.result() else "no",
+        "Wall s": f"{wall:.1f}",
+        "Cached %": f"{100 * cached:.0f}",
+    }
 
 
-def _running(said: bytes) -> float:
-    """How long a run of etcdmaint went on once it had begun, by its own result."""
-    try:
-        result = json.loads(said)
-        began, ended = (
-            datetime.fromisoformat(result[f"{at}At"]) for at in ("started", "completed")
-        )
-    except (TypeError, ValueError):  # it said no JSON, or never began
-        return math.nan
-    return (ended - began).total_seconds()
-
-
-def _stalls(watched: Watched) -> tuple[float, int, tuple[str, ...]]:
-    """The longest stall of a writer; puts in flight around a transfer are counted apart."""
-    longest, apart = 0.0, 0
-    for began, ended, _ in watched.puts:
-        near = any(
-            began - AROUND_TRANSFER <= moved <= ended + AROUND_TRANSFER
-            for moved in watched.transfers
-        )
-        if near and ended - began > AROUND_TRANSFER:
-            apart += 1
-        elif not near:
-            longest = max(longest, ended - began)
-    return longest, apart, tuple(error for _, _, error in watched.puts if error)
-
-
-async def _write(client: MemberClient, number: int, stop: asyncio.Event, watched: Watched) -> None:
-    pause = 3 / WRITES_PER_SECOND
-    while not stop.is_set():
-        began = time.monotonic()
-        failure = ""
-        try:
-            await client.put(f"bench/{number}".encode(), b"x" * 100, timeout=60.0)
-        except EtcdError as error:
-            failure = f"after {time.monotonic() - began:.1f} s: {error}"
-        ended = time.monotonic()
-        watched.puts.append((began, ended, failure))
-        await asyncio.sleep(max(0.0, pause - (ended - began)))
-
-
-async def _keep_lease(
-    clients: list[MemberClient], ttl: int, stop: asyncio.Event, watched: Watched
-) -> None:
-    lease, _ = await clients[0].lease_grant(ttl)
-    await clients[0].put(b"bench/leased", b"alive", lease=lease)
-    at = 0
-    while not stop.is_set():
-        try:
-            await clients[at].lease_keep_alive(lease, timeout=1.0)
-        except LeaseNotFound:
-            watched.lease_lost = True
-            return
-        except EtcdError:
-            at = (at + 1) % len(clients)
-            continue
-        with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(stop.wait(), ttl / 3)
-
-
-async def _watch_members(cluster: EtcdCluster, stop: asyncio.Event, watched: Watched) -> None:
-    """When leadership moved, and whether two members were ever defragmenting at once."""
-    leader = 0
-    while not stop.is_set():
-        pages = await asyncio.to_thread(lambda: [member.metrics() for member in cluster.members])
-        if sum(page.get("etcd_disk_defrag_inflight", 0) for page in pages) > 1:
-            watched.overlap = True
-        now = [at for at, page in enumerate(pages) if page.get("etcd_server_is_leader")]
-        if now and leader not in (0, now[0] + 1):
-            watched.transfers.append(time.monotonic())
-        leader = now[0] + 1 if now else leader
-        await asyncio.sleep(0.1)
-
-
-def _row(name: str, samples: list[Sample]) -> list[str]:
-    def each_run(value: Callable[[Sample], float]) -> str:
-        return ", ".join(f"{value(sample):.2f}" for sample in samples)
-
-    return [
-        name,
-        each_run(lambda s: s.wall),
-        each_run(lambda s: s.rpcs),
-        each_run(lambda s: (s.wall - s.rpcs) / 3),
-        each_run(lambda s: (s.running - s.rpcs) / 3),
-        each_run(lambda s: s.wall / s.rpcs),
-        each_run(lambda s: s.longest_rpc),
-        each_run(lambda s: s.stall),
-        each_run(lambda s: s.stall - s.longest_rpc),
-        str(sum(s.apart for s in samples)),
-        ", ".join(str(len(s.failed_puts)) for s in samples),
-        f"{sum(s.lease_lost for s in samples)} of {len(samples)}",
-        " ".join(sorted({"/".join(map(str, s.counts)) for s in samples})),
+def measure(folder, scene, runs, only):
+    (folder / "etcd").mkdir()
+    cluster = EtcdCluster(folder / "etcd", quota_backend_bytes=QUOTA, unsafe_no_fsync=False)
+    with contextlib.closing(cluster):
+        prepare(folder, scene, cluster)
+        commands = tools(cluster)
+        order = only or list(commands)
+        samples = {name: [] for name in order}
+        for _ in range(runs or len(order)):
+            for name in order:
+                restore(folder, cluster)
+                samples[name].append(last := asyncio.run(run(cluster, scene, commands[name])))
+                print(name, last, f"load {os.getloadavg()[0]:.1f}", file=sys.stderr)
+            order = [*order[1:], order[0]]
+    rows = [
+        [name, *(", ".join(each[column] for each in found) for column in last)]
+        for name, found in samples.items()
     ]
+    return table(["Tool", *last], rows)
 
 
-HEAD = [
-    "tool",
-    "wall s",
-    "RPCs s",
-    "(wall - RPCs) a member s",
-    "(Running to end - RPCs) a member s",
-    "wall / RPCs",
-    "longest RPC s",
-    "longest stall s",
-    "stall - longest RPC s",
-    "puts slow around a transfer",
-    "puts failed",
-    "leases lost",
-    "defragmentations a member",
-]
-
-
-async def measure(shape: Shape, runs: int) -> str:
-    """Every tool in turn, then two runs at once."""
-    with tempfile.TemporaryDirectory() as folder:
-        bench = Bench(Path(folder), shape)
-        try:
-            bench.prepare()
-            samples: dict[str, list[Sample]] = {name: [] for name in bench.commands()}
-            for _ in range(runs):
-                for name, command in bench.commands().items():
-                    bench.restore()
-                    samples[name].append(await run(bench, [command]))
-            twice = []
-            for name in ("etcdmaint", "etcdctl --cluster"):
-                bench.restore()
-                command = bench.commands()[name]
-                both = await run(bench, [command, command])
-                counts = "/".join(map(str, both.counts))
-                twice.append([name, counts, "yes" if both.overlap else "no"])
-        finally:
-            bench.cluster.stop()
-    return (
-        f"### {shape.name}, lease of {shape.lease_ttl} s, {runs} runs\n\n"
-        + table(HEAD, [_row(name, rows) for name, rows in samples.items()])
-        + "".join(
-            f"\n- A put beside {name} failed {failure}"
-            for name, rows in samples.items()
-            for row in rows
-            for failure in row.failed_puts
-        )
-        + "\n\nTwo runs at once:\n\n"
-        + table(["tool", "defragmentations a member", "two members at once"], twice)
-    )
-
-
-def main() -> None:
-    """Print the tables."""
+def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--small", action="store_true", help="the smaller shape only")
+    parser.add_argument("--scene", action="append", choices=SCENES)
+    parser.add_argument("--tool", action="append", help="as the tables name it; by default all")
+    parser.add_argument("--runs", type=int, help="by default, each tool comes once in each place")
     options = parser.parse_args()
-    for shape in SHAPES[:1] if options.small else SHAPES:
-        print(asyncio.run(measure(shape, options.runs)), flush=True)
-        print()
+    for name in options.scene or SCENES:
+        print(f"### {name}\n")
+        if SCENES[name].evicted and os.geteuid():
+            print("This scene needs root, and is not measured.\n")
+            continue
+        with tempfile.TemporaryDirectory() as folder:
+            print(measure(Path(folder), SCENES[name], options.runs, options.tool), end="\n\n")
 
 
 if __name__ == "__main__":

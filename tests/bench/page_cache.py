@@ -1,0 +1,51 @@
+"""Takes the file of a running member out of memory. It needs root, and Linux 5.10."""
+
+import contextlib
+import ctypes
+import os
+import random
+import re
+import subprocess
+from pathlib import Path
+
+from tests.node.machine import CGROUPS, has_cgroup_v2
+
+_PROCESS_MADVISE, _MADV_PAGEOUT = 440, 21
+_PIECE = 2 << 20
+
+
+def evict(member, share):
+    """The kernel drops no page that is mapped, so the member's mapping is paged out first."""
+    maps = Path(f"/proc/{member.pid}/maps").read_text()
+    address = int(re.search(rf"(?m)^(\w+)-.* {re.escape(str(member.db_file))}$", maps)[1], 16)
+    pieces = range(0, member.db_file.stat().st_size, _PIECE)
+    syscall = ctypes.CDLL(None, use_errno=True).syscall
+    with member.db_file.open("rb") as file, open(os.pidfd_open(member.pid)) as process:
+        for at in random.Random(0).sample(pieces, round(share * len(pieces))):
+            vector = (ctypes.c_size_t * 2)(address + at, _PIECE)
+            if syscall(_PROCESS_MADVISE, process.fileno(), vector, 1, _MADV_PAGEOUT, 0) < 0:
+                raise OSError(ctypes.get_errno(), "cannot page out the member's file")
+            os.posix_fadvise(file.fileno(), at, _PIECE, os.POSIX_FADV_DONTNEED)
+
+
+def cached(member):
+    """The share of its file that is in memory."""
+    command = ["fincore", "--bytes", "--noheadings", "--output=RES", member.db_file]
+    return int(subprocess.check_output(command)) / member.db_file.stat().st_size
+
+
+@contextlib.contextmanager
+def limited(member, size):
+    """Limit what the member takes from now on, page cache included. It is killed at the end."""
+    parent, limit = CGROUPS, "memory.max"
+    if not has_cgroup_v2():
+        own = re.search(r":memory:/(.*)", Path("/proc/self/cgroup").read_text())[1]
+        parent, limit = CGROUPS / "memory" / own, "memory.limit_in_bytes"
+    (group := parent / f"etcdmaint-bench-{member.pid}").mkdir()
+    try:
+        (group / limit).write_text(str(size))
+        (group / "cgroup.procs").write_text(str(member.pid))
+        yield
+    finally:
+        member.kill()
+        group.rmdir()
