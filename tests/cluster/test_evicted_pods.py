@@ -1,4 +1,4 @@
-"""The steps of `diagnose` for finished Pods and Jobs. No kubelet or controller runs, so the tests set phases."""
+"""The steps of `diagnose` for finished Pods and Jobs. No controller runs, so the tests set phases."""
 
 import os
 import re

@@ -12,6 +12,7 @@ from etcdmaint.diagnosis._deletion import is_refused, room_for_live_data, why_un
 from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._fill import RECLAIMABLE, SURPLUS, Fill
 from etcdmaint.diagnosis._pace import HOUR
+from etcdmaint.diagnosis._quotas import ROOMY
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.quantities import format_size
@@ -117,11 +118,7 @@ def _not_counted(fill: Fill) -> Cause | None:
         part = max((FREE, SURPLUS), key=lambda name: fill.parts.get(name, 0))
         return Cause(_surplus(fill) if part == SURPLUS else f"{FREE}.", part=part)
     steps = (
-        Step(
-            "Count what etcd holds. This only reads, and takes as long as it needs:",
-            fill.facts.command("storage", "scan"),
-            effect=Effect.MEASURES,
-        ),
+        _count(fill.facts, "Count what etcd holds", Role.CURE),
         Step(
             "If live data takes much less than is in use, `compact` and then `defrag` give the rest back.",
             role=Role.NOTE,
@@ -129,6 +126,11 @@ def _not_counted(fill: Fill) -> Cause | None:
         _cures.quota(fill.facts, "If it is live data that is needed", Role.FOLLOW_UP),
     )
     return Cause("not known: what etcd holds could not be counted.", steps=steps, part=UNEXPLAINED)
+
+
+def _count(facts: Facts, what: str, role: Role) -> Step:
+    text = f"{what}. This only reads, and takes as long as it needs:"
+    return Step(text, facts.command("storage", "scan"), role=role, effect=Effect.MEASURES)
 
 
 def _unknown_quota(fill: Fill) -> Cause | None:
@@ -232,6 +234,9 @@ def _against_part(fill: Fill) -> Iterator[Step]:
         yield _cures.quota(facts, "If all of it is needed", Role.CURE if leads else Role.FOLLOW_UP)
         if may_not_fit and not leads:
             yield _RESCUE_AGAIN
+        elif leads and facts.estimated and fill.exceeds(fill.live.likely, ROOMY):
+            what = "Before you delete any of it instead, confirm the sample"
+            yield _count(facts, what, Role.FOLLOW_UP)
 
 
 def _rescue_goes_first(fill: Fill) -> bool:

@@ -109,11 +109,13 @@ def _state(at: Location, plaintext: bytes) -> tuple[str, bool]:
         return _phase(at, plaintext), True
     status = document_of(plaintext)["status"]
     has_ended = any(map(status.get, _ENDED_AT))
-    if phase := status.get("phase"):
+    if phase := status.get("phase") or status.get("state"):
         return str(phase), has_ended or (at.group, at.resource) == ("", "pods")
     for each in status.get("conditions") or ():
         if each["type"] == "Succeeded":  # as in Tekton
             return {"True": "Succeeded", "False": "Failed"}.get(each["status"], "Running"), True
+        if each["type"] == "Running" and not has_ended:  # as in Kubeflow
+            return "Running", False
     return "Completed" * has_ended, has_ended
 
 

@@ -148,7 +148,8 @@ STEPS = {
     "_causes._against_excess": [LOOK],
     "_space_steps._STOP_REPORTED": [CLIENT],
     "_causes._SHRINK_LATER": [AGAIN],
-    "_causes._not_counted": [UNCOUNTED, HISTORY],
+    "_causes._not_counted": [HISTORY],
+    "_causes._count": [UNCOUNTED],
     "_rescue_steps.rescue_steps": [
         WARNING,
         AGAIN,

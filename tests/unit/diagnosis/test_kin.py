@@ -107,11 +107,14 @@ def test_a_purge_of_pods_says_that_it_takes_an_owner_that_the_sample_has_missed(
     assert "of any owner" in purge.text
 
 
-@pytest.mark.parametrize("phase", ["Running", ""])
-def test_a_purge_without_a_group_is_printed_only_if_nothing_is_seen_to_run(phase):
-    entries = [stored(f"example.com/flows/ci/f{n}", phase=phase) for n in range(100)]
+@pytest.mark.parametrize(
+    "status",
+    [{"phase": "Running"}, {"state": "Running"}, {"conditions": [{"type": "Running"}]}, {}],
+)
+def test_a_purge_without_a_group_is_printed_only_if_nothing_is_seen_to_run(status):
+    entries = [stored(f"example.com/flows/ci/f{n}", status=status) for n in range(100)]
     (step,) = advice(largest(entries, "flows.example.com", "runner"))
-    assert bool(step.command) is ("even those still in use" in step.text) is (not phase)
+    assert bool(step.command) is ("even those still in use" in step.text) is (not status)
 
 
 def test_pods_that_still_run_get_no_command():

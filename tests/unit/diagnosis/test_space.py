@@ -255,9 +255,9 @@ def test_space_is_given_back_first_only_if_that_gains_much(is_history, size, lea
 @pytest.mark.parametrize(
     ("file", "least", "advised"),
     [
-        (91, 66, ["defrag"]),
-        (84, 66, []),
-        *((91, least, ["storage", "compact", "defrag"]) for least in (76, 81)),
+        (91, 66, ["scan", "defrag"]),
+        (84, 66, ["scan"]),
+        *((91, least, ["purge", "compact", "defrag"]) for least in (76, 81)),
     ],
     ids=["free pages", "no free pages", "certainly much", "certainly too much"],
 )
@@ -271,10 +271,10 @@ def test_no_step_waits_for_a_deletion_that_is_not_advised(file, least, advised):
         old=0,
         largest=(EVENTS,),
     )
-    verbs = [command.split()[1] for command in commands(diagnosis)]
+    verbs = [command.replace("storage ", "").split()[1] for command in commands(diagnosis)]
     assert [verb for verb in verbs if verb != "brake"] == advised
     told = " ".join(step.text for step in diagnosis.findings[0].steps)
-    assert ("Only after a deletion" in told) is ("storage" in advised)
+    assert ("Only after a deletion" in told) is ("purge" in advised)
     assert "raise --quota-backend-bytes" in told
 
 

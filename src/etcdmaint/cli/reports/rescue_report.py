@@ -240,7 +240,7 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
         larger = f" to {raised_quota(_files(rescued), min(quotas), max(sizes))}"
     advice = (
         f"live data fills the quota: raise --quota-backend-bytes{larger}, or delete what is not needed"
-        f"{_DELETABLE * kubernetes}, then run this again"
+        f"{_DELETABLE * kubernetes}, then run this again. `etcdmaint diagnose` has the steps"
     )
     if where := where_flags_are(profile):
         advice += f". {where[:-1]}"
