@@ -40,6 +40,7 @@ class Scene:
     value: int = 20_000
     memory: int = 0
     puts_per_second: int = 50
+    lease: bool = True
 
 
 SCENES = {
@@ -48,7 +49,7 @@ SCENES = {
     "half-evicted": Scene(0.5),
     # A defragmentation holds 10,000 values in memory, so these are smaller.
     "too-large": Scene(1.0, value=3000, memory=250 * MB),
-    "busy": Scene(live=50 * MB, puts_per_second=300),
+    "busy": Scene(live=50 * MB, puts_per_second=300, lease=False),
 }
 
 
@@ -56,10 +57,11 @@ def tools(cluster):
     at = "--endpoints=" + ",".join(cluster.client_urls)
     sweep, patient = ["-m", "etcdmaint", "defrag", "--all", at], "--command-timeout=600s"
     found = {name: [python, *sweep] for name, python in installations().items()}
-    found["etcdmaint --move-leader=never"] = [*found["etcdmaint"], "--move-leader=never"]
+    found["etcdmaint --move-leader=auto"] = [*found["etcdmaint"], "--move-leader=auto"]
     found["etcdctl"] = cluster.etcdctl_command("defrag", "--cluster", patient)
     if shutil.which("etcd-defrag"):
         found["etcd-defrag"] = ["etcd-defrag", at, "--cluster", "--move-leader", patient]
+        found["etcd-defrag --compaction=false"] = [*found["etcd-defrag"], "--compaction=false"]
     else:
         print("etcd-defrag is not on the PATH, and is not measured.\n")
     return found
@@ -162,7 +164,7 @@ async def run(cluster, scene, command):
         cached, stop = page_cache.cached(cluster.members[0]), asyncio.Event()
         async with asyncio.TaskGroup() as group:
             writer = group.create_task(write(clients, scene.puts_per_second, stop))
-            lost = group.create_task(loses_lease(clients, stop))
+            lost = scene.lease and group.create_task(loses_lease(clients, stop))
             await asyncio.sleep(1.0)
             began = time.monotonic()
             await asyncio.to_thread(
@@ -180,8 +182,9 @@ async def run(cluster, scene, command):
         "Stalled s": f"{stalled(puts):.1f}",
         "Blocked s": f"{sum(blocks):.1f}",
         "Longest put s": f"{max(ended - began for began, ended, _ in puts):.1f}",
+        "Slow puts": str(sum(ended - began > SLOW for began, ended, _ in puts)),
         "Puts failed": str(sum(failed for *_, failed in puts)),
-        "Lease lost": "yes" if lost.result() else "no",
+        "Lease lost": "yes" if lost and lost.result() else "no",
         "Wall s": f"{wall:.1f}",
         "Cached %": f"{100 * cached:.0f}",
     }

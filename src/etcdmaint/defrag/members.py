@@ -118,10 +118,10 @@ def transferee(
     before = earlier.metrics if earlier else {}
     delays = delays_as_leader(observation.metrics, before, observation.leader, others)
 
-    def rank(voter: int) -> tuple[float, bool, bool, int, int]:
+    def rank(voter: int) -> tuple[float, float, bool, bool, int, int]:
         status = observation.status(voter)
         applied = status.raft_applied_index if status else 0
-        return (delays[voter], voter in failed, voter not in defragmented, -applied, voter)
+        return (*delays[voter], voter in failed, voter not in defragmented, -applied, voter)
 
     return min(others, key=rank, default=None)
 

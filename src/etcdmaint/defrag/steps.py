@@ -13,7 +13,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
-from etcdmaint.defrag._checks import checklist, quota
+from etcdmaint.defrag._checks import checklist
 from etcdmaint.defrag._checks.context import Candidate, Intent, run_checks
 from etcdmaint.defrag._checks.member import warn_of_transfer
 from etcdmaint.defrag._checks.result import NoRoom, Result, Verdict
@@ -47,7 +47,7 @@ class Steps:
         self._admission = admission
         self._candidate = Candidate(lock, Turns(lock))
         self._members = Defragmenter(lock, self._candidate.turns)
-        self._reading = Reading(lock)
+        self._reading = Reading(self._candidate)
         self.over: RunOver | None = None
         """Why the run is cut short."""
         self._ending = Ending.FAILED
@@ -94,7 +94,7 @@ class Steps:
         it = self._candidate
         observation = await it.require(checklist.BEFORE_MEMBER)
         it.leadership.confirm(observation)
-        if await self._reading.has_just_ended(observation):
+        if await self._reading.has_just_ended():
             return None
         waiting = {row.member_id for row in self._record.state.waiting_members}
         for missing in gone(waiting, observation):
@@ -103,9 +103,11 @@ class Steps:
             await warn_of_transfer(it)
             self._warns_ahead = False
         # A member that has just restarted has the most time until it is restarted again.
-        restarted = set(self._deps.presence.restarts if self._deps.presence else ())
-        restarted -= {member.id for member in observation.down}
-        while (member_id := next_member(waiting & restarted or waiting, observation)) is not None:
+        # One that has read its file may lose it again.
+        first = set(self._deps.presence.restarts if self._deps.presence else ())
+        first |= self._reading.asked - {observation.leader}
+        first -= {member.id for member in observation.down}
+        while (member_id := next_member(waiting & first or waiting, observation)) is not None:
             waiting.discard(member_id)
             row = self._record.state.row(member_id)
             if any(member.id == member_id for member in observation.down):
@@ -128,9 +130,7 @@ class Steps:
             if (await run_checks(checklist.BEFORE_MOVE_LEADER, intent)).enforce():
                 await it.leadership.move(intent.seen, row)
             return
-        # The compaction of a rescue has just read the file.
-        reads = not self._deps.is_rescue and quota.read_fits(it.inputs)
-        if reads and not await self._reading.read(row.member_id):
+        if not await self._reading.read():
             return
         if sentence := it.leadership.outcomes.get(row.member_id, result.message):
             # The role that it had when its turn came, though it may have moved on since.

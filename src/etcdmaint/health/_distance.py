@@ -35,13 +35,18 @@ class DistantLeader:
 
 def delays_as_leader(
     pages: _Pages, earlier: _Pages, leader: int, peers: Collection[int]
-) -> dict[int, float]:
-    """Return the seconds that each peer would add to a write; 0 unless another is markedly quicker."""
+) -> dict[int, tuple[float, float]]:
+    """Return the seconds that each peer would add to a write: as it is now, and by its disk's past.
+
+    Each is 0 unless another peer is markedly quicker.
+    """
     distant = _excess({peer: _round_trip(pages.get(leader), peer) for peer in peers})
     disks = {peer: _fsync(pages.get(peer), earlier.get(peer)) for peer in peers}
     slow = _excess({peer: now for peer, (now, _) in disks.items()})
-    slow = slow or _excess({peer: mean for peer, (_, mean) in disks.items()})
-    return {peer: distant.get(peer, 0.0) + slow.get(peer, 0.0) for peer in peers}
+    past = _excess({peer: mean for peer, (_, mean) in disks.items()})
+    return {
+        peer: (distant.get(peer, 0.0) + slow.get(peer, 0.0), past.get(peer, 0.0)) for peer in peers
+    }
 
 
 def _excess(seconds: Mapping[int, float]) -> dict[int, float]:

@@ -1,13 +1,14 @@
 """A member reads its file before its turn. `World.begin` refuses a Defragment beside a read."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
 from etcdmaint.defrag.record import Ending
 from etcdmaint.errors import ConnectionLost, PermissionDenied
 
-from .pretended import MIB, Died, Fault, PretendedClient, Process, World, now, timeless
+from .pretended import MIB, Died, Fault, PretendedClient, Process, Rival, World, now, timeless
 
 with_and_without_metrics = pytest.mark.parametrize("tells", [True, False])
 
@@ -89,6 +90,43 @@ def test_a_stop_does_not_wait_for_the_read(tells):
     world = evicted(200, tells=tells)
     result, seconds = run(world, lambda: setattr(world, "stopping", True))
     assert (result.ending, seconds < 12, set(calls(world))) == (Ending.STOPPED, True, {"hash"})
+
+
+def test_a_member_keeps_its_place_although_its_read_has_cost_free_pages():
+    world = evicted(12, alike=True)
+    run(world, lambda: setattr(world.members[2], "in_use", 101 * MIB))
+    assert calls(world)[:4] == ["hash", "defragment"] * 2
+
+
+def test_another_clients_read_holds_back_only_its_member():
+    world = evicted(0, nospace=True)
+    world.members[3].db_size, world.members[3].reads_until = world.members[3].in_use, 600
+    result, seconds = run(world)
+    assert (result.state.defragmented, seconds < 30) == (2, True)
+
+
+@with_and_without_metrics
+@pytest.mark.parametrize(("in_use", "reason"), [(900, "Complete"), (1200, "TurnTooLong")])
+def test_a_turn_without_a_read_is_not_expected_to_be_as_quick(tells, in_use, reason):
+    async def play():
+        world = evicted(15, alike=True, tells=tells)
+        for size in (600, in_use):
+            world.resize(1800 * MIB, size * MIB)
+            result = await Rival(world, str(size)).sweep(max_turn=40.0).run()
+            await asyncio.sleep(60)
+        return result.state.reason
+
+    assert timeless(play()) == reason
+
+
+@pytest.mark.parametrize(("volume", "reads"), [(4000, True), (2600, False)])
+def test_a_read_must_leave_room_for_the_copy_on_the_disk(volume, reads):
+    world = evicted(0, alike=True)
+    world.resize(1200 * MIB, 900 * MIB)
+    process = Process(world, "1")
+    process.target = replace(process.target, volume_size=volume * MIB)
+    assert timeless(process.sweep().run()).state.defragmented == 3
+    assert ("hash" in calls(world)) is reads
 
 
 @pytest.mark.parametrize("case", ["dry run", "full", "no room"])

@@ -61,6 +61,9 @@ def disk(times):
     [
         pytest.param([200] * 9, [1] * 9, 1, 3, id="slow"),
         pytest.param([1] * 90 + [900] * 5, [1] * 9, 1, 3, id="it stalls"),
+        pytest.param(
+            [1] * 90 + [900] * 5, [1] * 9, 30, 2, id="it has stalled, the other is distant"
+        ),
         pytest.param([3] * 9, [0.3] * 9, 1, 2, id="both quick"),
         pytest.param([200] * 9, [150] * 9, 1, 2, id="both slow"),
         pytest.param([200] * 9, [], 1, 2, id="the other is not measured"),

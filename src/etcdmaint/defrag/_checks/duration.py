@@ -17,7 +17,8 @@ from etcdmaint.defrag._checks.context import Candidate
 from etcdmaint.defrag._checks.result import GO, Result
 from etcdmaint.defrag._copy_room import unknown_disks
 from etcdmaint.defrag._duration import turn_limit
-from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes
+from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes, unread
+from etcdmaint.defrag._member.reading import reads_first
 from etcdmaint.errors import EtcdError, PermissionDenied
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.quantities import rough_duration
@@ -32,6 +33,8 @@ async def within_time_limit(it: Candidate) -> Result:
     probes = await turns.probes(member_id)
     budget, kept = turns.budget(probes), turns.relevant(it.earlier_turns, probes)
     prediction = turn_limit.predict(member_id, size, turns.own, kept)
+    if not (it.deps.is_rescue or reads_first(it)):
+        prediction = turn_limit.predict(member_id, size, unread(turns.own), unread(kept))
     _note_unchecked(it, budget)
     restart, presence = turn_limit.restart_of(member_id, kept), it.deps.presence
     if presence and presence.is_harmed(member_id):

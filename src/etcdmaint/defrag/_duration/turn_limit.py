@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from statistics import median
 
@@ -64,6 +64,8 @@ class Turn:
     """The member was not seen to work until a time limit was near. `seconds` then measures nothing."""
     repeated: bool = False
     """The member restarted in its turn before this one too."""
+    read: float = 0.0
+    """The seconds for which the member was seen to read its file first."""
 
     @property
     def rate(self) -> float:
@@ -87,6 +89,11 @@ def still_valid(turns: Sequence[Turn], now: datetime) -> tuple[Turn, ...]:
     """The turns that are not too old to tell anything, in their order."""
     # Also one that is said to be of next year: a clock was wrong.
     return tuple(turn for turn in turns if abs(now - turn.finished_at) < KEPT_FOR)
+
+
+def unread(turns: Sequence[Turn]) -> list[Turn]:
+    """The turns as they would have been had the members read their files while blocked."""
+    return [replace(turn, seconds=turn.seconds + turn.read, read=0.0) for turn in turns]
 
 
 def restart_of(member_id: int, kept: Sequence[Turn]) -> Turn | None:

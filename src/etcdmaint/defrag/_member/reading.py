@@ -8,49 +8,79 @@ its end.
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
+from etcdmaint.defrag._checks import quota
+from etcdmaint.defrag._checks.context import Candidate
 from etcdmaint.defrag._checks.result import READING_FILE, BoundedWait
-from etcdmaint.defrag._locking.run_lock import RunLock
+from etcdmaint.defrag._copy_room import why_copy_does_not_fit
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTimeout
-from etcdmaint.health.observation import Observation
 
 _BROKEN_CONNECTIONS = 3
+
+
+def reads_first(it: Candidate) -> bool:
+    """Whether the member has time and room to read. The compaction of a rescue has just done so."""
+    member_id, target = it.row.member_id, it.view.target
+    inputs = it.view.load.inputs(target, member_id, 0.0)
+    if it.deps.is_rescue or not quota.read_fits(inputs):
+        return False
+    sizes, status, page = inputs.sizes, it.seen.status(member_id), it.seen.metrics.get(member_id)
+    grown = replace(sizes, db_size=max(sizes.db_size, 2 * sizes.db_size_in_use))
+    return not why_copy_does_not_fit(target, status, page, grown, urgent=False)
 
 
 class Reading:
     """The reads of one run: one at a time, and one for each member."""
 
-    def __init__(self, lock: RunLock) -> None:
-        self._lock, self._deps = lock, lock.deps
-        self._asked: set[int] = set()
+    def __init__(self, it: Candidate) -> None:
+        self._it, self._lock, self._deps = it, it.lock, it.deps
+        self.asked: set[int] = set()
         self._unanswered: int | None = None
-        self._broken = 0
+        self._broken, self._began = 0, 0.0
 
-    async def read(self, member_id: int) -> bool:
-        """Ask the member, unless it was asked before. Returns whether its turn may follow at once."""
-        if member_id not in self._asked:
-            self._asked.add(member_id)
-            self._broken = 0
+    async def read(self) -> bool:
+        """Ask the candidate. Returns whether its turn may follow at once. Raises BoundedWait."""
+        member_id = self._it.row.member_id
+        if self._running(member_id):
+            raise self._waiting(member_id)
+        if member_id not in self.asked and reads_first(self._it):
+            self.asked.add(member_id)
+            self._broken, self._began = 0, self._deps.clock.monotonic()
             if not await self._ends_within(member_id, self._deps.timing.queue_interval):
                 self._unanswered = member_id
         return self._unanswered is None
 
-    async def has_just_ended(self, seen: Observation) -> bool:
-        """Whether `seen` is outdated by a long read. Raises BoundedWait while any client's read runs."""
-        running = {each: page.hashes for each, page in seen.metrics.items() if page}
-        for each in filter(running.get, running):
-            raise BoundedWait(READING_FILE, _reads(seen, each))
+    async def has_just_ended(self) -> bool:
+        """Whether a long read has outdated what was seen. Raises BoundedWait while that runs."""
         if (member_id := self._unanswered) is None:
             return False
-        if running.get(member_id) is None:
+        if self._running(member_id) is None:
             # A second read follows the first through the file, and does not end before it.
-            await self._lock.record.save(reason=READING_FILE, message=_reads(seen, member_id))
+            waiting = self._waiting(member_id)
+            await self._lock.record.save(reason=waiting.reason, message=str(waiting))
             if not await self._ends_within(member_id, self._deps.timing.settle_limit):
-                raise BoundedWait(READING_FILE, _reads(seen, member_id))
+                raise waiting
+            self._note_time(member_id)
+        elif self._running(member_id):
+            self._note_time(member_id)
+            raise self._waiting(member_id)
         self._unanswered = None
         # Pages that were freed during the read still count as in use.
         await self._lock.refresh_sizes(0.0)
         return True
+
+    def _running(self, member_id: int) -> bool | None:
+        """Whether any client's read runs there; None without /metrics."""
+        page = self._it.seen.metrics.get(member_id)
+        return None if page is None or page.hashes is None else page.hashes > 0
+
+    def _note_time(self, member_id: int) -> None:
+        self._it.turns.reads[member_id] = self._deps.clock.monotonic() - self._began
+
+    def _waiting(self, member_id: int) -> BoundedWait:
+        told = f"{self._it.seen.name(member_id)} reads its file into memory, and serves meanwhile"
+        return BoundedWait(READING_FILE, told)
 
     async def _ends_within(self, member_id: int, seconds: float) -> bool:
         async with asyncio.TaskGroup() as group:
@@ -72,7 +102,3 @@ class Reading:
         except EtcdError:
             pass  # etcd offers the call for testing, and may refuse it.
         return True
-
-
-def _reads(seen: Observation, member_id: int) -> str:
-    return f"{seen.name(member_id)} reads its file into memory, and serves meanwhile"

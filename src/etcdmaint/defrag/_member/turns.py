@@ -65,6 +65,7 @@ def encode(turns: Sequence[Turn]) -> bytes:
             **({"presumed": True} if turn.presumed else {}),
             **({"confirmed": True} if turn.restarted and not turn.doubtful else {}),
             **({"repeated": True} if turn.repeated else {}),
+            **({"read": round(turn.read, 1)} if turn.read else {}),
         }
         for turn in turns
     ]
@@ -93,10 +94,11 @@ def _read(row: Any) -> Turn | None:
             presumed=row.get("presumed") is True,
             doubtful=row.get("restarted") is True and row.get("confirmed") is not True,
             repeated=row.get("repeated") is True,
+            read=float(row.get("read", 0)),
         )
     except _MALFORMED:
         return None
-    plausible = 0 <= turn.size < 2**63 and 0 <= turn.seconds < math.inf
+    plausible = 0 <= turn.size < 2**63 and 0 <= turn.seconds <= turn.seconds + turn.read < math.inf
     return turn if plausible and turn.finished_at.tzinfo else None
 
 
@@ -116,6 +118,8 @@ class Turns:
         self._record = lock.record
         self._view = lock.view
         self.own: list[Turn] = []
+        self.reads: dict[int, float] = {}
+        """For how many seconds each member was seen to read its file."""
         self.full = False
         """Whether NOSPACE was armed at the last decision: no controller can renew a Lease then."""
 
@@ -156,6 +160,7 @@ class Turns:
             size=size if seconds or restarted else 0,
             seconds=seconds,
             finished_at=self._deps.clock.now(),
+            read=self.reads.get(row.member_id, 0.0) if seconds else 0.0,
         )
         if restarted:
             probes = await self.probes(row.member_id)
