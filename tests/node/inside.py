@@ -27,12 +27,12 @@ _RESTART_SECONDS = 1.0
 _WEIGHT = 4
 
 
-def main(folder: Path, cgroup: str) -> None:
+def main(folder: Path, cgroup: str, back_off: str) -> None:
     """Become the node whose files are in the folder. Does not return."""
     _mounts(folder)
     _network()
     _cgroups(cgroup)
-    config = _configuration(folder, cgroup)
+    config = _configuration(folder, cgroup, back_off)
     running: dict[int, tuple[str, list[str]]] = {}
 
     def start(name: str, command: list[str]) -> None:
@@ -114,7 +114,7 @@ def _cgroups(name: str) -> None:
     (CGROUPS / "cpu" / name / "cpu.shares").write_text(str(_WEIGHT * 1024))
 
 
-def _configuration(folder: Path, cgroup: str) -> Path:
+def _configuration(folder: Path, cgroup: str, back_off: str) -> Path:
     config = folder / "config"
     config.mkdir()
     (config / "cni").mkdir()
@@ -152,7 +152,7 @@ root = "{folder}/containerd"
         ],
     }
     _write(config / "cni" / "10-pods.conflist", network)
-    _write(config / "kubelet.json", _kubelet(cgroup))
+    _write(config / "kubelet.json", _kubelet(cgroup, back_off))
     proxy = {
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
         "kind": "KubeProxyConfiguration",
@@ -171,7 +171,7 @@ root = "{folder}/containerd"
     return config
 
 
-def _kubelet(cgroup: str) -> dict[str, Any]:
+def _kubelet(cgroup: str, back_off: str) -> dict[str, Any]:
     return {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -184,7 +184,7 @@ def _kubelet(cgroup: str) -> dict[str, Any]:
         "containerRuntimeEndpoint": f"unix://{_CONTAINERD}",
         "staticPodPath": "/etc/kubernetes/manifests",
         # The controller manager exits in several stories; the default back-off grows to five minutes.
-        "crashLoopBackOff": {"maxContainerRestartPeriod": "5s"},
+        "crashLoopBackOff": {"maxContainerRestartPeriod": back_off} if back_off else {},
         # A mirror Pod that could not be written while the API server restarted waits for this.
         "syncFrequency": "10s",
         "authentication": {
@@ -224,4 +224,4 @@ def _write(path: Path, content: dict[str, Any]) -> None:
 
 if __name__ == "__main__":
     assert shutil.which("containerd")
-    main(Path(sys.argv[1]), sys.argv[2])
+    main(Path(sys.argv[1]), *sys.argv[2:])

@@ -100,10 +100,10 @@ def write_credentials(folder: Path) -> None:
         write_kubeconfig(folder / f"{file}.conf", url, cluster.certificate, user)
 
 
-def write_manifests(folder: Path, programs: Path, data: Path, etcd_flags: Sequence[str]) -> None:
-    """Write the static Pods of three control planes; `programs` has their binaries, `data` etcd's."""
-    for index in range(len(ADDRESSES)):
-        write_manifest(folder, etcd(index, programs, data, flags=etcd_flags))
+def write_manifests(folder: Path, programs: Path, data: Path, etcd_flags: Sequence[str], size: int = len(ADDRESSES)) -> None:
+    """Write the static Pods of `size` control planes; `programs` has their binaries, `data` etcd's."""
+    for index in range(size):
+        write_manifest(folder, etcd(index, programs, data, flags=etcd_flags, size=size))
         write_manifest(folder, api_server(index, programs))
     write_manifest(folder, controller_manager(programs))
     write_manifest(folder, scheduler(programs))
@@ -127,10 +127,12 @@ def etcd(
     data: Path,
     liveness: Probe | None = None,
     flags: Sequence[str] = (),
+    *,
+    size: int = len(ADDRESSES),
 ) -> Manifest:
     """One member of etcd; `flags` are extraArgs in kubeadm's configuration."""
     address, local = ADDRESSES[index], _local(index)
-    members = ",".join(f"etcd-{i}=https://{each}:2380" for i, each in enumerate(ADDRESSES))
+    members = ",".join(f"etcd-{i}=https://{each}:2380" for i, each in enumerate(ADDRESSES[:size]))
     liveness = liveness or Probe()
     pod = _pod(
         f"etcd-{index}",

@@ -53,10 +53,20 @@ class CommandFailed(Exception):
 
 
 class Node(Startable):
-    """One node whose files are in ``folder``, started by ``start`` or ``with``."""
+    """One node whose files are in ``folder``, started by ``start`` or ``with``.
 
-    def __init__(self, folder: Path, etcd_flags: Sequence[str] = ()) -> None:
-        self.folder, self.etcd_flags = folder, etcd_flags
+    ``back_off`` is the kubelet's longest; "" leaves its default.
+    """
+
+    def __init__(
+        self,
+        folder: Path,
+        etcd_flags: Sequence[str] = (),
+        *,
+        control_planes: int = len(kubeadm.ADDRESSES),
+        back_off: str = "5s",
+    ) -> None:
+        self.folder, self.etcd_flags, self._planes = folder, etcd_flags, control_planes
         self.programs, self.data = folder / "programs", folder / "etcd"
         self.configuration = folder / "kubernetes"
         """/etc/kubernetes."""
@@ -71,7 +81,7 @@ class Node(Startable):
             "--kill-child",
             "--mount-proc",
         ]
-        inside = [sys.executable, "-m", "tests.node.inside", str(folder), self._cgroup]
+        inside = [sys.executable, "-m", "tests.node.inside", str(folder), self._cgroup, back_off]
         environment = {
             "PATH": f"{self.programs}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "PYTHONPATH": str(ROOT),
@@ -86,7 +96,7 @@ class Node(Startable):
         )
 
     def start(self, timeout: float = 240.0) -> Self:
-        """Start it, and wait until the node, three API servers and three members of etcd are ready."""
+        """Start it, and wait until the node, its API servers and its members of etcd are ready."""
         for folder in (self.folder / "log", self.programs, self.configuration):
             folder.mkdir(parents=True)
         for name, program in PROGRAMS.items():
@@ -95,7 +105,7 @@ class Node(Startable):
         kubeadm.write_credentials(self.configuration)
         for index in range(len(kubeadm.ADDRESSES)):
             (self.data / str(index)).mkdir(parents=True, mode=0o700)
-        kubeadm.write_manifests(self.configuration, self.programs, self.data, self.etcd_flags)
+        kubeadm.write_manifests(self.configuration, self.programs, self.data, self.etcd_flags, self._planes)
         self._write_entrance()
         try:
             self.server.start()
@@ -306,7 +316,7 @@ class Node(Startable):
         """Whether a run could start: node Ready, and every Pod of the control plane."""
         if not self._pid():
             return False
-        wanted = {f"kube-apiserver-{i}" for i in range(3)} | {f"etcd-{i}" for i in range(3)}
+        wanted = {f"{name}-{i}" for name in ("kube-apiserver", "etcd") for i in range(self._planes)}
         try:
             conditions = self.get("node", kubeadm.NODE)["status"]["conditions"]
             pods = self.get("pods", "--namespace=kube-system")["items"]

@@ -16,7 +16,28 @@ from tests.node.node import Node, is_ready
 NAMESPACE = "apps"
 WHERE = f"--namespace={NAMESPACE}"
 PASSWORD = "a password of root"
-SHAPES = ("password", "tls", "probe", "plain")
+_SCRIPT = {
+    "exec": {"command": ["etcdctl", "endpoint", "health"]},
+    "initialDelaySeconds": 60,
+    "periodSeconds": 30,
+    "timeoutSeconds": 10,
+    "failureThreshold": 5,
+}
+_MILVUS = {"livenessProbe": _SCRIPT, "readinessProbe": _SCRIPT | {"periodSeconds": 20}}
+_HEALTH = {"httpGet": {"path": "/health", "port": 2381}, "timeoutSeconds": 5}
+_LEAVE = "etcdctl member remove $(etcdctl member list | while IFS=, read id _ name _; do [ $name = $POD ] && echo $id; done)"
+# What these shapes change in etcd's container. "startup" has the times of the chart of CloudPirates.
+_CONTAINERS = {
+    "together": _MILVUS,
+    "apart": _MILVUS,
+    "hook": _MILVUS | {"lifecycle": {"preStop": {"exec": {"command": ["/bin/sh", "-c", _LEAVE]}}}},
+    "startup": {
+        "startupProbe": _HEALTH | {"failureThreshold": 30},
+        "livenessProbe": _HEALTH | {"initialDelaySeconds": 10},
+        "readinessProbe": _HEALTH,
+    },
+}
+SHAPES = ("password", "tls", "probe", "plain", *_CONTAINERS)
 
 
 @dataclass
@@ -157,6 +178,9 @@ class EtcdSet:
             probe["httpGet"]["path"] = "/health"
             liveness = {**probe, "initialDelaySeconds": 10, "periodSeconds": 10}
         mounts = {"programs": "/usr/local/bin", "data": "/data", "secrets": "/secrets"}
+        # The image has no shell.
+        shell = {"bin": "/bin", "lib": "/lib"} if self.name == "hook" else {}
+        mounts |= shell
         container = {
             "name": "etcd",
             "image": IMAGE,
@@ -166,12 +190,14 @@ class EtcdSet:
             "volumeMounts": [{"name": name, "mountPath": path} for name, path in mounts.items()],
             "livenessProbe": liveness,
             "readinessProbe": {**probe, "periodSeconds": 2},
+            **_CONTAINERS.get(self.name, {}),
         }
-        programs = {"name": "programs", "hostPath": {"path": str(self.node.programs)}}
+        folders = {"programs": str(self.node.programs), **shell}
+        programs = [{"name": name, "hostPath": {"path": path}} for name, path in folders.items()]
         pod = {
             "containers": [container],
             "hostAliases": self.aliases,
-            "volumes": [programs, {"name": "secrets", **mounted}],
+            "volumes": [*programs, {"name": "secrets", **mounted}],
         }
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
         spec = {
