@@ -48,9 +48,10 @@ class Presence:
     `disarmed_without` has the silent members without which NOSPACE was disarmed, and when. `cut_off` has those
     that have armed it again: they run, and only this client does not reach them. `behind_backup` has those
     that have never answered because a backup holds up their defragmentation, which can last for ever.
+    `grace` is the seconds for which the others' turns wait too, if that is less than `patience`.
     """
 
-    def __init__(self, clock: Clock, patience: float) -> None:
+    def __init__(self, clock: Clock, patience: float, *, grace: float = math.inf) -> None:
         self.seen: dict[int, MemberStatus] = {}
         self.restarts: dict[int, Turn] = {}
         self.disarmed_without: dict[int, float] = {}
@@ -59,6 +60,7 @@ class Presence:
         self.changed_at = -math.inf
         self.largest_file = 0
         self._patience = patience
+        self._grace = min(grace, patience)
         self._clock = clock
         self._silent_since: dict[int, float] = {}
         self._first_missed = math.inf
@@ -117,7 +119,7 @@ class Presence:
 
     def left_out(self, statuses: Mapping[int, MemberStatus | EtcdError]) -> set[str]:
         """Name the silent members without which the others may have their turns."""
-        if self._clock.monotonic() - self._first_missed < self._patience:
+        if self._clock.monotonic() - self._first_missed < self._grace:
             return set()
         return {
             format_id(member_id)

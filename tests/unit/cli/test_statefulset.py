@@ -305,6 +305,13 @@ def test_probes_that_fail_under_nospace_are_known(probe, life):
     )
 
 
+@pytest.mark.parametrize(("path", "life"), [("/health", 291), ("/livez", 31)])
+def test_a_startup_probe_that_fails_holds_back_the_liveness_probe(path, life):
+    startup = {"httpGet": {"path": path}, "failureThreshold": 30}
+    container = {"name": "etcd", "livenessProbe": HEALTH, "startupProbe": startup}
+    assert life_when_full({"spec": {"containers": [container]}}) == life
+
+
 @pytest.mark.parametrize(
     ("in_use", "mounts", "warned", "deletes"),
     [
@@ -342,11 +349,12 @@ def test_a_connection_names_the_keys_of_existing_secrets(hosting):
     assert (access.tls.key, access.login) == (CLIENT.key, Login("root", "sesame"))
 
 
-@pytest.mark.parametrize("risk", ["preStop", "start empty", "not rolled out", "is down"])
+@pytest.mark.parametrize("risk", ["preStop", "start empty", "not rolled out", "is down", "a snapshot"])
 def test_no_command_is_printed_where_new_pods_could_do_harm(hosting, capsys, risk):
     hook = {"preStop": {"exec": {}}} if risk == "preStop" else {}
     log = "/tmp/wal" if risk == "start empty" else "/data/wal"
-    hosting.statefulset(f"--wal-dir={log}", livenessProbe=HEALTH, lifecycle=hook)
+    env = variables(ETCD_DISASTER_RECOVERY="yes" if risk == "a snapshot" else "no")
+    hosting.statefulset(f"--wal-dir={log}", livenessProbe=HEALTH, lifecycle=hook, env=env)
     if risk == "not rolled out":
         hosting.objects["statefulsets", "etcd"]["status"] = {"updateRevision": "newer"}
     found = reached()

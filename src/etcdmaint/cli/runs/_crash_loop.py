@@ -13,10 +13,12 @@ from etcdmaint.cli.source._statefulset import EtcdInPods
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag._duration.turn_limit import RESERVE, predict
+from etcdmaint.defrag._presence import Presence
 from etcdmaint.defrag.record import Ending, MemberRow, RunOver
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, StopRequested, TLSFailed
 from etcdmaint.etcd.cluster import ask_any
+from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.kube._pods.state import life_when_full
 from etcdmaint.protection._rescue.rescue import Rescue, Rescued
 from etcdmaint.quantities import rough_duration
@@ -41,13 +43,26 @@ class CrashLoop:
     _fault: str = ""
     _seen: bool = False
     _advised: bool = False
+    _met: Sequence[MemberStatus] = ()
+    """The members that have answered for the plan."""
 
     async def _patient(self, deps: RunDependencies) -> RunDependencies:
         """Give a member as long to come back as the kubelet may take, if Pods restart."""
         if not await self._restarting():
             return deps
-        timing = replace(deps.timing, absence_limit=BACK_OFF, settle_limit=2 * BACK_OFF)
-        return replace(deps, timing=timing, request=replace(deps.request, patience=BACK_OFF))
+        cycle, presence = self._cycle, deps.presence
+        if self._life and presence is None:
+            # All may never run together, so each has its turn while it runs. Only the disarm waits for all.
+            presence = Presence(deps.clock, cycle, grace=0.0)
+            presence.seen = {each.header.member_id: each for each in self._met}
+        timing = replace(
+            deps.timing,
+            absence_limit=cycle,
+            settle_limit=2 * cycle if self._met else cycle,
+            gate_interval=_PAUSE,
+        )
+        request = replace(deps.request, patience=cycle)
+        return replace(deps, timing=timing, request=request, presence=presence)
 
     async def outlast(
         self, rescue: Rescue, attempt: Callable[[], Awaitable[_T]], terminal: TerminalRun
@@ -57,7 +72,10 @@ class CrashLoop:
         async def is_worth_repeating(reason: str, began: float) -> bool:
             if rescue.harms or terminal.asked_to_stop.is_set():
                 return False
-            has_waited = terminal.clock.monotonic() - began > BACK_OFF
+            has_waited = terminal.clock.monotonic() - began > self._cycle
+            wanted = len(self.pods.statefulset.pods) - len(self.accept_down)
+            if has_waited and len(rescue.statuses) < wanted:
+                return False  # The next cycle has the same order.
             # The first restarts have no back-off, so the members may be back already.
             return await self._comes_back(terminal) or (
                 reason in OF_RESTARTS
@@ -86,6 +104,7 @@ class CrashLoop:
                     else ""
                 )
                 if not (reason and left and await is_worth_repeating(reason, began)):
+                    self._met = rescue.statuses
                     return result
             left -= 1
 
@@ -100,11 +119,11 @@ class CrashLoop:
             self.advise_of_restarts()
         if answers or not pods:
             return False
-        terminal.say(f"waiting up to {rough_duration(BACK_OFF)} for a majority to start: {pods[0]}")
-        deadline = clock.monotonic() + BACK_OFF
+        limit, deadline = rough_duration(self._cycle), clock.monotonic() + self._cycle
+        terminal.say(f"waiting up to {limit} for a majority to start: {pods[0]}")
         while not await self._answers():
             if clock.monotonic() > deadline:
-                fault = f"no majority has answered within {rough_duration(BACK_OFF)}: {self._fault}"
+                fault = f"no majority has answered within {limit}: {self._fault}"
                 self.advise_of_restarts()
                 raise ClusterNotHealthy("MemberUnreachable", fault)
             if await wait_for_event(clock, _PAUSE, terminal.asked_to_stop):
@@ -133,6 +152,11 @@ class CrashLoop:
     def _life(self) -> float | None:
         lives = (life_when_full(pod.obj) for pod in self.pods.statefulset.pods)
         return min(filter(None, lives), default=None)
+
+    @property
+    def _cycle(self) -> float:
+        """The longest silence of a member. After its back-off, it answers only when a majority runs."""
+        return BACK_OFF + min(self._life or 0.0, BACK_OFF)
 
     def advise_before(self, rows: Sequence[MemberRow]) -> None:
         """Warn if a probe may restart the members before the rescue has ended."""

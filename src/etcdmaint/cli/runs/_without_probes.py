@@ -58,6 +58,10 @@ def _risks(pods: EtcdInPods, down: Collection[str]) -> Iterator[str]:
         volumes = [data_volume(pod), *([pod.mounted(log)[0]] if log else [])]
         if not all("persistentVolumeClaim" in each for each in volumes):
             yield "etcd's files are not known to be on a claim, so a new Pod may start empty"
+        # Bitnami's script restores if the other members are not healthy, and a full one is not.
+        restores = pod.settings.get("disaster-recovery", "").lower() in ("1", "yes", "true")
+        if restores and found.pods[1:]:
+            yield "ETCD_DISASTER_RECOVERY may replace their data with a snapshot"
         if part_of(etcd_container(pod.obj), "lifecycle", "preStop") and found.pods[1:]:
             yield "their preStop hook may remove each member from etcd"
         if down or part_of(pod.obj, "status").get("phase") != "Running" or pods.tunnels.broken:

@@ -72,13 +72,13 @@ def probes_of(pod: Json) -> Probes:
 def life_when_full(pod: Json) -> float | None:
     """Return the seconds for which a full etcd runs, if a probe may fail under NOSPACE; else None.
 
-    /health fails then, and so does `etcdctl endpoint health`, which a script may run.
+    /health fails then, and so does `etcdctl endpoint health`, which a script may run. The liveness probe
+    begins only when the startup probe has passed.
     """
-    lives = []
     for kind in ("startupProbe", "livenessProbe"):
         probe = part_of(etcd_container(pod), kind)
         path, _, query = part_of(probe, "httpGet").get("path", "").partition("?")
         if "exec" in probe or (path.strip("/") == "health" and "exclude=NOSPACE" not in query):
             failing = (probe.get("failureThreshold", 3) - 1) * probe.get("periodSeconds", 10)
-            lives.append(float(probe.get("initialDelaySeconds", 0) + failing + 1))
-    return min(lives, default=None)
+            return float(probe.get("initialDelaySeconds", 0) + failing + 1)
+    return None
