@@ -28,6 +28,7 @@ from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size
 
 DISARMED = "NOSPACE was disarmed"
+NOT_DISARMED = "NOSPACE could not be disarmed"
 _POLLS = 20
 """How often the alarms are read, a quick interval apart, while a member that was left out applies a write."""
 
@@ -187,7 +188,7 @@ async def _settle(lock: RunLock) -> bool:
         except EtcdError as error:
             # One that fails does not stop the others.
             record.event(Severity.WARNING, "AlarmDisarmFailed", f"member {name}: {error}")
-            record.note(f"NOSPACE could not be disarmed: member {name}: {error}", "AlarmArmed")
+            record.note(f"{NOT_DISARMED}: member {name}: {error}", "AlarmArmed")
     if disarmed:
         names = ", ".join(disarmed)
         record.event(Severity.NORMAL, "AlarmDisarmed", f"NOSPACE disarmed for {names}")

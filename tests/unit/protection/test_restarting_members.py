@@ -251,6 +251,26 @@ def test_a_member_whose_tunnel_has_ended_may_still_be_at_work(monkeypatch):
     assert timeless(by_a_person(world).carry_out(0)).ending is Ending.DONE
 
 
+def test_a_restart_between_the_disarms_of_two_members_does_not_end_it(monkeypatch):
+    world, armed = full(live=True), {1, 2}
+
+    async def alarms(client, **_):
+        return tuple(Alarm(each, AlarmKind.NOSPACE) for each in armed)
+
+    async def disarm(client, member_id, *_, **__):
+        if len(armed) == 1 and not restarts:
+            restarts.append(asyncio.create_task(world.power_cut(client._member, 20)))
+            raise ConnectionLost("socket closed")
+        armed.remove(member_id)
+        world.set_nospace(bool(armed))
+
+    restarts = []
+    monkeypatch.setattr(PretendedClient, "alarms", alarms)
+    monkeypatch.setattr(PretendedClient, "disarm", disarm)
+    assert (timeless(by_a_person(world).carry_out(0)).ending, armed) == (Ending.DONE, set())
+    assert [each.asked for each in world.members.values()] == [1, 1, 1]
+
+
 class CutOff:
     """Member 3 refuses our connections, and applies writes: one of over `room` bytes arms NOSPACE."""
 

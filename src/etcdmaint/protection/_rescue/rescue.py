@@ -22,6 +22,7 @@ from etcdmaint.defrag._locking.lock import age, blocked_by, read_lock, shown
 from etcdmaint.defrag._locking.retry import Retry
 from etcdmaint.defrag._locking.tickets import TicketLock
 from etcdmaint.defrag._presence import Presence
+from etcdmaint.defrag.alarms import NOT_DISARMED
 from etcdmaint.defrag.record import (
     ABOUT_ALARM,
     Ending,
@@ -304,7 +305,7 @@ class Rescue:
 
     async def _is_full(self, connection: ClusterConnection) -> bool:
         """Whether NOSPACE is armed, and not by writes that this rescue has let in."""
-        return bool(await self._armed(connection)) and not _disarmed(self._sweeps)
+        return bool(await self._armed(connection)) and not _opened(self._sweeps)
 
     async def _heal(self, connection: ClusterConnection, keep: float) -> Rescued:
         if not self._cut.revision and await self._is_full(connection):
@@ -330,7 +331,7 @@ class Rescue:
                 return self._ended(Ending.FAILED, last.reason, last.message)
             notes = self._sweeps[-1].state.alarm_notes if self._sweeps else ""
             told = notes or f"NOSPACE is still armed for {', '.join(still)}"
-            if _disarmed(self._sweeps):
+            if _opened(self._sweeps):
                 return self._ended(Ending.ALARM_LEFT, "AlarmArmed", told)
             raise RunOver(Ending.ALARM_LEFT, "AlarmArmed", told)
         client = connection.client()
@@ -495,6 +496,11 @@ class Rescue:
 
 def _disarmed(sweeps: Sequence[RunResult]) -> bool:
     return any(run.state.noted("AlarmDisarmed") for run in sweeps)
+
+
+def _opened(sweeps: Sequence[RunResult]) -> bool:
+    """Whether a sweep has let writes in. Each member has its own alarm, and one that is left refuses them."""
+    return _disarmed([run for run in sweeps if NOT_DISARMED not in run.state.alarm_notes])
 
 
 def _left_out(sweeps: Sequence[RunResult]) -> list[str]:
