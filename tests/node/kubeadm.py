@@ -100,7 +100,9 @@ def write_credentials(folder: Path) -> None:
         write_kubeconfig(folder / f"{file}.conf", url, cluster.certificate, user)
 
 
-def write_manifests(folder: Path, programs: Path, data: Path, etcd_flags: Sequence[str], size: int = len(ADDRESSES)) -> None:
+def write_manifests(
+    folder: Path, programs: Path, data: Path, etcd_flags: Sequence[str], size: int = len(ADDRESSES)
+) -> None:
     """Write the static Pods of `size` control planes; `programs` has their binaries, `data` etcd's."""
     for index in range(size):
         write_manifest(folder, etcd(index, programs, data, flags=etcd_flags, size=size))

@@ -105,7 +105,9 @@ class Node(Startable):
         kubeadm.write_credentials(self.configuration)
         for index in range(len(kubeadm.ADDRESSES)):
             (self.data / str(index)).mkdir(parents=True, mode=0o700)
-        kubeadm.write_manifests(self.configuration, self.programs, self.data, self.etcd_flags, self._planes)
+        kubeadm.write_manifests(
+            self.configuration, self.programs, self.data, self.etcd_flags, self._planes
+        )
         self._write_entrance()
         try:
             self.server.start()

@@ -25,7 +25,10 @@ _SCRIPT = {
 }
 _MILVUS = {"livenessProbe": _SCRIPT, "readinessProbe": _SCRIPT | {"periodSeconds": 20}}
 _HEALTH = {"httpGet": {"path": "/health", "port": 2381}, "timeoutSeconds": 5}
-_LEAVE = "etcdctl member remove $(etcdctl member list | while IFS=, read id _ name _; do [ $name = $POD ] && echo $id; done)"
+_LEAVE = (
+    "etcdctl member remove $(etcdctl member list | "
+    "while IFS=, read id _ name _; do [ $name = $POD ] && echo $id; done)"
+)
 # What these shapes change in etcd's container. "startup" has the times of the chart of CloudPirates.
 _CONTAINERS = {
     "together": _MILVUS,

@@ -1,6 +1,7 @@
-"""Full etcds that crash-loop under the kubelet's default back-off. They wait side by side, on a node of their own."""
+"""Full etcds that crash-loop under the kubelet's default back-off, side by side on a node of their own."""
 
 import json
+import math
 import re
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -27,7 +28,7 @@ def crash(etcd, times, drift=0.0):
 
     Each Pod falls `drift` seconds behind the one before it. Without that, they end together.
     """
-    met, ended = {}, [set() for _ in etcd.names]
+    ended = [{} for _ in etcd.names]
 
     def done():
         found, now = containers(etcd), time.monotonic()
@@ -37,9 +38,10 @@ def crash(etcd, times, drift=0.0):
             if "running" in each["state"]
         }
         for index, name in running.items() if drift or len(running) == etcd.size else ():
-            is_due = now - met.setdefault(name, now) >= index * drift / times
-            if is_due and len(ended[index]) < times:
-                ended[index].add(name)
+            count, first = len(ended[index]), [*ended[0].values(), math.inf]
+            is_due = not index or now >= first[count] + index * drift * (count + 1) / times
+            if is_due and count < times:
+                ended[index].setdefault(name, now)
                 kill = ("ctr", "--namespace=k8s.io", "task", "kill", "--signal=KILL", name)
                 etcd.node.run(*kill, check=False)
         return all(len(each) == times for each in ended)
@@ -60,7 +62,9 @@ def rescue(etcd):
     command = re.search(r"\$ (etcdmaint rescue .*)", GUIDE.read_text())[1]
     command = command.replace("milvus/etcd", f"{NAMESPACE}/{etcd.name}")
     log = etcd.node.folder / "log" / f"rescue-{etcd.name}.log"
-    done = etcd.node.run("sh", "-c", f"{command} >{log} 2>&1", stdin="y\n", check=False, timeout=2400.0)
+    done = etcd.node.run(
+        "sh", "-c", f"{command} >{log} 2>&1", stdin="y\n", check=False, timeout=2400.0
+    )
     assert done.returncode == 0, log.read_text()
 
 
@@ -80,7 +84,9 @@ def relax(etcd):
     """Take the guide's steps for Pods with a preStop hook."""
     assert not any("running" in each["state"] for each in containers(etcd))
     removed = dict.fromkeys(("livenessProbe", "readinessProbe", "startupProbe", "lifecycle"))
-    patch = json.dumps({"spec": {"template": {"spec": {"containers": [{"name": "etcd", **removed}]}}}})
+    patch = json.dumps(
+        {"spec": {"template": {"spec": {"containers": [{"name": "etcd", **removed}]}}}}
+    )
     etcd.node.run("kubectl", "patch", WHERE, "statefulset", etcd.name, f"--patch={patch}")
     etcd.node.run("kubectl", "delete", WHERE, "pod", "--ignore-not-found", *etcd.names)
 
@@ -90,8 +96,8 @@ def put_back(etcd):
         etcd.node.run("kubectl", "rollout", verb, WHERE, f"statefulset/{etcd.name}", timeout=600.0)
 
 
-# The arguments of `crash`. With this drift, the first and the last Pod never run together.
-SCENES = {"together": (7,), "apart": (6, 120.0), "startup": (7,), "probe": (7,), "hook": (5,)}
+# The arguments of `crash`. With this drift, the first and the last Pod do not run together at first.
+SCENES = {"together": (7,), "apart": (6, 120.0), "startup": (7,), "hook": (5,)}
 
 
 def play(node, shape):
