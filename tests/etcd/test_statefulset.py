@@ -62,6 +62,8 @@ def test_members_are_defragmented_through_tunnels_alone(secured, etcdmaint):
     assert [each.defrag_count() for each in secured.members] == [1, 1, 1]
     assert "/metrics" not in said.everything
     assert "--max-turn" not in said.everything
+    status = etcdmaint("status", FLAG).out
+    assert ("never been compacted" in status, "compact_rev_key" in status) == (True, False)
 
 
 def test_a_stopped_member_is_told_from_a_broken_tunnel_and_a_bad_certificate(
@@ -162,6 +164,7 @@ def test_a_rescue_waits_for_pods_that_all_back_off_at_its_start_and_in_its_middl
             stop()
 
     stop()
+    assert f"etcdmaint rescue {FLAG}\n" in etcdmaint("diagnose", FLAG).out
     hosting.before_tunnel = kubelet
     said = etcdmaint("rescue", "--yes", FLAG)
     assert (said.code, len(stops)) == (0, 2), said

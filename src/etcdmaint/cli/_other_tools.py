@@ -1,4 +1,4 @@
-"""Names what to use instead of a flag of etcdctl or of etcd-defrag (ahrtr/etcd-defrag, v0.42)."""
+"""Names what to use instead of a flag of etcdctl, of kubectl or of etcd-defrag (ahrtr/etcd-defrag, v0.42)."""
 
 from __future__ import annotations
 
@@ -14,6 +14,9 @@ _OF_ETCDCTL = {
     ),
     **dict.fromkeys(("-w", "--write-out"), "Use --output"),
 }
+_OF_KUBECTL = dict.fromkeys(
+    ("-n", "--namespace"), "For an etcd in Pods, use --statefulset NAMESPACE/NAME"
+)
 _OF_DEFRAG = {
     "--etcd-storage-quota-bytes": "Leave it out, or use --quota-backend-bytes if etcd does not report it",
     "--defrag-rule": "Use --quota-usage-above=80% for `dbQuotaUsage > 0.8`, --free-space-above for dbSizeFree, "
@@ -43,5 +46,10 @@ def refusal(error: click.UsageError) -> str:
         known = _OF_ETCDCTL | _OF_DEFRAG
     elif {"endpoints", "style"} <= {each.name for each in context.command.params}:
         known = _OF_ETCDCTL
+    if any(
+        each.name == "statefulset" and not getattr(each, "hidden", False)
+        for each in context.command.params
+    ):
+        known = known | _OF_KUBECTL
     instead = known.get(error.option_name)
     return f"{error.message.rstrip('.')}. {instead}" if instead else error.format_message()

@@ -35,6 +35,11 @@ T = TypeVar("T")
 REFUSALS = (PermissionDenied, AuthenticationRequired)
 """What etcd says only once it has read."""
 
+NO_ELECTION = (
+    "No compaction election is recorded: there is no key compact_rev_key. "
+    "A compactor that has just started writes it after its first interval."
+)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberReport:
@@ -297,10 +302,7 @@ def _compaction(history: History | EtcdError, compacted_at: datetime | None) -> 
 def _by_whom(history: History) -> str:
     """Say what is unusual about the two revisions; "" if the elected compactor has compacted."""
     if not history.key_version:
-        return (
-            "No compaction election is recorded: there is no key compact_rev_key. "
-            "A compactor that has just started writes it after its first interval."
-        )
+        return NO_ELECTION
     if history.key_revision is None:
         return "The key compact_rev_key holds no revision: a client that is no compactor wrote it."
     if history.compacted_revision > history.key_revision:

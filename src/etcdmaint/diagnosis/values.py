@@ -17,7 +17,8 @@ _LISTS_FAIL = "An API server with this configuration fails every list that inclu
 _KEEP = Step("Do not delete these objects while a copy of their key may exist.", role=Role.DO_NOT)
 _SAME_FILE = Step("Check that --encryption-config is the file that the API servers use.")
 _REWRITE = Step(
-    "Then write every object again (`kubectl get RESOURCE -A -o json | kubectl replace -f -`). "
+    "Then write every object again, in the cluster that this etcd serves "
+    "(`kubectl get RESOURCE -A -o json | kubectl replace -f -`). "
     "Remove a key or provider only when `storage scan` no longer lists it.",
     role=Role.FOLLOW_UP,
 )

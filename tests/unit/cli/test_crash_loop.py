@@ -1,4 +1,4 @@
-"""A rescue under the kubelet's longest back-off, on a virtual clock. tests/node/test_05_back_off.py has real Pods."""
+"""A rescue under the kubelet's longest back-off, on a virtual clock. tests/node has real Pods."""
 
 import asyncio
 from functools import partial
@@ -21,9 +21,7 @@ class Pods:
 
     def __init__(self, life, offsets, turn):
         self.world, self.life, self.offsets = full(live=True), life, offsets
-        probe = {"exec": {}, "initialDelaySeconds": life - 30}
-        pod = {"spec": {"containers": [{"name": "etcd", "livenessProbe": probe}]}}
-        self.statefulset = SimpleNamespace(pods=[SimpleNamespace(obj=pod)] * 3)
+        self.statefulset = SimpleNamespace(pods="abc")
         for member in self.world.members.values():
             member.takes = turn
 
@@ -53,7 +51,9 @@ class Pods:
             await asyncio.sleep(begin)
             loop = _crash_loop.CrashLoop(None, self, ())
             trial, healing = by_a_person(self.world), by_a_person(self.world)
-            terminal = SimpleNamespace(clock=trial.deps.clock, asked_to_stop=asyncio.Event(), say=print)
+            terminal = SimpleNamespace(
+                clock=trial.deps.clock, asked_to_stop=asyncio.Event(), say=print
+            )
             await loop.outlast(trial, trial.look, terminal)
             await asyncio.sleep(question)
             done = await loop.outlast(healing, partial(healing.carry_out, 0), terminal)

@@ -1,7 +1,9 @@
 """What --statefulset takes from the Pods, and what it refuses. No etcd runs here."""
 
 from datetime import UTC, datetime
+from types import SimpleNamespace
 
+import aiohttp
 import click
 import pytest
 
@@ -349,7 +351,9 @@ def test_a_connection_names_the_keys_of_existing_secrets(hosting):
     assert (access.tls.key, access.login) == (CLIENT.key, Login("root", "sesame"))
 
 
-@pytest.mark.parametrize("risk", ["preStop", "start empty", "not rolled out", "is down", "a snapshot"])
+@pytest.mark.parametrize(
+    "risk", ["preStop", "start empty", "not rolled out", "is down", "a snapshot"]
+)
 def test_no_command_is_printed_where_new_pods_could_do_harm(hosting, capsys, risk):
     hook = {"preStop": {"exec": {}}} if risk == "preStop" else {}
     log = "/tmp/wal" if risk == "start empty" else "/data/wal"
@@ -402,3 +406,38 @@ def test_a_volume_that_fills_first_or_goes_with_its_pod_is_warned_of(
     reached()
     said = capsys.readouterr().err
     assert warning in said if warning else "warning" not in said
+
+
+@pytest.mark.parametrize("other", ["", "/livez", "OOMKilled", "cut off"])
+def test_pods_that_a_probe_may_have_stopped_lead_to_the_rescue(hosting, etcdmaint, other):
+    hosting.statefulset(livenessProbe={"httpGet": {"path": other}} if "/" in other else HEALTH)
+    for pod in ("etcd-0", "etcd-1", "etcd-2"):
+        hosting.state(pod, {"terminated": {"reason": other}} if "OOM" in other else BACKING_OFF)
+        if other == "cut off":
+            hosting.cut_off.add(pod)
+    said = etcdmaint("diagnose", FLAG)
+    assert (said.code, said.out.split(":")[0]) == (1, "UNKNOWN" if other else "NO MAJORITY")
+    if not other:
+        assert f"etcdmaint rescue {FLAG}\n" in said.out
+        assert "kubectl --namespace=apps logs --previous etcd-0 --container=etcd\n" in said.out
+        assert (said.out + said.err).count("CrashLoopBackOff") == 1
+
+
+def test_kubectls_namespace_flag_gets_a_hint(etcdmaint):
+    assert "--statefulset NAMESPACE/NAME" in etcdmaint("status", "-n", "apps").err
+
+
+def test_values_are_not_compressed_for_unknown_readers(hosting, etcdmaint):
+    hosting.statefulset()
+    said = etcdmaint("storage", "rewrite", "--to=framed", "--yes", FLAG)
+    assert (said.code, "may not read compressed values" in said.err) == (2, True)
+
+
+def test_a_tunnel_that_is_reset_in_its_handshake_is_told_plainly(hosting, etcdmaint, monkeypatch):
+    def reset(*_, **__):
+        key = SimpleNamespace(host="api", port=443, ssl=True)
+        raise aiohttp.ClientConnectorError(key, ConnectionResetError())
+
+    hosting.statefulset(replicas=1)
+    monkeypatch.setattr(aiohttp.ClientSession, "ws_connect", reset)
+    assert "Cannot connect to host api:443. " in etcdmaint("status", FLAG).err

@@ -164,6 +164,10 @@ STEPS = {
         plain("--data-dir=DIR"),
         plain("Add --endpoints"),
     ],
+    "_stopped_pods.crash_looping": [
+        Followed("test_a_rescue_waits_for_pods_that_all_back_off_at_its_start_and_in_its_middle"),
+        LOOK,
+    ],
     "_no_etcd.none_found": [
         AGAIN,
         Followed("test_where_etcd_is_out_of_reach_the_api_server_tells_what_it_knows"),

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 import click
 
 from etcdmaint.cli import console
+from etcdmaint.cli._pod_advice import OF_RESTARTS
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import DURATION, FILE, SIZE, grouped, output_option
 from etcdmaint.cli.progress import working
@@ -132,6 +133,7 @@ def diagnose(
     async def work() -> int:
         from etcdmaint.cli.reports.conclusions import conclude, without_connection
         from etcdmaint.diagnosis._no_etcd import none_found
+        from etcdmaint.diagnosis._stopped_pods import crash_looping
         from etcdmaint.diagnosis.file_findings import cannot_start
         from etcdmaint.diagnosis.findings import Facts
         from etcdmaint.diagnosis.majority import has_no_leader
@@ -157,6 +159,14 @@ def diagnose(
             if connection.unnamed and nothing_listens(error):
                 flags = [each for each in shlex.split(connection.flags) if each.startswith(_OF_API)]
                 found = replace(found, findings=(none_found(f"{error}.", flags),))
+            pods = connection.pods if error.reason in OF_RESTARTS else None
+            if pods and (stopped := await pods.stopped_by_probes()):
+                logs = f"logs --previous {min(stopped)} --container={pods.container}"
+                finding = crash_looping(
+                    stopped, connection.flags, f"{pods.kubectl(connection.kubernetes)} {logs}"
+                )
+                show(replace(found, state=finding.state, findings=(finding,)), Facts(members=()))
+                raise click.ClickException("no member could be asked") from error
             show(found, Facts(members=()))
             raise
         given = {"--quota-backend-bytes": quota, "--metrics-port": metrics_port}

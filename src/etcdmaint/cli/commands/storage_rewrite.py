@@ -16,6 +16,7 @@ from etcdmaint.cli.options import output_option
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import Scope, with_scope
+from etcdmaint.errors import InvalidInput
 
 
 @click.command("rewrite")
@@ -44,6 +45,11 @@ def rewrite(connection: ConnectionOptions, scope: Scope, form: str, yes: bool, s
     --to bare also takes these resources out of the gateways' policy in etcd. A running operator
     puts them back: where there is one, use `etcdmaint gateway disable`.
     """
+    if connection.pods and form == FRAMED:
+        raise InvalidInput(
+            "--statefulset",
+            "cannot be given with --to framed, because the clients of this etcd may not read compressed values",
+        )
     what = "all values" if not scope.resources else "the values of --resource"
     how = {BARE: "Write {} back uncompressed?", FRAMED: "Compress {}?"}[form]
     if not yes:

@@ -14,7 +14,13 @@ from etcdmaint.cli.reports.refusals import FULL, STILL_ARMED
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.manual import History
 from etcdmaint.defrag._locking.lock import HeldLock
-from etcdmaint.diagnosis.summary import ClusterSummary, read_error_of, read_summary, summarize
+from etcdmaint.diagnosis.summary import (
+    NO_ELECTION,
+    ClusterSummary,
+    read_error_of,
+    read_summary,
+    summarize,
+)
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import Observation
@@ -130,6 +136,8 @@ async def survey(connection: ConnectionOptions) -> ClusterReport:
             read_summary(cluster, timeout=timeout, quota_bytes=quota, volumes=connection.target),
             read_forecast(connection),
         )
+    if connection.pods:  # Most applications leave compaction to etcd.
+        summary = replace(summary, compaction=summary.compaction.removesuffix(f" {NO_ELECTION}"))
     return ClusterReport.of(summary, forecast)
 
 

@@ -19,7 +19,7 @@ from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, StopRequested, TLSFailed
 from etcdmaint.etcd.cluster import ask_any
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.kube._pods.state import life_when_full
+from etcdmaint.kube._pods.state import PodState
 from etcdmaint.protection._rescue.rescue import Rescue, Rescued
 from etcdmaint.quantities import rough_duration
 
@@ -51,7 +51,7 @@ class CrashLoop:
         if not await self._restarting():
             return deps
         cycle, presence = self._cycle, deps.presence
-        if self._life and presence is None:
+        if self.pods.life and presence is None:
             # All may never run together, so each has its turn while it runs. Only the disarm waits for all.
             presence = Presence(deps.clock, cycle, grace=0.0)
             presence.seen = {each.header.member_id: each for each in self._met}
@@ -114,13 +114,14 @@ class CrashLoop:
         answers, pods = await self._answers(), await self._restarting(unready=True)
         # Back-offs drift apart, so the wait can be long. NOSPACE fails the probes of all Pods.
         if len(pods) == len(self.pods.statefulset.pods) and any(
-            "CrashLoop" in each for each in pods
+            it.backs_off for it in pods.values()
         ):
             self.advise_of_restarts()
         if answers or not pods:
             return False
         limit, deadline = rough_duration(self._cycle), clock.monotonic() + self._cycle
-        terminal.say(f"waiting up to {limit} for a majority to start: {pods[0]}")
+        name, state = next(iter(pods.items()))
+        terminal.say(f"waiting up to {limit} for a majority to start: Pod {name} {state.text}")
         while not await self._answers():
             if clock.monotonic() > deadline:
                 fault = f"no majority has answered within {limit}: {self._fault}"
@@ -142,27 +143,24 @@ class CrashLoop:
             return no_way or isinstance(error, TLSFailed) or not error.retryable
         return True
 
-    async def _restarting(self, *, unready: bool = False) -> list[str]:
+    async def _restarting(self, *, unready: bool = False) -> dict[str, PodState]:
         # A Pod is still Running for a while after a probe has ended its container.
-        found = await self.pods.restarting(self.accept_down, unready=unready and bool(self._life))
+        found = await self.pods.restarting(
+            self.accept_down, unready=unready and bool(self.pods.life)
+        )
         self._seen |= any(each.restarting and not each.out_of_memory for each in found.values())
-        return [f"Pod {name} {state.text}" for name, state in found.items()]
-
-    @property
-    def _life(self) -> float | None:
-        lives = (life_when_full(pod.obj) for pod in self.pods.statefulset.pods)
-        return min(filter(None, lives), default=None)
+        return found
 
     @property
     def _cycle(self) -> float:
         """The longest silence of a member. After its back-off, it answers only when a majority runs."""
-        return BACK_OFF + min(self._life or 0.0, BACK_OFF)
+        return BACK_OFF + min(self.pods.life or 0.0, BACK_OFF)
 
     def advise_before(self, rows: Sequence[MemberRow]) -> None:
         """Warn if a probe may restart the members before the rescue has ended."""
         sizes = (row.db_size_in_use_before or 0 for row in rows)
         turns = [RESERVE * predict(0, size, (), ()).seconds for size in sizes]
-        life, limit = self._life, self.pods.probe_limit
+        life, limit = self.pods.life, self.pods.probe_limit
         if life and (_CHECKS + sum(turns) > life or any(each > (limit or life) for each in turns)):
             self._advise(
                 f"warning: a probe may restart each member {rough_duration(life)} after its start. "
@@ -173,9 +171,10 @@ class CrashLoop:
         """Say how to relax the probes, if they may be what holds up the rescue."""
         if too_long and self.pods.probe_limit:
             self._advise("the liveness probe leaves too little time for a defragmentation")
-        elif self._seen and self._life:
+        elif self._seen and self.pods.life:
             self._advise(
-                f"if etcd is full, a probe may restart each member {rough_duration(self._life)} after its start"
+                "if etcd is full, a probe may restart each member "
+                f"{rough_duration(self.pods.life)} after its start"
             )
 
     def _advise(self, why: str) -> None:

@@ -27,16 +27,10 @@ def advise(
             "docs/how-to/etcd-in-pods.md#relax-the-probe"
         )
         return
-    found, chosen = pods.statefulset, connection.kubernetes
-    flags = {
-        "kubeconfig": chosen.kubeconfig,
-        "context": chosen.context,
-        "namespace": found.namespace,
-    }
-    kubectl = shlex.join(["kubectl", *(f"--{k}={v}" for k, v in flags.items() if v)])
+    found, kubectl = pods.statefulset, pods.kubectl(connection.kubernetes)
     # With a readiness probe that fails, the controller may never create the second Pod.
     probes = dict.fromkeys(("livenessProbe", "readinessProbe", "startupProbe"))
-    container = {"name": etcd_container(found.pods[0].obj)["name"], **probes}
+    container = {"name": pods.container, **probes}
     patch = json.dumps(
         {"spec": {"template": {"spec": {"containers": [container]}}}}, separators=(",", ":")
     )
@@ -61,9 +55,9 @@ def _risks(pods: EtcdInPods, down: Collection[str]) -> Iterator[str]:
         # Bitnami's script restores if the other members are not healthy, and a full one is not.
         restores = pod.settings.get("disaster-recovery", "").lower() in ("1", "yes", "true")
         if restores and found.pods[1:]:
-            yield "ETCD_DISASTER_RECOVERY may replace their data with a snapshot"
+            yield "ETCD_DISASTER_RECOVERY may replace their data with a snapshot, at any restart"
         if part_of(etcd_container(pod.obj), "lifecycle", "preStop") and found.pods[1:]:
-            yield "their preStop hook may remove each member from etcd"
+            yield "their preStop hook may remove each member from etcd, also when the probe restarts it"
         if down or part_of(pod.obj, "status").get("phase") != "Running" or pods.tunnels.broken:
             yield "a Pod is down or out of reach, and may hold up the others"
         if part_of(pod.obj, "metadata", "labels").get("controller-revision-hash") != found.revision:

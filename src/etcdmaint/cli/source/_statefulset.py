@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -26,7 +27,7 @@ from etcdmaint.kube._pods.credentials import (
     certified_names,
     name_to_verify,
 )
-from etcdmaint.kube._pods.pod import EtcdPod
+from etcdmaint.kube._pods.pod import EtcdPod, etcd_container
 from etcdmaint.kube._pods.reader import Reader
 from etcdmaint.kube._pods.state import PodState, life_when_full, probes_of
 from etcdmaint.kube._pods.statefulset import StatefulSet, find
@@ -53,6 +54,32 @@ class EtcdInPods:
         """The seconds of silence after which the first liveness probe fails; None if none does."""
         found = (probes_of(pod.obj).shortest for pod in self.statefulset.pods)
         return min((each.budget for each in found if each and not each.connects_only), default=None)
+
+    @property
+    def life(self) -> float | None:
+        """The seconds for which a full etcd runs, if a probe may restart it."""
+        lives = (life_when_full(pod.obj) for pod in self.statefulset.pods)
+        return min(filter(None, lives), default=None)
+
+    @property
+    def container(self) -> str:
+        """The name of etcd's container."""
+        return str(etcd_container(self.statefulset.pods[0].obj)["name"])
+
+    def kubectl(self, chosen: Kubernetes) -> str:
+        """Return the start of a command for the Pods' cluster and namespace."""
+        flags = {
+            "kubeconfig": chosen.kubeconfig,
+            "context": chosen.context,
+            "namespace": self.statefulset.namespace,
+        }
+        return shlex.join(["kubectl", *(f"--{k}={v}" for k, v in flags.items() if v)])
+
+    async def stopped_by_probes(self) -> dict[str, str]:
+        """Read the states of the Pods that a probe may have stopped, if the others are no majority."""
+        found = await self.restarting(self.tunnels.broken) if self.life else {}
+        ended = {n: it.text for n, it in found.items() if it.backs_off and not it.out_of_memory}
+        return ended if 2 * len(ended) >= len(self.statefulset.pods) else {}
 
     async def probes(self, member: Member, members: Sequence[Member]) -> Probes:
         """Read the liveness probe of a member's Pod, which may have been replaced."""
@@ -172,9 +199,7 @@ def _sources(pods: EtcdInPods, server: str, size: int | None, size_source: str) 
     yield from (f"{what}: from {each.source}" for what, each in used.items() if each)
     yield f"Volume size: {format_size(size) if size else 'unknown'} ({size_source})"
     if limit := pods.probe_limit:
-        full = (
-            ", and may restart a full etcd" if life_when_full(pods.statefulset.pods[0].obj) else ""
-        )
+        full = ", and may restart a full etcd" if pods.life else ""
         yield f"The liveness probe allows {format_duration(limit)} without an answer{full}"
 
 

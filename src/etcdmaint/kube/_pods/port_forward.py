@@ -59,7 +59,10 @@ class PortForward:
             async with asyncio.timeout(_OPENING_SECONDS):
                 return await self._session.ws_connect(self._url, protocols=[_PROTOCOL])
         except (aiohttp.ClientError, OSError, InvalidInput) as error:
-            why = re.sub(r" ssl:\S*(?: object at \w+>)?", "", str(error)) or type(error).__name__
+            why = (
+                re.sub(r" ssl:\S*(?: object at \w+>)?| \[None\]", "", str(error))
+                or type(error).__name__
+            )
             raise KubeError(f"the Kubernetes API did not answer: {why}") from None
 
     async def _explain_refusal(

@@ -26,6 +26,8 @@ class PodState:
     restarting: bool = False
     ready: bool | None = None
     """None unless it is known to run."""
+    backs_off: bool = False
+    """The container has ended, and the kubelet will start it again."""
 
     @property
     def out_of_memory(self) -> bool:
@@ -53,11 +55,12 @@ def state_of(pod: Json, now: datetime) -> PodState:
         text = f"is Running{'' if ready else ' and not Ready'}{past}"
         return PodState(text, restarting=recent, ready=ready)
     if ended:
-        return PodState(f"has exited{past}", stopped=True, restarting=True)
+        return PodState(f"has exited{past}", stopped=True, restarting=True, backs_off=True)
     reason = part_of(own, "state", "waiting").get("reason")
     text = f"is in {reason}{past}" if reason else f"is {status.get('phase', 'Pending')}"
     is_new = not reason and _age(pod["metadata"].get("creationTimestamp"), now) < _NEW
-    return PodState(text, stopped=True, restarting=is_new or reason in _STARTING)
+    starts = is_new or reason in _STARTING
+    return PodState(text, stopped=True, restarting=starts, backs_off=reason == "CrashLoopBackOff")
 
 
 def _age(time: object, now: datetime) -> timedelta:

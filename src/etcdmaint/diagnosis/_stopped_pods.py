@@ -1,0 +1,27 @@
+"""The finding for a StatefulSet whose Pods crash-loop, with a probe that may fail under NOSPACE. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from etcdmaint.diagnosis.findings import Finding, Role, State, Step
+
+
+def crash_looping(states: Mapping[str, str], flags: str, logs: str) -> Finding:
+    """`states` is by the names of the stopped Pods. `logs` is the command for the last log of one."""
+    alike: dict[str, list[str]] = {}
+    for name, state in states.items():
+        alike.setdefault(state, []).append(name)
+    told = (
+        f"{'Each of the Pods' if names[1:] else 'Pod'} {', '.join(names)} {state}."
+        for state, names in alike.items()
+    )
+    steps = (
+        Step(
+            "Run the rescue. It waits for the Pods, checks whether etcd is full, and asks before any change:",
+            f"etcdmaint rescue {flags}",
+        ),
+        Step("While it waits, look for another cause in etcd's last log:", logs, role=Role.SEQUEL),
+    )
+    cause = "not known. etcd may be full: the Pods have a probe that can restart a full etcd."
+    return Finding(State.NO_MAJORITY, " ".join(("etcd serves nothing.", *told)), cause, steps=steps)
