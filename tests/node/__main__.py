@@ -47,7 +47,7 @@ def show(node: Node) -> None:
     """Go through the guide, command by command. Raises CalledProcessError at the first that fails."""
     say("etcd gets 150 MB, and two thirds of it are deleted again")
     node.fill(live=50_000_000, deleted=100_000_000)
-    for section in ("Install", "Connect", "End the trial", "Defragment"):
+    for section in ("Install", "Connect", "Read the dry run", "End the trial", "Defragment"):
         say(section)
         for command in commands(section):
             typed = node.with_own_registry(command)

@@ -73,7 +73,7 @@ def connected(installed: Node) -> Node:
     said = installed.follow("Connect")
     assert all(f"etcd-{index} " in said for index in range(3))
     assert installed.get("edfp", WHERE, "kube-etcd")["spec"]["dryRun"]
-    assert "kube-etcd-dry-" in said
+    assert "kube-etcd-dry-" in installed.follow("Read the dry run")
     installed.follow("End the trial")
     assert "dryRun" not in installed.get("edfp", WHERE, "kube-etcd")["spec"]
     assert installed.get("ec", WHERE, "kube-etcd")["spec"]["volumeSize"] == "20Gi"
