@@ -5,6 +5,8 @@ What no member tells is None, never a guess. Sizes are in bytes.
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import click
 
 from etcdmaint.cli.console import print_note, show
@@ -31,8 +33,11 @@ def status(connection: ConnectionOptions, style: str) -> int:
     Exits 1 when a member gave no figures; the others are shown all the same.
     """
     from etcdmaint.cli.reports.cluster_report import survey
+    from etcdmaint.diagnosis.summary import NO_ELECTION
 
     report = run(survey(connection), doing="waiting for the members to answer")
+    if connection.pods:  # Most applications leave compaction to etcd.
+        report = replace(report, compaction=report.compaction.removesuffix(f" {NO_ELECTION}"))
     show(report, style)
     silent = [member.error for member in report.members if member.error is not None]
     for error in silent:

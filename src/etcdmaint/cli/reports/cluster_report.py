@@ -15,7 +15,6 @@ from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.manual import History
 from etcdmaint.defrag._locking.lock import HeldLock
 from etcdmaint.diagnosis.summary import (
-    NO_ELECTION,
     ClusterSummary,
     read_error_of,
     read_summary,
@@ -136,8 +135,6 @@ async def survey(connection: ConnectionOptions) -> ClusterReport:
             read_summary(cluster, timeout=timeout, quota_bytes=quota, volumes=connection.target),
             read_forecast(connection),
         )
-    if connection.pods:  # Most applications leave compaction to etcd.
-        summary = replace(summary, compaction=summary.compaction.removesuffix(f" {NO_ELECTION}"))
     return ClusterReport.of(summary, forecast)
 
 
