@@ -272,7 +272,10 @@ def _wait(
         if outcome is Outcome.FAIL:
             raise CannotDeploy(f"{text}\n{stays}")
         if time.monotonic() >= deadline:
-            raise CannotDeploy(f"after {seconds} s, {text}\n{stays}")
+            raise CannotDeploy(
+                f"after {seconds} s, {text}\n"
+                f"Release {release} stays installed. Repeat this command to go on waiting."
+            )
         if text != shown:
             print(f"Waiting: {(shown := text)}", flush=True)
         time.sleep(_PAUSE_SECONDS)

@@ -13,6 +13,8 @@ from typing import Any
 Object = dict[str, Any]
 CONNECTION = "kube-etcd"
 _PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
+# The kubelet repeats these, and starts the Pod all the same.
+_HARMLESS = ("MissingClusterDNS", "DNSConfigForming", "FailedToRetrieveImagePullSecret")
 
 
 class Outcome(Enum):
@@ -83,7 +85,7 @@ def _rollout(reading: Reading, replicas: Sequence[Object]) -> Progress | None:
     if counts == {wanted} and status["observedGeneration"] == deployment["metadata"]["generation"]:
         return None
     causes = [_condition(deployment, "ReplicaFailure").get("message")]
-    causes += [_trouble(pod, reading.warnings) for pod in replicas]
+    causes += _causes(replicas, reading.warnings)
     return _wait("the operator's Pods are not ready", causes)
 
 
@@ -94,8 +96,7 @@ def _job(reading: Reading, pods: Sequence[Object], outcome: Outcome) -> Progress
         return None
     attempts = [pod for pod in pods if _owner(pod).get("uid") == _uid(job)]
     attempts.sort(key=lambda pod: pod["metadata"]["creationTimestamp"], reverse=True)
-    causes = [_trouble(pod, reading.warnings) for pod in attempts]
-    causes = causes or [_last_warning(job, reading.warnings)]
+    causes = _causes(attempts, reading.warnings) or [_last_warning(job, reading.warnings)]
     name = f"Job kube-system/{job['metadata']['name']}"
     if has_failed(job):
         cause = next(filter(None, causes), _condition(job, "Failed").get("message"))
@@ -154,7 +155,19 @@ def _trouble(pod: Object, warnings: Sequence[Object]) -> str | None:
         if (ended := state.get("terminated")) and ended["exitCode"]:
             last_words = ended.get("message", "").strip() or ended.get("reason")
             return f"Pod {pod['metadata']['name']} exited with {ended['exitCode']}: {last_words}"
-    return _waiting(pod).get("message") or _last_warning(pod, warnings)
+    if message := _waiting(pod).get("message"):
+        return str(message)
+    ignored = (*_HARMLESS, "FailedScheduling") if pod["spec"].get("nodeName") else _HARMLESS
+    return _last_warning(pod, [each for each in warnings if each["reason"] not in ignored])
+
+
+def _causes(pods: Sequence[Object], warnings: Sequence[Object]) -> list[str | None]:
+    """The trouble of any Pod comes before one that is only slow."""
+    return [_trouble(pod, warnings) for pod in pods] + [
+        f"node {pod['spec']['nodeName']} is still pulling the image or creating the container"
+        for pod in pods
+        if _waiting(pod).get("reason") == "ContainerCreating"
+    ]
 
 
 def _last_warning(subject: Object, warnings: Sequence[Object]) -> str | None:

@@ -89,6 +89,26 @@ def test_the_first_thing_that_is_missing_decides(changes, outcome, text):
     assert text in message
 
 
+@pytest.mark.parametrize("reason", ["MissingClusterDNS", "DNSConfigForming", "FailedScheduling"])
+def test_a_warning_that_does_not_hold_a_pod_up_is_not_blamed_and_hides_no_other(reason):
+    def said(*warnings):
+        pods = [pod(name, waiting={"reason": "ContainerCreating"}) for name in "bc"]
+        reading = replace(GOOD, deployment=deployment(3), pods=pods, warnings=warnings)
+        return progress(reading, IMAGE, ())[1]
+
+    later = UNMOUNTED | {"reason": reason, "lastTimestamp": "1"}
+    assert said(later).endswith("node n1 is still pulling the image or creating the container")
+    assert said(UNMOUNTED, later).endswith("FailedMount: no ca.crt")
+
+
+def test_a_request_that_fits_on_no_node_is_named():
+    pending = pod("c")
+    del pending["spec"]["nodeName"]
+    full = UNMOUNTED | {"reason": "FailedScheduling", "message": "Insufficient cpu"}
+    reading = replace(GOOD, deployment=deployment(3), pods=[pending], warnings=[full])
+    assert progress(reading, IMAGE, ())[1].endswith("FailedScheduling: Insufficient cpu")
+
+
 def test_the_job_that_a_failed_upgrade_has_left_does_not_count(monkeypatch):
     own = {
         "annotations": {"meta.helm.sh/release-namespace": "sys"},
