@@ -48,9 +48,22 @@ def load_image(node):
     node.load_image(node.folder / "haproxy.tar")
 
 
-def uses(node):
-    """`own member` or `other members`; empty while the proxy does not answer."""
-    return node.run("curl", "--silent", "http://127.0.0.1:2391/readyz", check=False).stdout.strip()
+def start_on_other_hosts(node):
+    """The hosts share one network, so each of these listens only on its own addresses."""
+    for index in (1, 2):
+        address = kubeadm.ADDRESSES[index]
+        text = haproxy.manifest([each for each in kubeadm.ADDRESSES if each != address])
+        pod = yaml.safe_load(kubeadm.on_host(index, text).replace("0.0.0.0", address))
+        pod["metadata"]["name"] = f"haproxy-{index}"
+        kubeadm.write_manifest(node.configuration, pod)
+    for index in (1, 2):
+        wait_until(lambda i=index: uses(node, i) == "own member", "another proxy", 180.0, pause=0.5)
+
+
+def uses(node, host=0):
+    """What the proxy says that it uses; empty while the proxy does not answer."""
+    url = kubeadm.on_host(host, "http://127.0.0.1:2391/readyz")
+    return node.run("curl", "--silent", url, check=False).stdout.strip()
 
 
 def wait_for_api_server(node, url):
@@ -71,6 +84,8 @@ def remove(node):
     node.run("sh", "-c", reconnect)
     wait_for_api_server(node, DIRECT)
     node.run("sh", "-c", delete)
+    for other in (node.configuration / "manifests").glob("haproxy-?.yaml"):
+        other.unlink()
     selector = "--selector=app.kubernetes.io/name=haproxy-for-etcd"
     listing = ("kubectl", "get", "pods", "--namespace=kube-system", selector)
     wait_until(

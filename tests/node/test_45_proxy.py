@@ -18,6 +18,7 @@ pytestmark = [pytest.mark.node, pytest.mark.timeout(1200)]
 @pytest.fixture
 def host(connected):
     proxy.load_image(connected)
+    proxy.start_on_other_hosts(connected)
     manifest = connected.configuration / "manifests" / "kube-apiserver.yaml"
     mode = manifest.stat().st_mode
     yield connected
@@ -28,7 +29,7 @@ def host(connected):
 def install(node):
     node.follow("1. Start the proxy", PAGE)
     said = node.follow("2. Check it", PAGE)
-    assert said.startswith("own member\n")
+    assert said.startswith("own member\n" * 3)
     assert len(set(re.findall(r'server_id="(\w+)"', said))) == 3
     node.follow("3. Connect the API server", PAGE)
     proxy.wait_for_api_server(node, haproxy.URL)

@@ -39,7 +39,7 @@ def measure(plane):
     direct, through = json.loads(host.run(*reading).stdout)
     page = host.run("curl", "-s", "127.0.0.1:2381/metrics").stdout
     resident = re.search(r"VmRSS:\s+(\d+)", Path(f"/proc/{proxy.pid}/status").read_text())[1]
-    sizes = (len(page), page.index("\netcd_disk_defrag_inflight "))
+    sizes = (len(page), page.index("\netcd_network_active_peers{"))
     return [
         f"{os.getloadavg()[0]:.0f}",
         *(f"{each:.1f}" for each in (alone, checked, own)),
