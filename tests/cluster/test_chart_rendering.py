@@ -566,6 +566,21 @@ def test_alerts_are_made_where_their_kind_is_served_and_are_those_of_the_file(
     assert "https://docs.example/runbooks/NoSpaceAlarm.md" in urls
 
 
+def test_the_defaults_are_those_that_work_on_a_saturated_node(rendered: Rendered) -> None:
+    """Run tests/bench/bench_saturated.py before you lower one of them."""
+    found = pods(rendered("--set=connect.profile=kubeadm"))
+    containers = {each["name"]: each for pod in found for each in pod["containers"]}
+    operator, connect = containers["operator"], containers["connect"]
+    for each in (operator, connect):
+        assert each["resources"]["requests"]["cpu"] == "100m"
+        assert "cpu" not in each["resources"]["limits"]
+    startup = operator["startupProbe"]
+    assert startup["periodSeconds"] * startup["failureThreshold"] >= 600
+    for kind in ("startup", "liveness", "readiness"):
+        assert operator[f"{kind}Probe"]["timeoutSeconds"] >= 15
+    assert {"--dial-timeout=15s", "--command-timeout=15s"} <= set(connect["args"])
+
+
 def test_the_log_level_is_passed_only_if_it_is_not_the_default(rendered: Rendered) -> None:
     """An earlier image does not know the flag."""
 

@@ -12,6 +12,9 @@
   chart:
     - why: 3008eea has other defaults.
       gone: ["values | tolerations=[]", "values.image | registry=", "values.image | repository=etcdmaint"]
+    - &cpu-request
+      why: 0.7.0 requests more CPU, so that the operator works on a saturated node.
+      gone: ["values.resources.requests | cpu=20m"]
   crds:
     - why: 3008eea reports this in the condition Published.
       gone: ["StorageCompressionConfiguration/v1alpha1 | column=Supported"]
@@ -26,21 +29,31 @@
         - storage scan --policy={policy} {etcd} $.resources[].stale
         - storage scan --top=2 --history {etcd} $ | history:dict
         - storage scan --top=2 --history {etcd} $.history
+3008eea:
+  chart:
+    - *cpu-request
 e0de46e: &named-0-2-0
   chart:
     - why: Not lost. This value is the chart's own version, and nobody sets it.
       gone: ["values | defaultsVersion=0.2.0"]
+    - *cpu-request
 "772e5193": *named-0-2-0
 302b06fa: *named-0-2-0
 ba1b26f0:
   chart:
     - why: Not lost. This value is the chart's own version, and nobody sets it.
       gone: ["values | defaultsVersion=0.3.0"]
+    - *cpu-request
 b230bc8f:
   chart:
     - why: Not lost. This value is the chart's own version, and nobody sets it.
       gone: ["values | defaultsVersion=0.4.0"]
+    - *cpu-request
 e722134f:
   chart:
     - why: Not lost. This value is the chart's own version, and nobody sets it.
       gone: ["values | defaultsVersion=0.5.0"]
+    - *cpu-request
+bff9b086:
+  chart:
+    - *cpu-request

@@ -204,9 +204,11 @@ podDisruptionBudget:
 # -- Must be at least 25 seconds more than operator.drain.
 terminationGracePeriodSeconds: 75
 
+# -- For the operator and the Jobs. A saturated node shares its CPU in proportion to the requests, so this one is
+# far above what the operator uses at rest.
 resources:
   requests:
-    cpu: 20m
+    cpu: 100m
     memory: 160Mi
   limits:
     memory: 320Mi

@@ -776,16 +776,18 @@ spec:
           # Until Python has loaded everything nothing listens, and each probe before that is a Warning.
           initialDelaySeconds: 5
           periodSeconds: 2
-          failureThreshold: 30
+          timeoutSeconds: 15
+          # Ten minutes. On a saturated node, a restart only loses the work that was done.
+          failureThreshold: 300
         livenessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 20
-          timeoutSeconds: 5
+          timeoutSeconds: 15
           failureThreshold: 3
         readinessProbe:
           httpGet: {path: /readyz, port: http}
           periodSeconds: 5
-          timeoutSeconds: 3
+          timeoutSeconds: 15
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -796,7 +798,7 @@ spec:
           limits:
             memory: 320Mi
           requests:
-            cpu: 20m
+            cpu: 100m
             memory: 160Mi
         volumeMounts:
         - name: tmp
@@ -875,6 +877,8 @@ spec:
         - connect
         - --profile=kubespray
         - --root=/host
+        - --dial-timeout=15s
+        - --command-timeout=15s
         - "--values={\"revision\":{\"hash\":\"HASH\",\"name\":\"full\",\"namespace\":\"elsewhere\"}}"
         terminationMessagePolicy: FallbackToLogsOnError
         securityContext:
@@ -893,7 +897,7 @@ spec:
           limits:
             memory: 320Mi
           requests:
-            cpu: 20m
+            cpu: 100m
             memory: 160Mi
         volumeMounts:
         - {name: tmp, mountPath: /tmp}
@@ -1406,7 +1410,7 @@ spec:
           limits:
             memory: 320Mi
           requests:
-            cpu: 20m
+            cpu: 100m
             memory: 160Mi
         volumeMounts:
         - name: tmp

@@ -954,16 +954,18 @@ spec:
           # Until Python has loaded everything nothing listens, and each probe before that is a Warning.
           initialDelaySeconds: 5
           periodSeconds: 2
-          failureThreshold: 30
+          timeoutSeconds: 15
+          # Ten minutes. On a saturated node, a restart only loses the work that was done.
+          failureThreshold: 300
         livenessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 20
-          timeoutSeconds: 5
+          timeoutSeconds: 15
           failureThreshold: 3
         readinessProbe:
           httpGet: {path: /readyz, port: http}
           periodSeconds: 5
-          timeoutSeconds: 3
+          timeoutSeconds: 15
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -975,7 +977,7 @@ spec:
           limits:
             memory: 1Gi
           requests:
-            cpu: 20m
+            cpu: 100m
             memory: 160Mi
         volumeMounts:
         - name: tmp
@@ -1072,6 +1074,8 @@ spec:
         - connect
         - --profile=kubeadm
         - --root=/host
+        - --dial-timeout=15s
+        - --command-timeout=15s
         - "--values={\"connection\":{\"volumeSize\":\"20Gi\"},\"defragPolicy\":{\"schedule\":{\"cron\":\"0 4 * * 0\"}},\"eventsConnection\":{\"volumeSize\":\"10Gi\"},\"forceConflicts\":true,\"mode\":\"protect\",\"revision\":{\"hash\":\"HASH\",\"name\":\"x-etcdmaint\",\"namespace\":\"sys\"}}"
         - "--policy"
         - "--metrics-port=2381"
@@ -1101,7 +1105,7 @@ spec:
           limits:
             memory: 1Gi
           requests:
-            cpu: 20m
+            cpu: 100m
             memory: 160Mi
         volumeMounts:
         - {name: tmp, mountPath: /tmp}
@@ -1199,6 +1203,8 @@ spec:
             - connect
             - --profile=kubeadm
             - --root=/host
+            - --dial-timeout=15s
+            - --command-timeout=15s
             - "--renew"
             - "--metrics-port=2381"
             env:
@@ -1227,7 +1233,7 @@ spec:
               limits:
                 memory: 1Gi
               requests:
-                cpu: 20m
+                cpu: 100m
                 memory: 160Mi
             volumeMounts:
             - {name: tmp, mountPath: /tmp}
@@ -1806,7 +1812,7 @@ spec:
           limits:
             memory: 1Gi
           requests:
-            cpu: 20m
+            cpu: 100m
             memory: 160Mi
         volumeMounts:
         - name: tmp

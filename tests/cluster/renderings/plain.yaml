@@ -504,16 +504,18 @@ spec:
           # Until Python has loaded everything nothing listens, and each probe before that is a Warning.
           initialDelaySeconds: 5
           periodSeconds: 2
-          failureThreshold: 30
+          timeoutSeconds: 15
+          # Ten minutes. On a saturated node, a restart only loses the work that was done.
+          failureThreshold: 300
         livenessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 20
-          timeoutSeconds: 5
+          timeoutSeconds: 15
           failureThreshold: 3
         readinessProbe:
           httpGet: {path: /readyz, port: http}
           periodSeconds: 5
-          timeoutSeconds: 3
+          timeoutSeconds: 15
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -524,7 +526,7 @@ spec:
           limits:
             memory: 320Mi
           requests:
-            cpu: 20m
+            cpu: 100m
             memory: 160Mi
         volumeMounts:
         - name: tmp
@@ -764,7 +766,7 @@ spec:
           limits:
             memory: 320Mi
           requests:
-            cpu: 20m
+            cpu: 100m
             memory: 160Mi
         volumeMounts:
         - name: tmp

@@ -69,6 +69,9 @@ spec:
     - connect
     - --profile={{ $profile.flag | default $connect.profile }}
     - --root=/host
+    {{- /* The defaults are too short on a saturated node. A flag in extraArgs wins. */}}
+    - --dial-timeout=15s
+    - --command-timeout=15s
     {{- range concat $flags ($connect.extraArgs | default list) }}
     - {{ quote . }}
     {{- end }}

@@ -113,16 +113,18 @@ spec:
           # Until Python has loaded everything nothing listens, and each probe before that is a Warning.
           initialDelaySeconds: 5
           periodSeconds: 2
-          failureThreshold: 30
+          timeoutSeconds: 15
+          # Ten minutes. On a saturated node, a restart only loses the work that was done.
+          failureThreshold: 300
         livenessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 20
-          timeoutSeconds: 5
+          timeoutSeconds: 15
           failureThreshold: 3
         readinessProbe:
           httpGet: {path: /readyz, port: http}
           periodSeconds: 5
-          timeoutSeconds: 3
+          timeoutSeconds: 15
         securityContext: {{- toYaml .Values.securityContext | nindent 10 }}
         resources: {{- toYaml .Values.resources | nindent 10 }}
         volumeMounts:
