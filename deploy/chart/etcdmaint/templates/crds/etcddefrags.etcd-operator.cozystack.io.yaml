@@ -198,8 +198,8 @@ spec:
                     Whether leadership is moved to another voter before the leader is defragmented. With Always,
                     clients keep their leases, but a few writes in flight may fail, and keys such as Events
                     expire up to one TTL later. Where those keys have no room, a policy's run skips the leader,
-                    and any other warns. Auto leaves leadership where it is for a defragmentation of up to 2
-                    seconds, or if those keys have no room and no lease is short. Never always leaves it.
+                    and any other warns. If no lease is short, Auto leaves leadership for a defragmentation of
+                    up to 5 seconds, or if those keys have no room. Never always leaves it.
                   type: string
                   enum: [Always, Auto, Never]
                   default: Always
