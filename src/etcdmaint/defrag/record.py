@@ -29,6 +29,8 @@ OUTCOME_UNKNOWN = frozenset(
 
 AT_WORK = frozenset({"", "Accepted", "Running"})
 """Reasons of a run that waits for nothing."""
+READING_FILE = "ReadingFile"
+"""The reason of a wait that is part of the work."""
 ALARM_KEPT = ("AlarmKept", "LearnerFull")
 ABOUT_ALARM = (*ALARM_KEPT, "AlarmDisarmed", "AlarmArmed", "MemberDown", "MemberCutOff")
 _IN_MEMORY = {"shown": False}

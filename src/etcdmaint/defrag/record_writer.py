@@ -10,8 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdmaint.api.vocabulary import Severity
-from etcdmaint.defrag._checks.result import READING_FILE
-from etcdmaint.defrag.record import MemberRow, Outcome, Phase, RunState
+from etcdmaint.defrag.record import READING_FILE, MemberRow, Outcome, Phase, RunState
 from etcdmaint.defrag.run import RunDependencies
 
 

@@ -16,10 +16,10 @@ from typing import Any
 from etcdmaint.defrag._checks import checklist
 from etcdmaint.defrag._checks.context import Candidate, Intent, run_checks
 from etcdmaint.defrag._checks.member import warn_of_transfer
+from etcdmaint.defrag._checks.reading import Reading
 from etcdmaint.defrag._checks.result import NoRoom, Result, Verdict
 from etcdmaint.defrag._dry_run import foresee
 from etcdmaint.defrag._locking.run_lock import RunLock
-from etcdmaint.defrag._member.reading import Reading
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.admission import Admission
 from etcdmaint.defrag.alarms import settle_alarms

@@ -14,11 +14,11 @@ from etcdmaint._control_plane.controllers import is_stacked
 from etcdmaint._prefixes import has_control_plane
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._checks.context import Candidate
+from etcdmaint.defrag._checks.reading import reads_first
 from etcdmaint.defrag._checks.result import GO, Result
 from etcdmaint.defrag._copy_room import unknown_disks
 from etcdmaint.defrag._duration import turn_limit
 from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes, unread
-from etcdmaint.defrag._member.reading import reads_first
 from etcdmaint.errors import EtcdError, PermissionDenied
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.quantities import rough_duration

@@ -7,9 +7,6 @@ from enum import Enum, auto
 
 from etcdmaint.errors import ClusterNotReady, EtcdmaintError
 
-READING_FILE = "ReadingFile"
-"""The reason of a wait that is part of the work."""
-
 
 class Verdict(Enum):
     """SKIP leaves out one member. WAIT and FAIL hold for the whole run."""

@@ -12,8 +12,9 @@ from dataclasses import replace
 
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.context import Candidate
-from etcdmaint.defrag._checks.result import READING_FILE, BoundedWait
+from etcdmaint.defrag._checks.result import BoundedWait
 from etcdmaint.defrag._copy_room import why_copy_does_not_fit
+from etcdmaint.defrag.record import READING_FILE
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTimeout
 
 _BROKEN_CONNECTIONS = 3
