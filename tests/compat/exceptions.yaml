@@ -56,4 +56,6 @@ e722134f:
     - *cpu-request
 bff9b086:
   chart:
+    - why: Not lost. This value is the chart's own version, and nobody sets it.
+      gone: ["values | defaultsVersion=0.6.0"]
     - *cpu-request
