@@ -5,6 +5,7 @@ import contextlib
 import math
 import random
 from dataclasses import replace
+from fractions import Fraction
 
 import pytest
 
@@ -14,6 +15,7 @@ from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes, Rule
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import Alarm, AlarmKind, PutOp
+from etcdmaint.protection._floods.late_brake import LateBrake, NotBraked
 from etcdmaint.protection._rescue.healer import Healer
 from etcdmaint.protection._rescue.rescue import Rescue
 from tests.unit.defrag.pretended import (
@@ -264,10 +266,16 @@ def test_a_restart_between_the_disarms_of_two_members_does_not_end_it(monkeypatc
         armed.remove(member_id)
         world.set_nospace(bool(armed))
 
+    async def brake():
+        return NotBraked("etcd is full") if armed else "braked"
+
     restarts = []
     monkeypatch.setattr(PretendedClient, "alarms", alarms)
     monkeypatch.setattr(PretendedClient, "disarm", disarm)
-    assert (timeless(by_a_person(world).carry_out(0)).ending, armed) == (Ending.DONE, set())
+    rescue = by_a_person(world)
+    rescue.brake = LateBrake(Fraction(97, 100), brake)
+    rescued = timeless(rescue.carry_out(0))
+    assert (rescued.ending, rescued.braked, armed) == (Ending.DONE, "braked", set())
     assert [each.asked for each in world.members.values()] == [1, 1, 1]
 
 

@@ -443,7 +443,9 @@ class Rescue:
         uid = f"{self.deps.request.uid}-{number}"
         result = await self._run(break_lock=break_lock, uid=uid, **changes)
         self._sweeps.append(result)
-        if self.brake and not self._braked and _disarmed([result]):
+        # etcd cannot store a brake until the last of its alarms is disarmed.
+        is_braked = self._braked and not isinstance(self._braked, NotBraked)
+        if self.brake and not is_braked and _disarmed([result]):
             self._braked = await self.brake.set()
             self.reporter.say(self._braked)
         if result.ending not in (Ending.DONE, Ending.ALARM_LEFT) and not only_skipped(result.state):
