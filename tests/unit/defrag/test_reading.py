@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdmaint.defrag._member.turns import TURNS_KEY, decode
 from etcdmaint.defrag.record import Ending
 from etcdmaint.errors import ConnectionLost, PermissionDenied
 
@@ -106,17 +107,33 @@ def test_another_clients_read_holds_back_only_its_member():
 
 
 @with_and_without_metrics
-@pytest.mark.parametrize(("in_use", "reason"), [(900, "Complete"), (1200, "TurnTooLong")])
-def test_a_turn_without_a_read_is_not_expected_to_be_as_quick(tells, in_use, reason):
+@pytest.mark.parametrize(
+    ("in_use", "full", "reason"),
+    [(900, False, "Complete"), (1200, False, "TurnTooLong"), (1200, True, "Complete")],
+)
+def test_a_turn_without_a_read_is_not_expected_to_be_as_quick(tells, in_use, full, reason):
     async def play():
         world = evicted(15, alike=True, tells=tells)
         for size in (600, in_use):
             world.resize(1800 * MIB, size * MIB)
             result = await Rival(world, str(size)).sweep(max_turn=40.0).run()
+            world.set_nospace(full)
             await asyncio.sleep(60)
         return result.state.reason
 
     assert timeless(play()) == reason
+
+
+@with_and_without_metrics
+def test_a_wait_for_another_member_is_not_recorded_as_a_read(tells):
+    async def play():
+        world = evicted(3, alike=True, tells=tells)
+        for at, stopped in (1, True), (120, False):
+            asyncio.get_running_loop().call_later(at, setattr, world.members[3], "stopped", stopped)
+        await Process(world, "1").sweep().run()
+        return decode(world.keys[TURNS_KEY].value)
+
+    assert [1 <= turn.read < 4 for turn in timeless(play())] == [True] * 3
 
 
 @pytest.mark.parametrize(("volume", "reads"), [(4000, True), (2600, False)])

@@ -50,6 +50,7 @@ class Reading:
             self._broken, self._began = 0, self._deps.clock.monotonic()
             if not await self._ends_within(member_id, self._deps.timing.queue_interval):
                 self._unanswered = member_id
+                self._note_time(member_id)
         return self._unanswered is None
 
     async def has_just_ended(self) -> bool:
@@ -60,9 +61,12 @@ class Reading:
             # A second read follows the first through the file, and does not end before it.
             waiting = self._waiting(member_id)
             await self._lock.record.save(reason=waiting.reason, message=str(waiting))
-            if not await self._ends_within(member_id, self._deps.timing.settle_limit):
-                raise waiting
+            # It may have ended while the run waited for something else, so that time does not count.
+            self._began = self._deps.clock.monotonic() - self._it.turns.reads[member_id]
+            has_ended = await self._ends_within(member_id, self._deps.timing.settle_limit)
             self._note_time(member_id)
+            if not has_ended:
+                raise waiting
         elif self._running(member_id):
             self._note_time(member_id)
             raise self._waiting(member_id)
