@@ -109,14 +109,16 @@ def _state(at: Location, plaintext: bytes) -> tuple[str, bool]:
         return _phase(at, plaintext), True
     status = document_of(plaintext)["status"]
     has_ended = any(map(status.get, _ENDED_AT))
-    if phase := status.get("phase") or status.get("state"):
+    if phase := status.get("phase"):
         return str(phase), has_ended or (at.group, at.resource) == ("", "pods")
-    for each in status.get("conditions") or ():
-        if each["type"] == "Succeeded":  # as in Tekton
-            return {"True": "Succeeded", "False": "Failed"}.get(each["status"], "Running"), True
-        if each["type"] == "Running" and not has_ended:  # as in Kubeflow
-            return "Running", False
-    return "Completed" * has_ended, has_ended
+    conditions = {each["type"]: each.get("status") for each in status.get("conditions") or ()}
+    if "Succeeded" in conditions:  # as in Tekton
+        return {"True": "Succeeded", "False": "Failed"}.get(
+            conditions["Succeeded"], "Running"
+        ), True
+    if has_ended:
+        return "Completed", True
+    return str(status.get("state") or "Running" * ("Running" in conditions)), False
 
 
 def _phase_keys(labels: Mapping[str, str], phase: str) -> set[str]:
