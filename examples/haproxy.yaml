@@ -77,8 +77,9 @@ spec:
           backend proxies
             option httpchk
             http-check send meth GET uri-lf /%[srv_name]
-            server other1 OTHER_MEMBER_1:2391 check inter 500ms fall 1 rise 1
-            server other2 OTHER_MEMBER_2:2391 check inter 500ms fall 1 rise 1
+            # One lost packet can fail a check, and must not cut any session.
+            server other1 OTHER_MEMBER_1:2391 check inter 500ms fall 2 rise 1
+            server other2 OTHER_MEMBER_2:2391 check inter 500ms fall 2 rise 1
             server fallback 127.0.0.1:2391 check inter 500ms fall 1 rise 4
 
           frontend status
