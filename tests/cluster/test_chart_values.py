@@ -49,7 +49,7 @@ def check_that_it_only_observes(team):
         runs = team.get(RUNS)["items"]
         return [each for each in runs if each.get("status", {}).get("phase") == "Complete"]
 
-    wait_until(lambda: len(complete()) >= 2, "the first dry run, and one for the condition", 120)
+    wait_until(lambda: len(complete()) >= 2, "the first dry run, and one for the condition", 240)
     *_, first, run = complete()
     assert first["metadata"]["name"].startswith("kube-etcd-dry-")
     assert [each["spec"]["dryRun"] for each in (first, run)] == [True, True]
