@@ -287,3 +287,18 @@ def test_a_slow_login_gets_the_command_timeout(start):
     assert "a longer --command-timeout" in scene.text
     assert not re.search("serves nothing|force-new-cluster", scene.text)
     assert scene.diagnose("--command-timeout=120s") == "WORKS"
+
+
+def test_a_member_that_has_missed_the_rescue_is_defragmented(start):
+    scene = start(quota=16, size=3)
+    scene.write(rewrite(100_000, keys=2), 30)
+    wait_until(lambda: scene.load.refused_at, "etcd is full", 120)
+    scene.load.close()
+    (down := scene.cluster.followers()[-1]).stop()
+    assert scene.diagnose() == "READ-ONLY"
+    scene.step(f"rescue --accept-down={down.name}")
+    down.start()
+    with pytest.raises(GatewayError, match="space exceeded"):
+        down.gateway.put(b"/mill/large", b"x" * MIB)
+    scene.step("directly after its start")
+    scene.assert_works()

@@ -20,6 +20,8 @@ class Effect(Flag):
     DEFRAGMENTS = auto()
     """The files of the voters shrink."""
     SHRINKS_LEARNER = auto()
+    SHRINKS_RETURNED = auto()
+    """The file of a member that the rescue has left out shrinks."""
     DISARMS = auto()
     RAISES_QUOTA = auto()
     FREES_VOLUME = auto()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 import shlex
 from dataclasses import replace
@@ -58,7 +59,9 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> list[Step]:
     if has_command and _plural(most) in ("pods", "jobs") and kin and kin.phases:
         return [_of_finished(facts, most, kin, role)]
     objects = kin.of(most.resource) if kin else most.resource
-    objects += f" in namespace {kin.namespace}" if kin and kin.namespace else ""
+    objects += (
+        f" in namespace {name}" if (name := _namespace(most)) and (kin or most.may_run) else ""
+    )
     text = f"Delete the {objects} that are not needed."
     is_object = not resource.startswith(("(", "-"))
     if armed and is_object and resource not in ("events", "pods") and not facts.is_stopped:
@@ -83,8 +86,14 @@ def _hint(facts: Facts, most: Evidence) -> str:
     if most.resource.rpartition("/")[2] == "pods" and most.kin and most.kin.phases:
         flags = " or ".join(f"--field-selector=status.phase={each}" for each in most.kin.phases)
         return f" kubectl selects them with {flags}. Each is written again first, so delete a few at a time."
-    if most.kin and most.resource.rpartition("/")[2] not in (*_NEVER_PURGED, "nodes", "namespaces"):
-        return " If they are too many for kubectl, see docs/how-to/purge.md."
+    runs = " Some may still run, so check their status." * most.may_run
+    if _plural(most) == "pods":
+        return (
+            f"{runs} Deleting many at once with kubectl fills etcd, because each is written again first. "
+            "`storage purge --history` takes portions that fit (docs/how-to/purge.md)."
+        )
+    if (most.kin or runs) and _plural(most) not in (*_NEVER_PURGED, "nodes", "namespaces"):
+        return f"{runs} If they are too many for kubectl, see docs/how-to/purge.md."
     return ""
 
 
@@ -148,7 +157,7 @@ def _room(facts: Facts, most: Evidence) -> int:
     """What one command may use: a quarter of the room. A Pod is written again to mark or delete it."""
     member = facts.fullest
     file = (member and member.db_size) or most.bytes or 0
-    if AlarmKind.NOSPACE in facts.alarms or not (member and member.limit):
+    if facts.alarms or facts.armed_alarms or not (member and member.limit):
         return file // 40  # A rescue leaves a tenth.
     return max(member.limit - file, 0) // 4
 
@@ -168,15 +177,19 @@ def _of_finished(facts: Facts, most: Evidence, kin: Kin, role: Role) -> Step:
         listed += f" | grep -F pod/{prefix}" * bool(prefix)
     else:
         # Before Kubernetes 1.30, the table lacks this column, so nothing is selected.
-        rows = f"/^{prefix.replace('.', '[.]')}[^ ]* +({'|'.join(kin.phases)}) /"
+        # A CronJob adds only a number to its name, with which another's name may begin.
+        rest = "[0-9]+" if f"{kin.owner}-" == f"CronJob/{prefix}" else "[^ ]*"
+        rows = f"/^{prefix.replace('.', '[.]')}{rest} +({'|'.join(kin.phases)}) /"
         listed = f"""{kubectl(facts, *get)} | awk '{rows} {{print "job/" $1}}'"""
     number = max(room * most.objects // max(size, 1), 1)
+    rounds = max(math.ceil(most.objects * kin.percent / 100 / number), 2)
     which = Kin(0, phases=kin.phases, prefix=prefix).of(plural)
     which += " with these labels" * bool(kin.labels) + ", of any owner"
     which += ", with their Pods" * (plural == "jobs")
     text = (
         f"Delete the {kin.of(most.resource)} that are not needed. This deletes {number} of the namespace's "
-        f"{which}, and does not ask. More may fill etcd, so compact before each repetition:"
+        f"{which}, and does not ask. More may fill etcd. To delete all, run it about {rounds} times, with "
+        f"`{facts.command('compact', '--interval=5s')}` in between:"
     )
     command = f"{listed} | head -n {number} | xargs -r {kubectl(facts, 'delete', namespace)}"
     return Step(text, command, role=role, effect=Effect.DELETES, gain=_gain(most))

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
+from etcdmaint.defrag.rule import Rule
 from etcdmaint.diagnosis._calls import Verb
 from etcdmaint.diagnosis._defrag_steps import due_rule, run_of, sparing_leases
 from etcdmaint.diagnosis._effects import Effect
@@ -159,7 +160,7 @@ def silent(facts: Facts) -> Iterator[Finding]:
         state, consequence = _majority(facts)
         steps, summary = _while_missing(facts, state), f"{_how_missing(missing)}. {consequence}"
         cause = " ".join(filter(None, map(_why_silent, missing)))
-        yield Finding(state, summary, cause, steps=(*steps, again))
+        yield Finding(state, summary, cause, steps=(*steps, _after_return(facts) or again))
     # If the majority needs a blocked member, it is back when that defragmentation ends.
     elif facts.majority is False and 2 * blocked < len(facts.voters):
         who = "most members answer" if blocked else "each member answers"
@@ -184,6 +185,24 @@ def silent(facts: Facts) -> Iterator[Finding]:
             )
             steps = _advice(facts, [member], Role.CURE, removable=facts.majority is not False)
             yield Finding(State.AT_RISK, summary, _why_silent(member), steps=(*steps, again))
+
+
+def _after_return(facts: Facts) -> Step | None:
+    """A member that the rescue leaves out keeps its full file, and arms NOSPACE again."""
+    is_awaited = facts.restarted or facts.statefulset
+    if AlarmKind.NOSPACE not in facts.alarms or not facts.accept_down or is_awaited:
+        return None
+    names = frozenset(each.name for each in facts.silent if each.role != "unstarted")
+    if not names:
+        return None
+    call = run_of(facts, Verb.DEFRAG, Rule(all=True, members=names), accept_down=False)
+    return Step(
+        "A member that has missed the rescue makes etcd read-only again with its old file. "
+        "So run this directly after its start:",
+        facts.command(call.verb, *call.run_flags, "--wait=1m"),
+        role=Role.FOLLOW_UP,
+        effect=Effect.SHRINKS_RETURNED,
+    )
 
 
 def _how_missing(missing: list[MemberReport]) -> str:

@@ -134,6 +134,7 @@ STEPS = {
     ],
     "members.not_connected": [anew("only the endpoints of one"), STOPPED, only_member("does not start")],
     "members.silent": [EXPIRED, LOOK, waiting("Wait for etcd")],
+    "members._after_return": [Followed("test_a_member_that_has_missed_the_rescue_is_defragmented")],
     "members._while_missing": [LOOK, down("defrag --accept-down")],
     "members._advice": [removed("Start it with"), EXPIRED, UNSTARTED],
     "overload._step": ["See TABLES."],

@@ -24,8 +24,8 @@ WORDS = {
     r"raise --quota|double their|with --quota-backend-bytes=": Effect.RAISES_QUOTA,
     r"^Stop |etcdmaint brake|--brake=": Effect.STOPS_WRITER,
     r"storage purge|etcdctl del|Delete the|Revoke": Effect.DELETES,
-    r"etcdmaint (compact|rescue)": Effect.COMPACTS,
-    r"etcdmaint (defrag(?! --member=new)|rescue)": Effect.DEFRAGMENTS,
+    r"etcdmaint (compact(?!.* in between)|rescue)": Effect.COMPACTS,
+    r"etcdmaint (defrag(?! --member=new)|rescue)": Effect.DEFRAGMENTS | Effect.SHRINKS_RETURNED,
     r"nlarge the volume": Effect.FREES_VOLUME,
     r"compaction-(interval|retention)=|Turn on quota": Effect.LIMITS_HISTORY,
 }
@@ -122,6 +122,12 @@ def the_majority_comes_before_a_restart(case):
         for each in case.doing(Effect.RESTARTS_MEMBERS)[:1]:
             yield case.doing(Effect.RESTORES_MEMBER)[0].number < each.number
             yield "no majority" in str(each.warnings)
+
+
+def a_member_that_misses_the_rescue_shrinks_after_its_return(case):
+    if any(each.source.call.accept_down for each in case.running(Verb.RESCUE)):
+        steps = case.doing(Effect.RESTORES_MEMBER | Effect.SHRINKS_RETURNED, case.shown)
+        yield does(steps[0], Effect.RESTORES_MEMBER) and does(steps[-1], Effect.SHRINKS_RETURNED)
 
 
 def a_compaction_comes_before_the_one_defragmentation(case):
@@ -279,6 +285,7 @@ RULES = (
     without_evidence_it_measures_and_does_not_guess,
     a_writer_that_fills_etcd_within_the_hour_is_named_and_stopped,
     the_majority_comes_before_a_restart,
+    a_member_that_misses_the_rescue_shrinks_after_its_return,
     a_compaction_comes_before_the_one_defragmentation,
     an_alternative_stays_with_its_step,
     the_plan_ends_the_finding,

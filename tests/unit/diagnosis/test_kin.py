@@ -121,6 +121,17 @@ def test_pods_that_still_run_get_no_command():
     (step,) = advice(largest(pods("web", "Pending", 100)))
     assert step.text.startswith("Delete the pods of Deployment/web in namespace shop that")
     assert not step.command
+    assert "with kubectl fills etcd" in step.text
+
+
+def test_the_jobs_of_a_cronjob_are_deleted_in_the_room_that_the_rescue_leaves():
+    done = {"completionTime": "2027-01-15T08:00:00Z", "phase": "Complete"}
+    jobs = [stored(f"jobs/shop/queue-{n}", "CronJob/queue", status=done) for n in range(100)]
+    full = {"members": (member(size=100, in_use=88, quota=100),), "armed_alarms": ("NOSPACE",)}
+    step, _ = advice(largest(jobs, "jobs.batch"), **full)
+    assert "/^queue-[0-9]+ +(Complete) /" in step.command
+    assert "head -n 3 " in step.command
+    assert "about 34 times" in step.text
 
 
 @pytest.mark.parametrize(
