@@ -90,7 +90,7 @@ def _hint(facts: Facts, most: Evidence) -> str:
     if _plural(most) == "pods":
         return (
             f"{runs} Deleting many at once with kubectl fills etcd, because each is written again first. "
-            "`storage purge --history` takes portions that fit (docs/how-to/purge.md)."
+            "Delete a few at a time, and compact in between."
         )
     if (most.kin or runs) and _plural(most) not in (*_NEVER_PURGED, "nodes", "namespaces"):
         return f"{runs} If they are too many for kubectl, see docs/how-to/purge.md."
@@ -182,17 +182,18 @@ def _of_finished(facts: Facts, most: Evidence, kin: Kin, role: Role) -> Step:
         rows = f"/^{prefix.replace('.', '[.]')}{rest} +({'|'.join(kin.phases)}) /"
         listed = f"""{kubectl(facts, *get)} | awk '{rows} {{print "job/" $1}}'"""
     number = max(room * most.objects // max(size, 1), 1)
-    rounds = max(math.ceil(most.objects * kin.percent / 100 / number), 2)
     which = Kin(0, phases=kin.phases, prefix=prefix).of(plural)
     which += " with these labels" * bool(kin.labels) + ", of any owner"
     which += ", with their Pods" * (plural == "jobs")
     text = (
         f"Delete the {kin.of(most.resource)} that are not needed. This deletes {number} of the namespace's "
-        f"{which}, and does not ask. More may fill etcd. To delete all, run it about {rounds} times, with "
-        f"`{facts.command('compact', '--interval=5s')}` in between:"
+        f"{which}, and does not ask. More may fill etcd"
     )
+    if (rounds := math.ceil(most.objects * kin.percent / 100 / number)) > 1:
+        compact = facts.command("compact", "--interval=5s")
+        text += f". To delete all, run it about {rounds} times, and drop history with `{compact}` in between"
     command = f"{listed} | head -n {number} | xargs -r {kubectl(facts, 'delete', namespace)}"
-    return Step(text, command, role=role, effect=Effect.DELETES, gain=_gain(most))
+    return Step(f"{text}:", command, role=role, effect=Effect.DELETES, gain=_gain(most))
 
 
 def _sparing_marked(facts: Facts, most: Evidence, kin: Kin, role: Role) -> Step:

@@ -195,10 +195,11 @@ def _after_return(facts: Facts) -> Step | None:
     names = frozenset(each.name for each in facts.silent if each.role != "unstarted")
     if not names:
         return None
+    others = ". Change --member to --accept-down for each that is still down" * (len(names) > 1)
     call = run_of(facts, Verb.DEFRAG, Rule(all=True, members=names), accept_down=False)
     return Step(
-        "A member that has missed the rescue makes etcd read-only again with its old file. "
-        "So run this directly after its start:",
+        "If a member has missed the rescue, its old file can make etcd read-only again. "
+        f"Only then, run this directly after its start{others}:",
         facts.command(call.verb, *call.run_flags, "--wait=1m"),
         role=Role.FOLLOW_UP,
         effect=Effect.SHRINKS_RETURNED,

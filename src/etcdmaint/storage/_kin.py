@@ -111,14 +111,15 @@ def _state(at: Location, plaintext: bytes) -> tuple[str, bool]:
     has_ended = any(map(status.get, _ENDED_AT))
     if phase := status.get("phase"):
         return str(phase), has_ended or (at.group, at.resource) == ("", "pods")
-    conditions = {each["type"]: each.get("status") for each in status.get("conditions") or ()}
+    conditions = {each.get("type"): each.get("status") for each in status.get("conditions") or ()}
     if "Succeeded" in conditions:  # as in Tekton
         return {"True": "Succeeded", "False": "Failed"}.get(
             conditions["Succeeded"], "Running"
         ), True
-    if has_ended:
+    state = str(status.get("state") or "")
+    if has_ended and state not in (*_FINISHED, "Running"):
         return "Completed", True
-    return str(status.get("state") or "Running" * ("Running" in conditions)), False
+    return state or "Running" * ("Running" in conditions), has_ended
 
 
 def _phase_keys(labels: Mapping[str, str], phase: str) -> set[str]:

@@ -117,6 +117,25 @@ def test_a_purge_without_a_group_is_printed_only_if_nothing_is_seen_to_run(statu
     assert bool(step.command) is ("even those still in use" in step.text) is (not status)
 
 
+@pytest.mark.parametrize(
+    ("status", "phases"),
+    [
+        ({"state": "Running", "conditions": [{}]}, ()),
+        ({"state": "Running", "completionTime": "earlier"}, ()),
+        ({"state": "Failed", "completionTime": "now"}, ("Failed",)),
+        ({"state": "done", "completionTime": "now"}, ("Completed",)),
+        (
+            {"conditions": [{"type": "Running"}, {"type": "Succeeded", "status": "True"}]},
+            ("Succeeded",),
+        ),
+    ],
+)
+def test_a_state_is_read_beside_an_end_time_and_conditions(status, phases):
+    entries = [stored(f"example.com/flows/ci/f-{n}", status=status) for n in range(100)]
+    most = largest(entries, "flows.example.com")
+    assert (most.kin.phases, most.may_run) == (phases, True)
+
+
 def test_pods_that_still_run_get_no_command():
     (step,) = advice(largest(pods("web", "Pending", 100)))
     assert step.text.startswith("Delete the pods of Deployment/web in namespace shop that")
