@@ -98,7 +98,7 @@ def restore(folder, cluster):
 async def read_at_random(client):
     """Leave a random part of a file that is too large in memory. A read from its beginning displaces that."""
     count = (await client.range(b"\0", b"\0", count_only=True)).count
-    for at in random.Random(0).sample(range(0, count - 1, 200), count // 400):
+    for at in random.Random(0).sample(range(0, count - 200, 200), count // 400):
         keys = (b"fill/live/%08d" % (2 * each) for each in (at, at + 200))
         assert (await client.range(*keys, serializable=True, timeout=60.0)).kvs
 
