@@ -13,7 +13,7 @@ from etcdmaint.kube._pods.state import PodState
 from tests.sampling import soak
 from tests.unit.defrag.pretended import now, timeless
 from tests.unit.protection.rescues import full
-from tests.unit.protection.test_restarting_members import beside, by_a_person, sizes
+from tests.unit.protection.restarting import beside, by_a_person, sizes
 
 
 class Pods:
@@ -72,6 +72,7 @@ def advised(monkeypatch):
     return said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("phase", [0.4, *soak(0.05, 0.7)])
 @pytest.mark.parametrize(
     ("life", "offsets", "turn", "cycles"),

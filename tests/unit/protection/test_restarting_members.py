@@ -1,7 +1,6 @@
 """A rescue while members come and go, on a pretended etcd (D28). tests/etcd/test_rescue.py has real ones."""
 
 import asyncio
-import contextlib
 import math
 import random
 from dataclasses import replace
@@ -17,39 +16,20 @@ from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import Alarm, AlarmKind, PutOp
 from etcdmaint.protection._floods.late_brake import LateBrake, NotBraked
 from etcdmaint.protection._rescue.healer import Healer
-from etcdmaint.protection._rescue.rescue import Rescue
 from tests.unit.defrag.pretended import (
-    MIB,
     QUOTA,
     PretendedClient,
     PretendedCluster,
     Process,
-    Rival,
     now,
     timeless,
 )
 from tests.unit.protection.healers import Replica, client, keep_healing
 from tests.unit.protection.healers import prepared as prepared
-from tests.unit.protection.rescues import FakeHistory, full
+from tests.unit.protection.rescues import full
+from tests.unit.protection.restarting import beside, by_a_person, sizes
 
 TIGHT = Probes(found=(Probe(owner="Pod etcd"),))  # 21 s
-
-
-class Compacting(FakeHistory):
-    """Frees only the members that it can ask: one that is away still has its history."""
-
-    async def compact(self, members, revision):
-        self.cut = revision
-        for member in members:
-            await member.status(timeout=1)
-            member._member.in_use = 100 * MIB
-
-
-def by_a_person(world, probes=None, **request):
-    person, history = Rival(world, "person", holder="person@host"), Compacting(world)
-    person.liveness = probes or person.liveness
-    deps = person.dependencies(patience=60.0, **request)
-    return Rescue(deps, history=history, reporter=history, connect=person.connect)
 
 
 async def kubelet(world, member, first, life, away):
@@ -65,18 +45,6 @@ async def in_its_turn(world, member, after, away, times=1):
             await asyncio.sleep(0.1)
         await asyncio.sleep(after)
         await world.power_cut(member, away)
-
-
-@contextlib.asynccontextmanager
-async def beside(*events):
-    tasks = [asyncio.create_task(each) for each in events]
-    yield
-    for task in tasks:
-        task.cancel()
-
-
-def sizes(world):
-    return [member.db_size // MIB for member in world.members.values()]
 
 
 # With 30 s away, no moment comes at which all three answer.
