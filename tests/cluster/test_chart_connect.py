@@ -80,7 +80,7 @@ def test_the_image_of_the_last_release_gets_only_values_that_it_knows(tmp_path):
 
 
 @pytest.mark.parametrize("roles", ["false", "true"])
-def test_the_jobs_get_the_same_flags_and_fields_as_from_the_chart_of_0_4(tmp_path, roles):
+def test_the_jobs_get_only_flags_and_fields_that_0_4_knows(tmp_path, roles):
     """A pinned image of that release refuses any other."""
 
     def arguments(chart):
@@ -92,6 +92,10 @@ def test_the_jobs_get_the_same_flags_and_fields_as_from_the_chart_of_0_4(tmp_pat
         return [re.sub(r'"hash":"\w+"', "", " ".join(p["containers"][0]["args"])) for p in found]
 
     job, cron = arguments(CHART)
+    known = (ROOT / "tests/compat/releases/b230bc8f/commands.txt").read_text()
+    for flag in ("--dial-timeout", "--command-timeout"):
+        assert re.search(rf"(?m)^etcdmaint connect \|.* {flag} ", known)
+        job, cron = (each.replace(f" {flag}=15s", "") for each in (job, cron))
     assert [job, cron] == arguments(ROOT / "tests/compat/charts/b230bc8f.tgz")
 
 
