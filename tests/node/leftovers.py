@@ -9,8 +9,8 @@ from functools import partial
 
 from etcdmaint.defrag._member.turns import TURNS_KEY
 from tests.controlplane.processes import wait_until
-from tests.node.node import CommandFailed, is_ready
-from tests.node.steps import NAMESPACE, replicas
+from tests.node.node import CommandFailed
+from tests.node.steps import NAMESPACE, wait_for_rollout
 
 _RELEASE = ("etcdmaint", f"--namespace={NAMESPACE}")
 _KINDS = ("etcddefrags", "etcdbrakes", "storagecompressionconfigurations")
@@ -29,7 +29,7 @@ _NOT_COMPARED = re.compile(
       /registry/(events|leases|masterleases|peerserverleases|pods|replicasets|endpointslices|ipaddresses)/
     | /registry/jobs/kube-system/etcdmaint-(connect|renew)-
     | /registry/[^/]+/etcddefrags/kube-system/kube-etcd-
-    | compact_rev_key | etcdmaint\.io/(ticket/|lock|transfer|turns)
+    | compact_rev_key | etcdmaint\.io/(ticket/|lock|transfer|turns|raft-log)
     # What a newer Kubernetes creates at its start
     | /registry/(cluster)?role(binding)?s/(kube-system/)?system:
     | /registry/serviceaccounts/kube-system/(?!etcdmaint)
@@ -145,13 +145,7 @@ def _put_chart_back(node, values):
     upgrade = ("helm", "upgrade", "--install", *_RELEASE, "deploy/chart/etcdmaint", "--values=-")
     node.run(*upgrade, "--wait", "--wait-for-jobs", stdin=json.dumps(values), timeout=400.0)
     # Helm does not wait for the old replicas, which need the API to give their Lease back.
-    node.run("kubectl", "rollout", "status", "deployment", *_RELEASE, timeout=400.0)
-    wait_until(
-        lambda: [is_ready(pod) for pod in replicas(node)] == [True, True],
-        "only the new replicas are left",
-        120.0,
-        pause=1.0,
-    )
+    wait_for_rollout(node)
 
 
 def _stored(node, prefix, *flags):

@@ -6,7 +6,7 @@ import tempfile
 
 from tests.node.guide import GUIDE, commands
 
-SECTIONS = ("On kind or minikube", "Connect", "End the trial", "Defragment")
+SECTIONS = ("On kind or minikube", "Connect", "Read the dry run", "End the trial", "Defragment")
 LOGS = GUIDE.parents[1] / "build/test-logs/kind"
 
 

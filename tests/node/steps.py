@@ -8,7 +8,7 @@ import sys
 from typing import Any
 
 from tests.controlplane.processes import wait_until
-from tests.node.node import CommandFailed, Node
+from tests.node.node import CommandFailed, Node, is_ready
 
 NAMESPACE = "etcdmaint"
 CONNECTION = {"kind": "EtcdConnection", "name": "kube-etcd"}
@@ -29,6 +29,18 @@ def replicas(node: Node) -> list[dict[str, Any]]:
     """The operator's Pods."""
     selector = "--selector=app.kubernetes.io/name=etcdmaint"
     return list(node.get("pods", f"--namespace={NAMESPACE}", selector)["items"])
+
+
+def wait_for_rollout(node: Node) -> None:
+    """Wait until both new replicas are ready, and the old ones are gone."""
+    where = f"--namespace={NAMESPACE}"
+    node.run("kubectl", "rollout", "status", where, "deployment/etcdmaint", timeout=400.0)
+    wait_until(
+        lambda: [is_ready(pod) for pod in replicas(node)] == [True, True],
+        "only the new replicas are left",
+        120.0,
+        pause=1.0,
+    )
 
 
 def restarts(node: Node) -> list[int]:

@@ -16,7 +16,7 @@ from tests.controlplane.processes import wait_until
 from tests.node import kubeadm
 from tests.node.guide import commands
 from tests.node.node import ROOT, CommandFailed, Node, is_ready
-from tests.node.steps import asked
+from tests.node.steps import asked, wait_for_rollout
 
 pytestmark = [pytest.mark.node, pytest.mark.timeout(1200)]
 
@@ -116,6 +116,8 @@ def test_gateways_compress_between_the_api_servers_and_their_etcd(installed: Nod
         lambda: node.run("kubectl", "get", "widgets", check=False).returncode == 0, "widgets"
     )
     node.follow("1. Install the operator, and connect it", page)
+    # Three gateways and four replicas request more than two cores have left: one would be evicted.
+    wait_for_rollout(node)
     node.follow("2. Start a gateway on each control-plane host", page)
     manifests = node.configuration / "manifests"
     for index in (1, 2):

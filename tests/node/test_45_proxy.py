@@ -10,7 +10,7 @@ from tests.controlplane.processes import wait_until
 from tests.node import compression, proxy
 from tests.node.node import CommandFailed, is_ready
 from tests.node.proxy import PAGE
-from tests.node.steps import WHERE, asked, protect
+from tests.node.steps import WHERE, asked, protect, wait_for_rollout
 
 pytestmark = [pytest.mark.node, pytest.mark.timeout(1200)]
 
@@ -54,7 +54,7 @@ def test_the_api_server_beside_a_blocked_member_works_and_etcdmaint_passes_the_p
 
     install(host)
     wait_until(lambda: is_ready(asked(host, "pod", proxy.POD) or {}), "a ready Pod", 120.0, pause=1)
-    assert "1/1" in host.follow("Watch the proxies", PAGE)
+    assert re.search(rf"{proxy.POD} +1/1", host.follow("Watch the proxies", PAGE))
     assert connection(host) == direct
     diagnosis = host.run("etcdmaint", "diagnose", check=False).stdout
     assert re.match("WORKS|AT RISK|BUSY", diagnosis), diagnosis
@@ -105,6 +105,8 @@ def test_api_servers_of_1_38_compress_behind_the_proxy(host, monkeypatch):
     host.run("kubectl", "patch", WHERE, "configmap", "kubeadm-config", f"--patch={patch}")
     before, size = compression.contents(host), compression.stored_bytes(host)
     host.follow("1. Install the operator, and connect it", compression.PAGE)
+    # Beside three proxies, a pending replica could take the CPU request of an API server that restarts.
+    wait_for_rollout(host)
 
     said = compression.follow(host, "2. Compress")
     assert "gateway" not in said
