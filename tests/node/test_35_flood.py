@@ -15,7 +15,7 @@ from tests.node import kubeadm
 from tests.node.compression import file_bytes
 from tests.node.guide import commands
 from tests.node.node import ROOT
-from tests.node.steps import MIB, NAMESPACE, asked
+from tests.node.steps import MIB, NAMESPACE, asked, wait_for_rollout
 
 pytestmark = [pytest.mark.node, pytest.mark.timeout(1500)]
 
@@ -33,14 +33,9 @@ def braking(small):
     node, (turn_on, _) = small, commands("Automatic brakes", BRAKES_PAGE)
     node.wait_for_controllers()
     node.run("sh", "-c", turn_on, timeout=300.0)
-    node.run(
-        "kubectl",
-        "rollout",
-        "status",
-        f"--namespace={NAMESPACE}",
-        "deployment/etcdmaint",
-        timeout=600.0,
-    )
+    # As when this file runs alone, the operator has no rates from the last story's writer.
+    node.run("kubectl", "rollout", "restart", f"--namespace={NAMESPACE}", "deployment/etcdmaint")
+    wait_for_rollout(node)
     node.apply(yaml.safe_load(WIDGETS.replace("widget", "report").replace("Widget", "Report")))
     subjects = [f"--serviceaccount={name}:{name}" for name in ACCOUNTS]
     rights = ("--verb=create,patch", f"--resource=configmaps,leases,{REPORTS}")
