@@ -62,9 +62,17 @@ class AgedScene:
             extra_env={"GOGC": "30"},
         )
         door = stack.enter_context(cluster).leader().gateway
-        renew(cluster, int(self.age * self.interval))
+        # A snapshot follows a whole batch of entries. Without a pause, that delays all later ones.
+        snapshots = int(self.age)
+        for due in range(1, snapshots + 1):
+            renew(cluster, self.interval + 1)
+            wait_until(
+                lambda due=due: min(map(raft_snapshots, cluster.members)) >= due,
+                "raft snapshots",
+                60,
+            )
+        renew(cluster, int(self.age * self.interval) - snapshots * (self.interval + 1))
         door.compact(door.status().revision)
-        wait_until(lambda: all(map(raft_snapshots, cluster.members)), "raft snapshots", 60)
         return cluster
 
     def run_away(self, cluster, is_over):
