@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdmaint.diagnosis import _cures
 from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis._etcdctl import etcdctl
-from etcdmaint.diagnosis._purge_steps import deletion, kubectl
+from etcdmaint.diagnosis._purge_steps import deletion, kubectl, plural_of
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.quantities import format_list
@@ -78,7 +78,7 @@ def room_for_live_data(facts: Facts, excess: Evidence, role: Role) -> list[Step]
         harmless, *lossy = _release(facts, excess, stuck, role)
         return [harmless, more, *lossy]
     other = Role.ALTERNATIVE
-    less = _release(facts, excess, stuck, other) if stuck else deletion(facts, excess, other)
+    less = _release(facts, excess, stuck, other) if stuck else [deletion(facts, excess, other)]
     return [_cures.quota(facts, "To keep all data", role), *less, *lasting]
 
 
@@ -128,7 +128,7 @@ def _release(facts: Facts, most: Evidence, found: Undeletable, role: Role) -> It
 
 def _lasting(most: Evidence) -> list[Step]:
     """What keeps such objects from piling up again."""
-    resource, kin = most.resource.rpartition("/")[2].removesuffix(".batch"), most.kin
+    resource, kin = plural_of(most), most.kin
     if kin and kin.phases and (text := _FINISHED_GO.get(resource)):
         if kin.owner and "Failed" in kin.phases:
             text = f"Mend {kin.owner} if its {resource} still fail. {text}"
@@ -137,5 +137,5 @@ def _lasting(most: Evidence) -> list[Step]:
 
 
 def _after_rescue(facts: Facts, most: Evidence) -> list[Step]:
-    first, *rest = deletion(facts, most, Role.FOLLOW_UP)
-    return [replace(first, text=f"Only after the rescue: {first.text}"), *rest]
+    step = deletion(facts, most, Role.FOLLOW_UP)
+    return [replace(step, text=f"Only after the rescue: {step.text}")]

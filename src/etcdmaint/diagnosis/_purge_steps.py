@@ -45,19 +45,19 @@ _A_WHILE = 600
 _PURGED_A_SECOND = 100
 
 
-def deletion(facts: Facts, most: Evidence, role: Role) -> list[Step]:
+def deletion(facts: Facts, most: Evidence, role: Role) -> Step:
     """A command is given for Helm's history, finished Pods and Jobs, Events and custom resources."""
     resource, kin = most.resource.rpartition("/")[2], most.kin
     if most.resource in facts.subtrees:
         text = f"Have the application that owns {most.resource} remove what it no longer needs."
-        return [Step(text, role=role, effect=Effect.DELETES, gain=most.bytes)]
+        return Step(text, role=role, effect=Effect.DELETES, gain=most.bytes)
     armed = AlarmKind.NOSPACE in facts.alarms
     # The API server of a stopped member cannot be asked what is safe.
     has_command = most.percent > 50 and not (armed and facts.is_stopped)
     if has_command and most.is_of_helm:
-        return [_of_helm(facts, most, role)]
-    if has_command and _plural(most) in ("pods", "jobs") and kin and kin.phases:
-        return [_of_finished(facts, most, kin, role)]
+        return _of_helm(facts, most, role)
+    if has_command and plural_of(most) in ("pods", "jobs") and kin and kin.phases:
+        return _of_finished(facts, most, kin, role)
     objects = kin.of(most.resource) if kin else most.resource
     objects += (
         f" in namespace {name}" if (name := _namespace(most)) and (kin or most.may_run) else ""
@@ -67,8 +67,8 @@ def deletion(facts: Facts, most: Evidence, role: Role) -> list[Step]:
     if armed and is_object and resource not in ("events", "pods") and not facts.is_stopped:
         text += _FINALIZERS if kin is None or kin.has_finalizer else ""
     if has_command and is_object and (selected := _selected(facts, most, text, role)):
-        return [selected]
-    return [Step(text + _hint(facts, most), role=role, effect=Effect.DELETES, gain=_gain(most))]
+        return selected
+    return Step(text + _hint(facts, most), role=role, effect=Effect.DELETES, gain=_gain(most))
 
 
 def kubectl(facts: Facts, *words: str) -> str:
@@ -87,17 +87,18 @@ def _hint(facts: Facts, most: Evidence) -> str:
         flags = " or ".join(f"--field-selector=status.phase={each}" for each in most.kin.phases)
         return f" kubectl selects them with {flags}. Each is written again first, so delete a few at a time."
     runs = " Some may still run, so check their status." * most.may_run
-    if _plural(most) == "pods":
+    if plural_of(most) == "pods":
         return (
             f"{runs} Deleting many at once with kubectl fills etcd, because each is written again first. "
             "Delete a few at a time, and compact in between."
         )
-    if (most.kin or runs) and _plural(most) not in (*_NEVER_PURGED, "nodes", "namespaces"):
+    if (most.kin or runs) and plural_of(most) not in (*_NEVER_PURGED, "nodes", "namespaces"):
         return f"{runs} If they are too many for kubectl, see docs/how-to/purge.md."
     return ""
 
 
-def _plural(most: Evidence) -> str:
+def plural_of(most: Evidence) -> str:
+    """The resource's name, without a prefix and without the group of Jobs."""
     return most.resource.rpartition("/")[2].removesuffix(".batch")
 
 
@@ -164,7 +165,7 @@ def _room(facts: Facts, most: Evidence) -> int:
 
 def _of_finished(facts: Facts, most: Evidence, kin: Kin, role: Role) -> Step:
     """Only kubectl selects Pods or Jobs by their phase."""
-    plural, size, room = _plural(most), most.bytes or 0, _room(facts, most)
+    plural, size, room = plural_of(most), most.bytes or 0, _room(facts, most)
     is_replicated = plural == "pods" and kin.owner.startswith(_REPLICATED)
     if is_replicated and kin.labels_suffice and size * kin.others_percent / 100 < room:
         return _sparing_marked(facts, most, kin, role)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis.findings import Finding, Role, State, Step
 
 
@@ -20,8 +21,14 @@ def crash_looping(states: Mapping[str, str], flags: str, logs: str) -> Finding:
         Step(
             "Run the rescue. It waits for the Pods, checks whether etcd is full, and asks before any change:",
             f"etcdmaint rescue {flags}",
+            effect=Effect.RESCUES,
         ),
-        Step("While it waits, look for another cause in etcd's last log:", logs, role=Role.SEQUEL),
+        Step(
+            "While it waits, look for another cause in etcd's last log:",
+            logs,
+            role=Role.SEQUEL,
+            effect=Effect.MEASURES,
+        ),
     )
     cause = "not known. etcd may be full: the Pods have a probe that can restart a full etcd."
     return Finding(State.NO_MAJORITY, " ".join(("etcd serves nothing.", *told)), cause, steps=steps)

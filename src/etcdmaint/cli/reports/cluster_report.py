@@ -14,12 +14,7 @@ from etcdmaint.cli.reports.refusals import FULL, STILL_ARMED
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compaction.manual import History
 from etcdmaint.defrag._locking.lock import HeldLock
-from etcdmaint.diagnosis.summary import (
-    ClusterSummary,
-    read_error_of,
-    read_summary,
-    summarize,
-)
+from etcdmaint.diagnosis.summary import ClusterSummary, read_error_of, read_summary, summarize
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import Observation

@@ -32,8 +32,9 @@ async def within_time_limit(it: Candidate) -> Result:
     turns.full = any(alarm.kind is AlarmKind.NOSPACE for alarm in it.seen.alarms)
     probes = await turns.probes(member_id)
     budget, kept = turns.budget(probes), turns.relevant(it.earlier_turns, probes)
-    prediction = turn_limit.predict(member_id, size, turns.own, kept)
-    if not (it.deps.is_rescue or turns.full or reads_first(it)):
+    if it.deps.is_rescue or turns.full or reads_first(it):
+        prediction = turn_limit.predict(member_id, size, turns.own, kept)
+    else:
         prediction = turn_limit.predict(member_id, size, unread(turns.own), unread(kept))
     _note_unchecked(it, budget)
     restart, presence = turn_limit.restart_of(member_id, kept), it.deps.presence
