@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from etcdmaint.diagnosis._effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.health.result import Check, CheckName
 
@@ -18,13 +19,14 @@ def slow_now(facts: Facts) -> Iterator[Finding]:
     worst = facts.slow_disk
     if (failed := _failed(facts)) and not (worst and worst.is_over):
         state = State.AT_RISK if any(each.urgent for each in failed) else State.WORKS
-        yield Finding(state, f"slow disk. {worst or failed[0].message}.", steps=(Step(_ADVICE),))
+        step = Step(_ADVICE, effect=Effect.RESTARTS_MEMBERS)
+        yield Finding(state, f"slow disk. {worst or failed[0].message}.", steps=(step,))
 
 
 def slow_earlier(facts: Facts) -> Iterator[Finding]:
     """The finding for a disk with no recent slow operation. It goes after all others."""
     if _failed(facts) and (worst := facts.slow_disk) and worst.is_over:
-        step = Step(f"If it returns: {_ADVICE}", role=Role.DETAIL)
+        step = Step(f"If it returns: {_ADVICE}", role=Role.DETAIL, effect=Effect.RESTARTS_MEMBERS)
         yield Finding(State.WORKS, f"slow disk in the past. {worst}.", steps=(step,))
 
 

@@ -91,6 +91,9 @@ def drawn(seed):
         facts = replace(facts, alarms=FULL, held=held, protected=held, ticket_held=running)
     elif members[0].quota:
         facts = _written(draw, facts, in_use, old)
+    if draw.random() < 0.1:
+        slow = CheckName.WAL_FSYNC.failed("etcd-0 is slow")
+        facts = replace(facts, checks=(*facts.checks, slow))
     return Drawn(facts, size, live, old, leases, is_counted)
 
 

@@ -20,7 +20,7 @@ STATES = max(1500, 10 * int(os.environ.get("ETCDMAINT_EXAMPLES", "0")))
 MORE_ROOM = Effect.RAISES_QUOTA | Effect.FREES_VOLUME
 # The other rules trust the effects, so these words must not come without them.
 WORDS = {
-    r"restart the members|restart etcd|^Restart |double their|one member at a time\.": Effect.RESTARTS_MEMBERS,
+    r"restart the members|restart etcd|^Restart |double their|one member at a time\.|to a fast disk": Effect.RESTARTS_MEMBERS,
     r"raise --quota|double their|with --quota-backend-bytes=": Effect.RAISES_QUOTA,
     r"^Stop |etcdmaint brake|--brake=": Effect.STOPS_WRITER,
     r"storage purge|etcdctl del|Delete the|Revoke": Effect.DELETES,

@@ -421,6 +421,14 @@ def test_a_member_that_is_being_defragmented_keeps_its_do_not_beside_an_urgent_f
     assert "Wait for etcd-2, and do not restart it" in screen(facts)
 
 
+def test_a_defragmentation_is_waited_for_before_a_slow_disk_is_replaced():
+    blocked = replace(down("etcd-2"), defragmenting="it is being defragmented")
+    checks = (CheckName.WAL_FSYNC.failed("etcd-2 is slow"),)
+    facts = kubeadm((*three(300, 260)[:2], blocked), 200, 60, checks=checks)
+    wait, move, *_ = conclude(facts, 1.0).plan.steps
+    assert ("Wait for etcd-2" in wait.text, "to a fast disk" in move.text) == (True, True)
+
+
 @pytest.mark.parametrize("name", ["held-by-a-finalizer", "definition-is-gone"])
 def test_the_alternative_that_loses_nothing_comes_first(name):
     steps = conclude(SCENES[name], 1.0).plan.steps
