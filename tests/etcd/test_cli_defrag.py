@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import signal
 import threading
 from pathlib import Path
@@ -90,6 +91,8 @@ def test_only_the_member_that_is_named_is_defragmented(
     said = etcdmaint("defrag", endpoints(cluster), "--member=etcd-1")
     assert said.code == 0, said.everything
     assert counts(cluster) == [0, 1, 0]
+    assert "etcd-1 (1 of 1," in said.err
+    assert not re.search(r"more member|one at a time|rule\.all", said.everything)
 
 
 def test_nothing_due_is_success(cluster: EtcdCluster, etcdmaint: CommandLine) -> None:

@@ -272,7 +272,8 @@ class Admission:
             # What is begun now would be left behind at once, Running beside another run (D3).
             raise StopRequested("asked to stop")
         rows = tuple(self._new_row(observation, member) for member in observation.members)
-        members = f"{len(rows)} members, one at a time" if len(rows) > 1 else "one member"
+        count = len(self._deps.request.rule.members or rows)
+        members = f"{count} members, one at a time" if count > 1 else "one member"
         message = f"the run has started: {members}"
         if not self._deps.request.defragment:
             message = "the health check has passed"

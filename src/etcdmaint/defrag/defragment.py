@@ -72,10 +72,12 @@ class Defragmenter:
     async def defragment(self, observation: Observation, row: MemberRow, expected: float) -> None:
         """Record the intent, look at everything once more, and send the RPC (D32, D37)."""
         state, clock = self._record.state, self._deps.clock
+        named = self._deps.request.rule.members
+        rows = [each for each in state.rows if not named or each.name in named]
         turn = MemberTurn(
             row=replace(row, reason=IN_FLIGHT, started_at=clock.now()),
-            position=sum(r.outcome is not Outcome.PENDING for r in state.rows) + 1,
-            total=len(state.rows),
+            position=sum(r.outcome is not Outcome.PENDING for r in rows) + 1,
+            total=len(rows),
             expected_seconds=expected,
             timeout_seconds=self._view.allow(
                 row.member_id, row.db_size_in_use_before or 0, expected

@@ -60,7 +60,7 @@ def evaluate(rule: Rule, sizes: MemberSizes) -> tuple[bool, str]:
     free = sizes.reclaimable
     told = f"{format_size(free)} reclaimable"
     if rule.all:
-        return True, f"{told}; rule.all"
+        return True, told if rule.members else f"{told}; rule.all"
     above = f"more than freeSpaceAbove {format_size(rule.free_space_above)}"
     if free > rule.free_space_above:
         return True, f"{told}, {above}"

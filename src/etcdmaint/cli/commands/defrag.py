@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     flag_value="always",  # etcd-defrag takes it without a value.
     help="Whether another member becomes the leader before the leader is defragmented: always, auto or never. "
     "If the leader stays, short etcd leases may be lost. If it changes, some writes may fail, and keys such "
-    "as Events expire later. auto moves it if a lease is at risk. Otherwise auto leaves it for "
-    "up to 5s, or if those keys have no room.",
+    "as Events expire later. auto moves it if a lease is at risk. Otherwise auto keeps the leader if its "
+    "defragmentation should take at most 5s, or if etcd has no room for keys that expire later.",
 )
 @click.option(
     "--wait",
@@ -119,7 +119,7 @@ def defrag(
     if result is None:
         return ExitCode.INTERRUPTED
     show(DefragResult(result), style)
-    advise(result, options.rule, full=bool(is_full))
+    advise(result, options.rule, full=bool(is_full), waited=wait > 0)
     return CODES[result.ending]
 
 

@@ -44,6 +44,10 @@ _ADVICE = {
     Ending.ALARM_LEFT: "`etcdmaint rescue` also drops history, and `etcdmaint diagnose` says what fills etcd",
     Ending.STOPPED: "the members that were not defragmented are as they were",
 }
+_AFTER_WAITING = {
+    Ending.DEFERRED: "the time of --wait is over",
+    Ending.HELD: f"the time of --wait is over; {BREAK_LOCK}",
+}
 _LASTING = frozenset(
     {
         "CorruptAlarm",
@@ -155,19 +159,19 @@ def _why(row: MemberRow) -> str:
     return ": ".join(filter(None, (row.reason, row.message)))
 
 
-def advise(result: RunResult, rule: Rule, *, full: bool = False) -> None:
+def advise(result: RunResult, rule: Rule, *, full: bool = False, waited: bool = False) -> None:
     """Say on standard error why the run did not succeed and what to do, or why no member was defragmented.
 
-    `full`: NOSPACE was armed when the run began.
+    `full`: NOSPACE was armed when the run began. `waited`: it had --wait.
     """
     # In a full etcd, `--all` gives back no more than the rule found.
     full = full or result.ending is Ending.ALARM_LEFT
-    for text in ("" if full else _not_due(result, rule), _trouble(result)):
+    for text in ("" if full else _not_due(result, rule), _trouble(result, waited=waited)):
         if text:
             print_note(text)
 
 
-def _trouble(result: RunResult) -> str:
+def _trouble(result: RunResult, *, waited: bool) -> str:
     state, ending = result.state, result.ending
     if ending is Ending.DONE:
         return "; ".join(filter(None, map(_before_real_run, state.obstacles)))
@@ -176,7 +180,8 @@ def _trouble(result: RunResult) -> str:
         text = "stopped as asked"
     elif ending is Ending.ALARM_LEFT:
         text = state.alarm_notes or text
-    advice = _ADVICE.get(ending) or advice_for(state.reason) or NEXT_STEPS.get(state.reason)
+    by_ending = _ADVICE | _AFTER_WAITING if waited else _ADVICE
+    advice = by_ending.get(ending) or advice_for(state.reason) or NEXT_STEPS.get(state.reason)
     if ending is Ending.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
         advice = f"{advice}; {pod_advice(state.reason) or NEXT_STEPS[state.reason]}"
     elif state.reason in DIFFERENCES or (state.reason in _LASTING and ending is Ending.DEFERRED):

@@ -228,7 +228,7 @@ def rule_from(
             ("--all", (members and all_members) or None),
         ):
             if value is not None:
-                fault = f"says which members are defragmented: it cannot be given beside {flag}"
+                fault = f"cannot be combined with {flag}. Each selects the members, so remove one"
                 raise InvalidInput("--member" if members else "--all", fault)
         return Rule(all=True, members=frozenset(members))
     floor = DEFAULT_FREE_SPACE_ABOVE if free_space_above is None else free_space_above

@@ -221,7 +221,7 @@ def restarted_message(seconds: float, size: int, *, presumed: bool = False) -> s
             "and its /metrics cannot be read. Its log tells whether it has"
         )
     what = f"it restarted {when}, so nothing was reclaimed"
-    return f"{what}. A file db.tmp.* of up to {format_size(size)} may be left beside its database: delete it"
+    return f"{what}. A file db.tmp.* of up to {format_size(size)} may be left in member/snap: delete it"
 
 
 def restart_limit(

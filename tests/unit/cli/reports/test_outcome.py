@@ -163,6 +163,13 @@ def test_whatever_did_not_simply_work_ends_with_a_sentence(
         assert word in told
 
 
+@pytest.mark.parametrize("ending", [Ending.DEFERRED, Ending.HELD])
+def test_a_run_that_has_waited_is_not_told_to_wait(ending, capsys):
+    advise(result(ending, message="not now"), Rule(), waited=True)
+    told = capsys.readouterr().err
+    assert ("--wait is over" in told, "--wait DURATION" in told) == (True, False)
+
+
 def test_a_full_etcd_is_sent_to_rescue_and_not_to_all(capsys: pytest.CaptureFixture[str]) -> None:
     advise(result(Ending.ALARM_LEFT, rows=(SKIPPED,)), Rule())
     told = capsys.readouterr().err
