@@ -125,6 +125,7 @@ nav:
       - Summary: benchmarks.md
       - benchmarks/defragmentation.md
       - benchmarks/clients.md
+      - benchmarks/proxy-checks.md
       - benchmarks/protection.md
       - benchmarks/protection-busy.md
       - benchmarks/protection-large.md
