@@ -35,6 +35,7 @@ spec:
                 - --root=/host
                 - --fragmentation-above=45% # or more than 200Mi free, as in the operator's default policy
                 - --wait=10m # for a cluster that is not healthy at that moment
+                # - --volume-size=20Gi # of etcd's volume; without it, room for the copy is not checked
               resources:
                 requests: {cpu: 100m, memory: 128Mi}
               securityContext:
