@@ -163,6 +163,9 @@ class _Writer:
                 for told in (item.warnings, item.notes)
             )
             step = item.step
+            # A person may have skipped an earlier restart, and its warnings.
+            if Effect.RESTARTS_MEMBERS in step.effect:
+                before = tuple(each.text for each in item.warnings)
             yield PlannedStep(self._number, step.role, step.text, step.command, before, after, step)
 
     def _is_new(self, step: Step) -> bool:

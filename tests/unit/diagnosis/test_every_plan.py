@@ -20,7 +20,8 @@ STATES = max(1500, 10 * int(os.environ.get("ETCDMAINT_EXAMPLES", "0")))
 MORE_ROOM = Effect.RAISES_QUOTA | Effect.FREES_VOLUME
 # The other rules trust the effects, so these words must not come without them.
 WORDS = {
-    r"restart the members|restart etcd|^Restart |double their|one member at a time\.|to a fast disk": Effect.RESTARTS_MEMBERS,
+    r"restart the members|restart etcd|^Restart |double their|one member at a time\.": Effect.RESTARTS_MEMBERS,
+    r"to a fast disk": Effect.RESTARTS_MEMBERS,
     r"raise --quota|double their|with --quota-backend-bytes=": Effect.RAISES_QUOTA,
     r"^Stop |etcdmaint brake|--brake=": Effect.STOPS_WRITER,
     r"storage purge|etcdctl del|Delete the|Revoke": Effect.DELETES,
@@ -122,6 +123,9 @@ def the_majority_comes_before_a_restart(case):
         for each in case.doing(Effect.RESTARTS_MEMBERS)[:1]:
             yield case.doing(Effect.RESTORES_MEMBER)[0].number < each.number
             yield "no majority" in str(each.warnings)
+        for part in filter(lambda part: part.finding, case.plan.parts):
+            restarts = case.doing(Effect.RESTARTS_MEMBERS, steps_of(part))
+            yield from ("no majority" in str(each.warnings) for each in restarts[:1])
 
 
 def a_member_that_misses_the_rescue_shrinks_after_its_return(case):
