@@ -112,12 +112,12 @@ def _state(at: Location, plaintext: bytes) -> tuple[str, bool]:
     if phase := status.get("phase"):
         return str(phase), has_ended or (at.group, at.resource) == ("", "pods")
     conditions = {each.get("type"): each.get("status") for each in status.get("conditions") or ()}
-    if "Succeeded" in conditions:  # as in Tekton
+    state = str(status.get("state") or "")
+    if "Succeeded" in conditions and state.lower() != "running":  # as in Tekton
         return {"True": "Succeeded", "False": "Failed"}.get(
             conditions["Succeeded"], "Running"
         ), True
-    state = str(status.get("state") or "")
-    if has_ended and state not in (*_FINISHED, "Running"):
+    if has_ended and not state:
         return "Completed", True
     return state or "Running" * ("Running" in conditions), has_ended
 

@@ -123,7 +123,9 @@ def test_a_purge_without_a_group_is_printed_only_if_nothing_is_seen_to_run(statu
         ({"state": "Running", "conditions": [{}]}, ()),
         ({"state": "Running", "completionTime": "earlier"}, ()),
         ({"state": "Failed", "completionTime": "now"}, ("Failed",)),
-        ({"state": "done", "completionTime": "now"}, ("Completed",)),
+        ({"state": "Pending", "completionTime": "earlier"}, ()),
+        ({"state": "running", "conditions": [{"type": "Succeeded", "status": "False"}]}, ()),
+        ({"completionTime": "now"}, ("Completed",)),
         (
             {"conditions": [{"type": "Running"}, {"type": "Succeeded", "status": "True"}]},
             ("Succeeded",),
