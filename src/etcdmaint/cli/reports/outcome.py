@@ -180,7 +180,9 @@ def _trouble(result: RunResult, *, waited: bool) -> str:
         text = "stopped as asked"
     elif ending is Ending.ALARM_LEFT:
         text = state.alarm_notes or text
-    by_ending = _ADVICE | _AFTER_WAITING if waited else _ADVICE
+    # A run that has lost its lock ends as HELD too, but at once.
+    ran_out = waited and (ending is Ending.DEFERRED or state.reason == LockHeld.reason)
+    by_ending = _ADVICE | _AFTER_WAITING if ran_out else _ADVICE
     advice = by_ending.get(ending) or advice_for(state.reason) or NEXT_STEPS.get(state.reason)
     if ending is Ending.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
         advice = f"{advice}; {pod_advice(state.reason) or NEXT_STEPS[state.reason]}"

@@ -163,11 +163,18 @@ def test_whatever_did_not_simply_work_ends_with_a_sentence(
         assert word in told
 
 
-@pytest.mark.parametrize("ending", [Ending.DEFERRED, Ending.HELD])
-def test_a_run_that_has_waited_is_not_told_to_wait(ending, capsys):
-    advise(result(ending, message="not now"), Rule(), waited=True)
+@pytest.mark.parametrize(
+    ("ending", "reason", "is_over"),
+    [
+        (Ending.DEFERRED, "NoLeader", True),
+        (Ending.HELD, "Queued", True),
+        (Ending.HELD, "LockLost", False),
+    ],
+)
+def test_a_run_that_has_waited_to_the_end_is_not_told_to_wait(ending, reason, is_over, capsys):
+    advise(result(ending, reason=reason, message="not now"), Rule(), waited=True)
     told = capsys.readouterr().err
-    assert ("--wait is over" in told, "--wait DURATION" in told) == (True, False)
+    assert ("--wait is over" in told, "--wait DURATION" in told) == (is_over, not is_over)
 
 
 def test_a_full_etcd_is_sent_to_rescue_and_not_to_all(capsys: pytest.CaptureFixture[str]) -> None:
