@@ -112,8 +112,8 @@ def _state(at: Location, plaintext: bytes) -> tuple[str, bool]:
     if phase := status.get("phase"):
         return str(phase), has_ended or (at.group, at.resource) == ("", "pods")
     conditions = {each.get("type"): each.get("status") for each in status.get("conditions") or ()}
-    state = str(status.get("state") or "")
-    if "Succeeded" in conditions and state.lower() != "running":  # as in Tekton
+    state = str(status.get("state") or "").capitalize()
+    if "Succeeded" in conditions and state != "Running":  # as in Tekton
         return {"True": "Succeeded", "False": "Failed"}.get(
             conditions["Succeeded"], "Running"
         ), True

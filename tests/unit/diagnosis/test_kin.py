@@ -126,6 +126,8 @@ def test_a_purge_without_a_group_is_printed_only_if_nothing_is_seen_to_run(statu
         ({"state": "Pending", "completionTime": "earlier"}, ()),
         ({"state": "running", "conditions": [{"type": "Succeeded", "status": "False"}]}, ()),
         ({"completionTime": "now"}, ("Completed",)),
+        ({"state": "completed", "completionTime": "now"}, ("Completed",)),
+        ({"state": "FAILED", "completionTime": "now"}, ("Failed",)),
         (
             {"conditions": [{"type": "Running"}, {"type": "Succeeded", "status": "True"}]},
             ("Succeeded",),
