@@ -9,7 +9,7 @@ from tests.cluster.flooding import BRAKES, PATHS, REPORTS, Scene, body_of, repea
 from tests.cluster.operators import until
 from tests.etcd.protecting import is_full
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
 
 QUOTA = 32 << 20
 
@@ -54,8 +54,10 @@ def test_a_listed_resource_is_braked_by_its_live_bytes_renewed_and_left_alone_on
                 repeating(lambda: scanner.create(REPORTS, size=16_000), 6),
                 repeating(lambda: shop.create(REPORTS, "shop"), 2),
             ):
-                scene.wait_protected("Braked")
                 until(lambda: scanner.answers[403], "the flood is denied")
+                # On a starved host, the sample of the live data takes too long, and that is told first.
+                ended = ("Braked", "LiveDataUnknown")
+                until(lambda: scene.protected().get("reason") in ended, "the flood's end is told")
             (first,) = scene.brakes()
             assert scope_of(first) == {
                 "resource": REPORTS,

@@ -5,6 +5,7 @@ from functools import partial
 
 import pytest
 
+from etcdmaint.api.conditions import Condition
 from etcdmaint.storage import value_sizes
 from tests import floods
 from tests.floods import BYSTANDER, HISTORY, REPORTS, SECRETS, Plot, Writer
@@ -53,6 +54,16 @@ async def test_a_wrong_user_is_withdrawn_and_the_next_is_held_once_the_flood_has
     assert states(world) == {"shop": "Withdrawn", "scanner": "InForce"}
     assert sum(world.outcome.named["shop"]) < 15
     assert not world.outcome.full
+
+
+async def test_the_condition_tells_of_a_brake_unless_protection_is_in_doubt():
+    world = await braked(FLOOD)
+    await run_for(world, 100)
+    told = []
+    for own in (Condition(True, "Protected", ""), Condition(None, "LiveDataUnknown", "")):
+        world.controller._protection.condition_of = {world.watched.ref.uid: own}.get
+        told.append(world.controller.condition_of(world.watched.ref.uid).reason)
+    assert told == ["Braked", "LiveDataUnknown"]
 
 
 async def test_a_tool_that_only_applies_what_exists_is_never_named():
