@@ -11,6 +11,7 @@ import yaml
 
 from tests.cluster import objects
 from tests.compat import (
+    flood_stories,
     hold_stories,
     kubernetes_outputs,
     member_stories,
@@ -74,6 +75,9 @@ def record(root, folder, scratch, *, migrations=True):
             stored["objects"][-1:-1] = found
         stored["read"] = hold_stories.read_first(scratch)
         stored["objects"].insert(-1, hold_stories.with_key_names(root, scratch))
+    if (root / "src/etcdmaint/api/_flood.py").exists():
+        stored["objects"].insert(-1, flood_stories.of_objects(scratch))
+        stored["objects"].insert(-1, flood_stories.of_keys(scratch))
     for each in [*stored["objects"], *stored.get("brakes", ())]:
         del each["metadata"]["managedFields"]
     text = yaml.safe_dump(stored, default_flow_style=None, width=120)

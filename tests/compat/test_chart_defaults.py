@@ -29,7 +29,17 @@ def values_of(release):
 @pytest.mark.cluster
 @pytest.mark.parametrize(
     "release",
-    ["e0de46e", "772e5193", "302b06fa", "ba1b26f0", "b230bc8f", "e722134f", "bff9b086", "2d3708d7"],
+    [
+        "e0de46e",
+        "772e5193",
+        "302b06fa",
+        "ba1b26f0",
+        "b230bc8f",
+        "e722134f",
+        "bff9b086",
+        "2d3708d7",
+        "19ea7f2c",
+    ],
 )
 def test_reused_values_gain_what_is_new_and_nothing_that_was_removed(release, tmp_path):
     chart, reused = shutil.copytree(CHART, tmp_path / "chart"), values_of(release)

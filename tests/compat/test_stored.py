@@ -5,9 +5,10 @@ import json
 import pytest
 
 from etcdmaint._chart.model import RECORD, AppliedValues
+from etcdmaint.api._flood import FloodSource
 from etcdmaint.api.brake import Brake
 from etcdmaint.api.compression import StorageCompressionStatus
-from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.policy import EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import ClusterKind
@@ -112,6 +113,15 @@ def test_a_record_of_a_restart_loses_nothing_and_keeps_its_effect(release, kind,
     (turn,) = turns.decode(value.encode())
     assert surface.leaves(json.loads(value)) <= surface.leaves(json.loads(turns.encode([turn])))
     assert (turn.restarted, holds_back(turn, None)) == (True, holds)
+
+
+def test_the_source_of_a_flood_is_read_whole():
+    objects = surface.stored("19ea7f2c")["objects"]
+    *_, of_objects, of_keys = (each for each in objects if "flood" in each["status"])
+    assert EtcdConnectionStatus.of(of_objects).flood == FloodSource(
+        resource="reports.example.com", namespace="scanner", writer="scanner"
+    )
+    assert EtcdConnectionStatus.of(of_keys).flood == FloodSource(prefix="/queue/jobs/")
 
 
 def test_a_skipped_leader_is_among_what_is_read():
