@@ -1,9 +1,19 @@
-"""The command that the generators of a page share."""
+"""The tables and the command that the generators of a page share."""
 
 from __future__ import annotations
 
 import sys
 from pathlib import Path
+
+
+def table_head(*titles: str) -> str:
+    """The first two lines of a Markdown table."""
+    return table_row(*titles) + "|---" * len(titles) + "|\n"
+
+
+def table_row(*cells: str) -> str:
+    """One line of a Markdown table."""
+    return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |\n"
 
 
 def write_or_check(path: Path, text: str) -> int:

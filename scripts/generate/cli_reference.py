@@ -12,7 +12,7 @@ import click
 from etcdmaint.cli.app import Commands, etcdmaint
 from etcdmaint.cli.exits import MEANINGS
 from etcdmaint.cli.source.connection import CONNECTION_OPTIONS
-from scripts.generate._page import write_or_check
+from scripts.generate._page import table_head, table_row, write_or_check
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "command-line.md"
 
@@ -35,7 +35,7 @@ _HEAD = """\
 
 Codes from 10 up are listed with the commands that use them.
 
-| code | meaning |
+| Code | Meaning |
 |---|---|
 """
 
@@ -64,7 +64,7 @@ These flags include etcdctl's, and fall back to its variables. You can put them 
 _COMPLETION = """\
 ## Completion in the shell
 
-| shell | line for its start-up file |
+| Shell | Line for its start-up file |
 |---|---|
 | bash 4.4 or newer | `eval "$(_ETCDMAINT_COMPLETE=bash_source etcdmaint)"` |
 | zsh | `eval "$(_ETCDMAINT_COMPLETE=zsh_source etcdmaint)"` |
@@ -110,6 +110,7 @@ Each command lists the ones that it takes, after "Also".
 
 """
 
+_COLUMNS = table_head("Flag", "Default", "Meaning")
 _SHARED_FROM = 3
 """The number of commands from which a flag is described once for all."""
 
@@ -123,7 +124,7 @@ def page() -> str:
     first_in: dict[str, str] = {}
     commands = "".join(_command(*each, shared, first_in) for each in found.items())
     return (
-        f"{_HEAD}{codes}\n{_CONNECTION}{flags}\n{_SHARED}{''.join(shared)}\n"
+        f"{_HEAD}{codes}\n{_CONNECTION}{_COLUMNS}{flags}\n{_SHARED}{_COLUMNS}{''.join(shared)}\n"
         f"{commands}{_COMPLETION}{_JSON}"
     )
 
@@ -173,7 +174,7 @@ def _command(
     for each in (each for each in options if _row(each) not in shared):
         by_command.setdefault(first_in.setdefault(_row(each), path), []).append(each)
     if own := by_command.pop(path, None):
-        text.append("".join(map(_row, own)))
+        text.append(_COLUMNS + "".join(map(_row, own)))
     for first, same in by_command.items():
         names = ", ".join(f"`{each.opts[-1]}`" for each in same)
         text.append(f"As in {_link(first)}: {names}.\n")
@@ -209,12 +210,10 @@ def _link(path: str) -> str:
 
 
 def _row(option: click.Option) -> str:
-    default = _default(option)
-    flag = f"{_flag(option)} (default: {default})" if default else _flag(option)
-    parts = [f"- {flag}:", _prose(option.help or "")]
+    meaning = _prose(option.help or "")
     if isinstance(option.envvar, str):
-        parts.append(f"Variable: `{option.envvar}`.")
-    return " ".join(parts) + "\n"
+        meaning += f" Variable: `{option.envvar}`."
+    return table_row(_flag(option), _default(option), meaning)
 
 
 def _flag(option: click.Option) -> str:

@@ -122,11 +122,12 @@ def chart(root):
 def metrics(root):
     """From the reference page, which another test holds equal to the declarations."""
     page = (root / "docs/reference/metrics.md").read_text("utf-8")
-    # Up to 0.7.0, the page is a table.
-    rows = re.findall(r"^\| `(\w+)` \| (\w+) \|([^|]*)\|", page, re.MULTILINE)
+    rows = []
     for section in page.split("\n## "):
         shared = "".join(re.findall(r"^All have the labels ([^.]*)", section, re.MULTILINE))
-        entries = re.findall(r"^- `(\w+)` \((\w+)([^)]*)\):", section, re.MULTILINE)
+        entries = re.findall(r"^\| `(\w+)` \| (\w+) \|([^|]*)\|", section, re.MULTILINE)
+        # The page of 0.8.0 has lists.
+        entries += re.findall(r"^- `(\w+)` \((\w+)([^)]*)\):", section, re.MULTILINE)
         rows += [(name, kind, shared + own) for name, kind, own in entries]
     return {name: [kind, *re.findall(r"`(\w+)`", labels)] for name, kind, labels in rows}
 
