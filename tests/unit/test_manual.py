@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -43,6 +44,12 @@ def command_lines(page: Path) -> Iterator[str]:
     for block in BLOCK.findall(text):
         yield from re.findall(r"^ *[$#] (.*)", block.replace("\\\n", " "), re.MULTILINE)
     yield from re.findall(r"`([^`]+)`", BLOCK.sub("", text))
+
+
+def code_blocks(page: Path, language: str) -> list[str]:
+    """The text of each code block in that language."""
+    found = re.findall(rf"(?ms)^ *```{language}\n(.*?)^ *```$", page.read_text())
+    return [textwrap.dedent(block) for block in found]
 
 
 def unknown_words(line: str) -> list[str]:
@@ -120,6 +127,16 @@ def test_a_runbook_has_its_first_command_on_the_first_screen(page: Path) -> None
     before, found, _ = page.read_text().partition("```console")
     assert found
     assert len(before.split()) <= 80
+
+
+def test_every_python_block_runs_alone_in_an_empty_folder(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    blocks = [(page, block) for page in PAGES for block in code_blocks(page, "python")]
+    assert blocks
+    for page, block in blocks:
+        exec(compile(block, f"<a block of {page.name}>", "exec"), {})  # our own pages
 
 
 def test_the_manual_names_every_kind() -> None:

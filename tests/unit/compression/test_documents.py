@@ -7,8 +7,6 @@ from pathlib import Path
 
 from etcdmaint.compression import frame
 from etcdmaint.compression.metrics import ValueOutcome
-from etcdmaint.compression.policy_file import PolicyEntry, render
-from etcdmaint.compression.transformer import Identity
 
 DOCS = Path(__file__).parents[3] / "docs"
 PAGE = DOCS / "concepts" / "compression-frame.md"
@@ -42,16 +40,3 @@ def test_the_steps_of_a_downgrade_are_in_a_safe_order() -> None:
         for subject in ("policy", "StorageVersionMigration", "`storage verify-downgrade`")
     ]
     assert order == sorted(set(order))
-
-
-def test_the_examples_of_the_library_page_run(tmp_path, monkeypatch):
-    file = render([PolicyEntry(("deployments.apps",), "Deflate", 1024)])
-    monkeypatch.chdir(tmp_path)
-    Path("policy.yaml").write_bytes(file)
-    names = {"plaintext": b"a" * 2000, "file_bytes": file, "framed": True, "metrics": None}
-    names |= {"key": b"/registry/a", "delegate": Identity(), "delegate_for": lambda *_: Identity()}
-    page = (DOCS / "reference" / "compression-api.md").read_text()
-    for example in re.findall(r"```python\n(.*?)```", page, re.DOTALL):
-        exec(example, names)  # our own page
-    assert (names["same"], names["released"]) == (names["policy"], file)
-    assert frame.decode(names["stored"]) == b"a" * 2000
