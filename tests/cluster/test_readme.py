@@ -4,22 +4,32 @@ import re
 import shlex
 
 import pytest
+import yaml
 
-from tests.cluster.chart import helm
-from tests.cluster.objects import connect, defragmentations, phase_of
+from tests.cluster.chart import CHART, helm
+from tests.cluster.objects import condition, connect, defragmentations, phase_of
 from tests.cluster.operators import ROOT, until
+from tests.cluster.team import CONNECTION, PROTECTED, Team, reachable_plane
+from tests.etcd.commandline import PatientCommandLine
 from tests.node.guide import GUIDE, commands
 
 pytestmark = pytest.mark.cluster
 
-README = (ROOT / "README.md").read_text("utf-8")
+# Each subsection counts as a section, so that `commands` finds it.
+README = (ROOT / "README.md").read_text("utf-8").replace("\n### ", "\n## ")
 
 
-def command(start, section="Use the operator", page=README):
+def parsed(text):
+    """The words and the here-document of a command."""
+    line, _, document = text.replace("\\\n", "").partition("<<'END'\n")
+    return shlex.split(line, comments=True), document.removesuffix("END")
+
+
+def command(start, section="Defragment", page=README):
     """The arguments and the here-document of the one command that begins so."""
     (found,) = (each for each in commands(section, page) if each.startswith(start))
-    line, _, document = found.replace("\\\n", "").partition("<<'END'\n")
-    return shlex.split(line)[1:], document.removesuffix("END")
+    words, document = parsed(found)
+    return words[1:], document
 
 
 def test_the_chart_takes_its_values_and_connects_the_control_plane(tmp_path, monkeypatch):
@@ -56,3 +66,60 @@ def test_its_manifest_defragments_three_members_and_its_metrics_are_served(
     metrics = re.findall(r"`(etcdmaint_\w+)`", README)
     assert metrics
     until(lambda: all(f"\n{name}" in operator.metrics() for name in metrics), "all have samples")
+
+
+def upgrade(team, section):
+    """Run a section's Helm command, and the chart's Job if that is new."""
+    words, values = command("helm", section)
+    release = f"upgrade etcdmaint {CHART.relative_to(ROOT)} --namespace etcdmaint".split()
+    assert words[: len(release)] == release
+    file = team.folder / "pasted.yaml"
+    file.write_text(values)
+    # No kubelet runs the Pods that Helm would wait for.
+    flags = [word for word in words[len(release) :] if not word.startswith("--wait")]
+    job = team.job()["metadata"]["uid"]
+    team.helm("upgrade", "x", str(CHART), *(str(file) if word == "-" else word for word in flags))
+    manifests = team.helm("get", "manifest", "x")
+    team.manifests = list(filter(None, yaml.safe_load_all(manifests)))
+    if team.job()["metadata"]["uid"] != job:
+        team.run_job(manifests)
+
+
+def run_kubectl(plane, section):
+    """What each kubectl command of a section prints."""
+    found = (parsed(each) for each in commands(section, README) if each.startswith("kubectl"))
+    return [plane.kubectl(*words[1:], stdin=document).stdout for words, document in found]
+
+
+@pytest.mark.timeout(600)
+def test_compression_and_compaction_can_each_be_pasted_during_the_trial(
+    tmp_path, capsys, monkeypatch
+):
+    with reachable_plane(tmp_path) as plane:
+        team = Team(plane, tmp_path, PatientCommandLine(capsys, monkeypatch))
+        team.release(mode="observe")
+        trial = team.specs()
+
+        upgrade(team, "Compress")
+        with team.operator():
+            applied, _, table = run_kubectl(plane, "Compress")
+            assert applied == "storagecompressionconfiguration.etcdmaint.io/kube-etcd created\n"
+            assert "`etcdmaint gateway enable configmaps`" in table
+            assert team.specs() == trial
+
+            upgrade(team, "Compact")
+            (waited,) = run_kubectl(plane, "Compact")
+            assert "condition met" in waited
+            assert team.settings() == PROTECTED | {"volumeSize": "20Gi"}
+            until(
+                lambda: condition(team.get(CONNECTION), "Compacting").get("reason") == "Starting",
+                "the operator has joined the election",
+            )
+
+
+@pytest.mark.parametrize("page", ["compaction.md", "storage-compression-configuration.md"])
+def test_the_manifest_of_a_linked_page_is_admitted(plane, page):
+    text = (ROOT / "docs" / "concepts" / page).read_text("utf-8")
+    (manifest,) = re.findall(r"(?s)```yaml\n(apiVersion:.*?)```", text)
+    done = plane.kubectl("create", "--dry-run=server", "--validate=strict", "-f-", stdin=manifest)
+    assert "created" in done.stdout
