@@ -1,5 +1,6 @@
 # Runs `etcdmaint connect --policy` once, on a kubeadm host with stacked etcd. The chart's connect.profile does the
-# same for more installations, and renews the certificates. To run this Job again:
+# same for more installations, and renews the certificates. Use only one of the two, because both write the
+# EtcdConnection kube-system/kube-etcd. To run this Job again:
 #
 #   kubectl replace --force --filename examples/connect-job.yaml
 apiVersion: v1

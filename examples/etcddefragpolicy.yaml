@@ -1,13 +1,13 @@
-# Looks after the etcd of this Kubernetes cluster: `etcdmaint connect --policy` creates the same.
+# The default policy, for the connection `demo`. The chart and `etcdmaint connect --policy` create one with
+# the same settings for the cluster's own etcd. To change the chart's, set its value connect.defragPolicy.
 apiVersion: etcd-operator.cozystack.io/v1alpha2
 kind: EtcdDefragPolicy
 metadata:
-  name: kube-etcd
-  namespace: kube-system
+  name: demo
 spec:
   clusterRef:
     kind: EtcdConnection
-    name: kube-etcd
+    name: demo
   schedule:
     cron: 0 3 * * * # each night at 03:00 UTC; timezone sets another zone
     jitterSeconds: 3600 # … and up to an hour later, so that not all clusters begin at once

@@ -1,9 +1,12 @@
-# kubeadm's stacked etcd, as `etcdmaint connect` would describe it. By hand, the two Secrets are made from
-# files on a control-plane node:
+# kubeadm's stacked etcd, described by hand. Use this only instead of the chart's connect.profile and
+# `etcdmaint connect`: it turns quota protection on, whatever the chart's mode is.
+# Give commands `--connection kube-system/kubeadm-etcd`.
+#
+# Make the two Secrets from files on a control-plane node:
 #
 #   cd /etc/kubernetes/pki/etcd
-#   kubectl --namespace kube-system create secret generic kube-etcd-ca --from-file=ca.crt
-#   kubectl --namespace kube-system create secret tls kube-etcd-client \
+#   kubectl --namespace kube-system create secret generic kubeadm-etcd-ca --from-file=ca.crt
+#   kubectl --namespace kube-system create secret tls kubeadm-etcd-client \
 #     --cert=healthcheck-client.crt --key=healthcheck-client.key
 #
 # kubeadm has etcd serve /metrics on 127.0.0.1:2381 only, where no Pod on the Pod network reaches it.
@@ -11,7 +14,7 @@
 apiVersion: etcdmaint.io/v1alpha1
 kind: EtcdConnection
 metadata:
-  name: kube-etcd
+  name: kubeadm-etcd
   namespace: kube-system
 spec:
   endpoints:
@@ -20,9 +23,9 @@ spec:
     - https://10.0.0.13:2379
   tls:
     caSecretRef:
-      name: kube-etcd-ca
+      name: kubeadm-etcd-ca
     clientCertSecretRef:
-      name: kube-etcd-client
+      name: kubeadm-etcd-client
   kubernetesStorage:
     prefix: /registry
   # Shortens history when it would fill etcd: to as little as 75s, to 10s if that does not fit, and to
@@ -35,12 +38,12 @@ spec:
 apiVersion: etcd-operator.cozystack.io/v1alpha2
 kind: EtcdDefrag
 metadata:
-  name: kube-etcd-look
+  name: kubeadm-etcd-look
   namespace: kube-system
 spec:
   clusterRef:
     kind: EtcdConnection
-    name: kube-etcd
+    name: kubeadm-etcd
   rule:
     freeSpaceAbove: 200Mi
     fragmentationAbove: 45%

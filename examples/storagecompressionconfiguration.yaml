@@ -2,21 +2,14 @@
 # demo-storage-compression for their --storage-compression-config, and what is stored there now. It is
 # published only for API servers that would start with it: see docs/how-to/compress.md.
 apiVersion: etcdmaint.io/v1alpha1
-kind: EtcdConnection
-metadata:
-  name: kube-etcd
-spec:
-  endpoints: ["http://127.0.0.1:2379"]
-  kubernetesStorage: {}
----
-apiVersion: etcdmaint.io/v1alpha1
 kind: StorageCompressionConfiguration
 metadata:
   name: demo
+  namespace: kube-system
 spec:
   clusterRef:
     kind: EtcdConnection
-    name: kube-etcd
+    name: kube-etcd # the chart's connect.profile or `etcdmaint connect` creates it
   resources:
     # The first entry that matches counts. Secrets are in no wildcard.
     - resources: [events]

@@ -88,7 +88,7 @@ def test_trial_on_another_schedule_rollback_off_and_uninstall(team):
         team.release(mode="protect", connection=disk)
         assert team.settings() == PROTECTED | disk
         example = yaml.safe_load((ROOT / "examples/etcddefragpolicy.yaml").read_text())
-        example["metadata"]["name"] = "example"
+        example["spec"]["clusterRef"]["name"] = "kube-etcd"
         defaulted = team.plane.api.request(
             "POST", f"{POLICY.rpartition('/')[0]}?dryRun=All", example
         )

@@ -169,7 +169,8 @@ def test_the_cures_for_kubernetes_are_followed_and_not_advised_again(
         scene.refused("defrag --all", "remove the annotation")
         plane.kubectl(*annotate, "etcdmaint.io/paused-")
         scene.run("defrag --all --yes")
-        plane.apply(ROOT / "examples" / "etcddefragpolicy.yaml")
+        policy = (ROOT / "examples/etcddefragpolicy.yaml").read_text().replace("demo", "kube-etcd")
+        plane.kubectl("apply", "--namespace=kube-system", "-f-", stdin=policy)
         options = ConnectionOptions(
             Target(seeds=()),
             command_timeout=30,

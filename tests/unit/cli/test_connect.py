@@ -14,8 +14,10 @@ from etcdmaint.cli.commands.connect import POLICY
 EXAMPLES = Path(__file__).parents[3] / "examples"
 
 
-def test_the_policy_is_the_first_example() -> None:
-    assert yaml.safe_load((EXAMPLES / "etcddefragpolicy.yaml").read_text())["spec"] == POLICY
+def test_the_policy_has_the_settings_of_the_example() -> None:
+    example = yaml.safe_load((EXAMPLES / "etcddefragpolicy.yaml").read_text())["spec"]
+    example["clusterRef"]["name"] = "kube-etcd"
+    assert example == POLICY
     assert parse(EtcdDefragPolicySpec, POLICY).schedule is not None
 
 

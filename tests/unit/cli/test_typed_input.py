@@ -23,6 +23,7 @@ from etcdmaint.observability.logging import _TextLine
 from tests.unit.cli.decoding import CONFIG
 
 EXAMPLE = Path(__file__).parents[3] / "examples/storagecompressionconfiguration.yaml"
+MANIFESTS = EXAMPLE.with_name("etcdconnection.yaml").read_text() + "---\n" + EXAMPLE.read_text()
 STEERING = "a\x1b]0;title\x07\x9b2J\u202e[bold]b"
 
 
@@ -79,9 +80,9 @@ def test_an_address_map_may_come_from_windows(tmp_path, encoding):
         (CONFIG.replace("- identity: {}", "- <<: {identity: {}}"), 0, "a valid"),
         (f"{CONFIG}---\n{CONFIG}", 0, "warning: line 9: an API server reads only the first"),
         (f"kind: Namespace\n---\n{CONFIG}", 1, "line 3: an API server reads only the first"),
-        (EXAMPLE.read_text(), 0, "a valid StorageCompressionConfiguration"),
+        (MANIFESTS, 0, "a valid StorageCompressionConfiguration"),
         (
-            yaml.dump({"kind": "List", "items": [*yaml.safe_load_all(EXAMPLE.read_text())]}),
+            yaml.dump({"kind": "List", "items": [*yaml.safe_load_all(MANIFESTS)]}),
             0,
             "a valid",
         ),

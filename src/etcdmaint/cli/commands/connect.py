@@ -44,7 +44,7 @@ POLICY = {
     "when": {"noSpace": True, "quotaUsageAbove": "80%"},
     "rule": {"fragmentationAbove": "45%"},
 }
-"""examples/etcddefragpolicy.yaml says the same."""
+"""examples/etcddefragpolicy.yaml has the same settings."""
 COMPACTION = {"interval": "5m"}
 """As kube-apiserver's own compactor has it; they take turns."""
 QUOTA_PROTECTION = {"earlyCompaction": True, "rescue": True}
