@@ -12,9 +12,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from etcdmaint.api.vocabulary import CompressionStage as Stage
+from etcdmaint.compression._kubectl_names import why_unmatched
 from etcdmaint.compression.document import MAX_BYTES, Problem
 from etcdmaint.compression.policy_file import PolicyReader, render
-from etcdmaint.compression.policy_selectors import SECRETS, Selector, covering, well_formed, written
+from etcdmaint.compression.policy_selectors import SECRETS, Selector, covering
 from etcdmaint.compression.resources import INTERNAL
 from etcdmaint.compression.rule import INERT, UNSELECTED, CompressionRule
 from etcdmaint.compression.rule import Rule as Rule
@@ -94,8 +95,7 @@ class Policy:
         """What ought to be thought about twice."""
         secrets = self.selected.get(SECRETS)
         found = [_SIDE_CHANNEL] if secrets is not None and secrets.compresses else []
-        unmatched = (written(each) for each in self.selected if not well_formed(each))
-        return (*found, *(f"{name!a} matches no resource" for name in unmatched))
+        return (*found, *filter(None, map(why_unmatched, self.selected)))
 
     def rule_for(self, group: str, resource: str) -> CompressionRule:
         """The rule of one resource, in constant time. The group of core is "".

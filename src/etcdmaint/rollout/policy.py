@@ -35,6 +35,8 @@ FIRST_WITH_REWRITE: Final[Release] = (1, 39)
 FILE_NAME: Final = "storage-compression.yaml"
 SECRETS_SELECTED: Final = "SecretsSelected"
 """The reason of Valid where the warning of R121 is due."""
+UNKNOWN_RESOURCE: Final = "UnknownResource"
+"""The reason of Valid where the only warnings are of names that select nothing."""
 
 _RELEASE = re.compile(r"v?([0-9]{1,4})\.([0-9]{1,4})", re.ASCII)
 
@@ -78,7 +80,8 @@ def render_policy(spec: StorageCompressionSpec) -> PolicyFile:
         count = f"{len(faults)} faults: " if len(faults) > 1 else ""
         return PolicyFile(Condition(False, InvalidInput.reason, count + "; ".join(faults)), spec)
     if policy.warnings:
-        valid = Condition(True, SECRETS_SELECTED, "; ".join(policy.warnings))
+        reason = SECRETS_SELECTED if policy.rule_for("", "secrets").compresses else UNKNOWN_RESOURCE
+        valid = Condition(True, reason, "; ".join(policy.warnings))
     else:
         count = "1 entry" if len(spec.resources) == 1 else f"{len(spec.resources)} entries"
         valid = Condition(True, "Valid", f"the policy has {count}")

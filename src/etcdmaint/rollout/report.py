@@ -26,7 +26,7 @@ from etcdmaint.rollout._readers import UNREADABLE
 from etcdmaint.rollout.fleet import BEHIND_GATEWAY, server_rows
 from etcdmaint.rollout.migrator_risks import MAY_LOSE_FIELDS, MUTATING_ADMISSION, OTHER_VERSION
 from etcdmaint.rollout.observation import Observation
-from etcdmaint.rollout.policy import SECRETS_SELECTED
+from etcdmaint.rollout.policy import SECRETS_SELECTED, UNKNOWN_RESOURCE
 
 NEEDS_A_PERSON: Final = frozenset(
     {
@@ -179,7 +179,9 @@ def is_warning(kind: CompressionCondition, said: Condition) -> bool:
         return said.reason in NEEDS_A_PERSON
     if kind in (CompressionCondition.FITS, CompressionCondition.SURVIVES_UPGRADE):
         return not said.status
-    return said.status is (kind is CompressionCondition.DAMAGED) or said.reason == SECRETS_SELECTED
+    if said.reason in (SECRETS_SELECTED, UNKNOWN_RESOURCE):
+        return True
+    return said.status is (kind is CompressionCondition.DAMAGED)
 
 
 def audited(

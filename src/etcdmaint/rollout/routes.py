@@ -8,6 +8,7 @@ from datetime import datetime
 from functools import partial
 
 from etcdmaint.clock import Clock
+from etcdmaint.compression._kubectl_names import why_unmatched
 from etcdmaint.compression.gateway_policy import GatewayRecord, records_prefix
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import InvalidInput
@@ -89,6 +90,8 @@ class RouteChecker:
 
     async def _check(self, cluster: ClusterClient, name: str, known: KnownServers) -> Routes:
         plural, _, group = name.partition(".")
+        if unmatched := why_unmatched((group, plural)):
+            return Routes(fault=unmatched)
         probes = partial(count_probes, cluster, self.prefix)
         try:
             prefix = Keyspace(self.prefix.encode()).prefix(*stored_resource(name))

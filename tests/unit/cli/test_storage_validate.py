@@ -257,3 +257,37 @@ def test_a_file_without_an_end_is_too_large(etcdmaint: CommandLine, command: lis
     assert said.code in (1, 2)
     assert "/dev/zero" in said.everything
     assert "is larger than" in said.everything
+
+
+@pytest.mark.parametrize(
+    ("name", "advice"),
+    [
+        ("deployments", "'deployments.apps'"),
+        ("deployment.apps", "'deployments.apps'"),
+        ("deployments.v1.apps", "'deployments.apps'"),
+        ("deployments.batch", "'deployments.apps'"),
+        ("configmap", "'configmaps'"),
+        ("cm", "'configmaps'"),
+        ("pods.core", "'pods'"),
+        ("networkpolicy.networking.k8s.io", "'networkpolicies.networking.k8s.io'"),
+        ("crds", "'customresourcedefinitions.apiextensions.k8s.io'"),
+        ("widgets", "a custom resource as PLURAL.GROUP"),
+        ("*.core", "the group's full name"),
+    ],
+)
+def test_a_name_that_selects_nothing_is_valid_and_gets_the_right_one(etcdmaint, file, name, advice):
+    file.write_text(POLICY.replace("[events]", f"['{name}']"))
+    said = etcdmaint("storage", "validate", str(file))
+    assert said.code == 0
+    assert f"warning: '{name}' matches no " in said.out
+    assert f"resource: write {advice}" in said.out
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["endpoints", "jobs.batch", "services.example.com", "*.batch", "*.example.com"],
+)
+def test_a_name_that_can_select_something_gets_no_warning(etcdmaint, file, name):
+    file.write_text(POLICY.replace("[events]", f"['{name}']"))
+    said = etcdmaint("storage", "validate", str(file))
+    assert (said.code, "matches no" in said.everything) == (0, False)

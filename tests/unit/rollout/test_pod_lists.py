@@ -137,3 +137,8 @@ async def test_leases_that_cannot_be_read_are_told_from_a_cache_that_starts(clus
     without_cache(cluster, LEASES, MaybeUnreadable("illegal base64 data", status=500))
     with pytest.raises(MaybeUnreadable):
         await cluster.fault()
+
+
+async def test_a_name_of_kubectl_gets_the_name_that_a_policy_needs(cluster):
+    await cluster.checker.refresh(FakeEtcd(), ["deployments"])
+    assert cluster.checker.routes["deployments"].fault.endswith("write 'deployments.apps'")

@@ -297,3 +297,9 @@ def test_a_config_map_of_another_owner_is_not_ours(owners: Any) -> None:
     foreign = config_map("x", REF, file_of(KEP_SAMPLE), None)
     foreign["metadata"]["ownerReferences"] = owners
     assert not is_owned(foreign, REF)
+
+
+def test_a_name_that_selects_nothing_does_not_hide_that_secrets_are_selected() -> None:
+    valid = read_policy(stored(entry(resources=["deployments", "secrets"]))).valid
+    assert (valid.status, valid.reason) == (True, "SecretsSelected")
+    assert valid.message.endswith("'deployments' matches no resource: write 'deployments.apps'")

@@ -191,6 +191,13 @@ async def test_a_config_map_that_may_not_be_written_is_told(world: World) -> Non
     await world.until(lambda: world.said("Published") == ("True", "Published"))
 
 
+async def test_a_name_that_selects_nothing_is_warned_of_by_one_event(world: World) -> None:
+    world.put(spec=entry(resources=["deployments"]))
+    await world.until(lambda: world.said("Valid") == ("True", "UnknownResource"))
+    await world.a_few_rounds()
+    assert world.events.count(("policy", "UnknownResource")) == 1
+
+
 async def test_secrets_are_warned_of_by_one_event_also_across_a_restart(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,0 +1,80 @@
+"""The names that kubectl accepts for built-in resources.
+
+Commands accept them too. A compression policy does not: an API server loads it, and selects nothing.
+"""
+
+from __future__ import annotations
+
+import re
+
+from etcdmaint.compression.policy_selectors import Selector, well_formed, written
+from etcdmaint.compression.resources import BUILT_IN, stored_as
+
+SHORT_NAMES = {
+    "cj": "cronjobs",
+    "cm": "configmaps",
+    "crd": "customresourcedefinitions",
+    "crds": "customresourcedefinitions",
+    "csr": "certificatesigningrequests",
+    "deploy": "deployments",
+    "ds": "daemonsets",
+    "ep": "endpoints",
+    "ev": "events",
+    "hpa": "horizontalpodautoscalers",
+    "ing": "ingresses",
+    "limits": "limitranges",
+    "netpol": "networkpolicies",
+    "no": "nodes",
+    "ns": "namespaces",
+    "pc": "priorityclasses",
+    "pdb": "poddisruptionbudgets",
+    "po": "pods",
+    "pv": "persistentvolumes",
+    "pvc": "persistentvolumeclaims",
+    "quota": "resourcequotas",
+    "rc": "replicationcontrollers",
+    "rs": "replicasets",
+    "sa": "serviceaccounts",
+    "sc": "storageclasses",
+    "sts": "statefulsets",
+    "svc": "services",
+    "vac": "volumeattributesclasses",
+}
+# Built in, but stored below their group like custom resources.
+EXTENSIONS = {
+    "customresourcedefinitions": ("apiextensions.k8s.io", "customresourcedefinitions"),
+    "apiservices": ("apiregistration.k8s.io", "apiservices"),
+}
+GROUPS = frozenset(group for group, _ in BUILT_IN.values())
+VERSION = re.compile(r"^v\d+((alpha|beta)\d+)?\.")
+
+
+def built_in_named(name: str, group: str) -> Selector | None:
+    """Return the built-in resource with this plural, singular or short name. The group "" is any."""
+    name = SHORT_NAMES.get(name, name)
+    for plural in (name, f"{name}s", f"{name}es", f"{name[:-1]}ies"):
+        found = BUILT_IN.get(plural) or EXTENSIONS.get(plural)
+        if found is not None and group in ("", found[0]):
+            return found
+    return None
+
+
+def why_unmatched(selector: Selector) -> str:
+    """Say that a selector of a policy matches nothing, and what to write. Returns "" if it may match."""
+    group, resource = selector
+    name = ascii(written(selector))
+    if not well_formed(selector):
+        return f"{name} matches no resource"
+    if group == "*" or stored_as(group, resource):
+        return ""
+    may_be_custom = "." in group
+    if resource == "*":
+        if may_be_custom or group in GROUPS:
+            return ""
+        return f"{name} matches no known resource: write the group's full name, or '*.' for the core group"
+    meant = built_in_named(resource, VERSION.sub("", group) if may_be_custom else "")
+    if meant and meant != selector:
+        return f"{name} matches no resource: write {written(meant)!a}"
+    if meant or may_be_custom:
+        return ""
+    return f"{name} matches no known resource: write a custom resource as PLURAL.GROUP"
