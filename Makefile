@@ -170,6 +170,8 @@ image: ## Build the operator's image; OUTPUT=FILE saves it there; BUILDER=docker
 	@$(NEEDS_PYTHON) -m scripts.distribution.image $(call flag,builder,BUILDER) $(call flag,output,OUTPUT)
 
 deploy: ## Build and push the image, install or upgrade the chart, and wait until etcd is protected: REGISTRY=… PROFILE=…
+	@$(foreach name,registry profile context namespace release values pull_secret archive mode timeout yes,\
+		$(if $(findstring command,$(origin $(name))),$(error $(name)= has no effect: write its name in capitals)))
 	@$(NEEDS_PYTHON) -m scripts.distribution.deploy $(call flag,registry,REGISTRY) $(call flag,profile,PROFILE) \
 		$(call flag,context,CONTEXT) $(call flag,namespace,NAMESPACE) $(call flag,release,RELEASE) \
 		$(call flag,values,VALUES) $(call flag,pull-secret,PULL_SECRET) $(call flag,archive,ARCHIVE) \

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import argparse
+import json
 import re
 import shutil
 import subprocess
@@ -16,6 +17,7 @@ from pathlib import Path
 
 from scripts.distribution import image, image_archive
 from scripts.distribution.deploy_cluster import CannotDeploy, Cluster, Release
+from scripts.distribution.deploy_mode import describe_mode
 from scripts.distribution.deploy_progress import Object, Outcome, has_failed, progress
 from scripts.distribution.image_archive import CannotBuild
 from scripts.distribution.registry import Registry, RegistryError
@@ -156,9 +158,12 @@ def deploy(options: argparse.Namespace) -> None:
             f"{profile} reads etcd's certificates there. A managed control plane gives no access to etcd."
         )
 
+    planned = _planned_connect(options, cluster, release, earlier)
     action = "upgrade, keeping its values" if release.installed else "install"
-    print(f"Cluster:  {cluster}\nRelease:  {release} ({action})\nProfile:  {profile or 'not set'}")
-    print(f"Image:    {registry.host}/{registry.repository}, for linux/{architecture}", flush=True)
+    print(f"Cluster:  {cluster}\nRelease:  {release} ({action})")
+    print(f"Profile:  {planned.get('profile') or 'not set'}")
+    print(f"Image:    {registry.host}/{registry.repository}, for linux/{architecture}")
+    print(f"Mode:     {describe_mode(planned, connect)}", flush=True)
     if flags:
         print("Some nodes cannot run this image. A nodeSelector keeps the operator off them.")
     if not options.yes:
@@ -231,6 +236,22 @@ def _settings(options: argparse.Namespace, earlier: Object, source: dict[str, st
     return [f"--set-string={key}={value}" for key, value in settings.items()]
 
 
+def _planned_connect(
+    options: argparse.Namespace, cluster: Cluster, release: Release, earlier: Object
+) -> Object:
+    """The values below `connect` that the release has after this command."""
+    if options.values:
+        flags = [*_settings(options, earlier, {}), f"--values={options.values}"]
+        # Only Helm can say how it reads the file, and merges it with the earlier values.
+        planned = json.loads(_upgrade(cluster, release, [*flags, "--dry-run", "--output=json"]))
+        base = planned["chart"]["values"]
+        given = planned.get("config", {}).get("connect") or {}
+    else:
+        base = earlier
+        given = {name: value for name in ("profile", "mode") if (value := getattr(options, name))}
+    return {**base.get("connect", {}), **given}
+
+
 def _confirm() -> None:
     print("Change this cluster? [y/N] ", end="", flush=True)
     answer = sys.stdin.readline()
@@ -247,11 +268,15 @@ def _install(cluster: Cluster, release: Release, flags: Sequence[str]) -> tuple[
         # A Job runs once. Helm makes it again if it is missing.
         cluster.kubectl("delete", "job", "--namespace=kube-system", job["metadata"]["name"])
     print(f"{'Upgrading' if release.installed else 'Installing'} release {release}", flush=True)
+    return {pod["metadata"]["uid"] for pod in pods}, _upgrade(cluster, release, flags)
+
+
+def _upgrade(cluster: Cluster, release: Release, flags: Sequence[str]) -> str:
+    """What `helm upgrade --install` prints."""
     where = (f"--namespace={release.namespace}", "--create-namespace")
-    notes = cluster.helm(
+    return cluster.helm(
         "upgrade", "--install", release.name, str(CHART), *where, "--reuse-values", *flags
     )
-    return {pod["metadata"]["uid"] for pod in pods}, notes
 
 
 def _wait(

@@ -10,8 +10,11 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Any
 
+from scripts.distribution.deploy_mode import BEFORE_PROTECTION
+
 Object = dict[str, Any]
 CONNECTION = "kube-etcd"
+_PAUSED = "etcdmaint.io/paused"
 _PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
 # The kubelet repeats these, and starts the Pod all the same.
 _HARMLESS = ("MissingClusterDNS", "DNSConfigForming", "FailedToRetrieveImagePullSecret")
@@ -128,6 +131,9 @@ def _connection(reading: Reading) -> Progress:
     observed = connection.get("status", {}).get("observedGeneration")
     if observed != connection["metadata"]["generation"]:
         return Outcome.WAIT, f"the operator has not reported on {name}"
+    # No wait ends a pause, and etcd may be down for the maintenance that it is for.
+    if _is_paused(connection):
+        return Outcome.DONE, _paused(name, connection)
     for kind in ("Reachable", "Protected") if protected else ("Reachable",):
         condition = _condition(connection, kind)
         if condition.get("status") != "True":
@@ -137,8 +143,26 @@ def _connection(reading: Reading) -> Progress:
         return Outcome.DONE, f"{name} is Protected. {condition.get('message', '')}".strip()
     return Outcome.DONE, (
         f"{name} is Reachable, but NOT protected, as its settings ask. To protect it, repeat this "
-        "command with MODE=protect."
+        f"command with MODE=protect.\n{BEFORE_PROTECTION}"
     )
+
+
+def _is_paused(connection: Object) -> bool:
+    """Whether the annotation stops the operator: any value but `false` does."""
+    value = connection["metadata"].get("annotations", {}).get(_PAUSED, "false")
+    return str(value).strip().lower() != "false"
+
+
+def _paused(name: str, connection: Object) -> str:
+    """The last words for a paused connection."""
+    text = (
+        f"The operator runs. {name} is paused, so etcd is NOT protected. To resume, run "
+        f"`kubectl annotate --namespace kube-system etcdconnection {CONNECTION} {_PAUSED}-`."
+    )
+    reachable = _condition(connection, "Reachable")
+    if reachable.get("status") == "False":
+        text += f"\nIt is not Reachable: {reachable['reason']}: {reachable.get('message', '')}"
+    return text
 
 
 def _wait(state: str, causes: Sequence[str | None]) -> Progress:

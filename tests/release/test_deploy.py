@@ -75,6 +75,8 @@ def test_without_a_yes_and_a_login_the_named_cluster_is_not_changed(
         ("VALUES=missing.yaml", "missing.yaml is not a file"),
         ("VALUES=deploy/chart/etcdmaint/values.yaml PULL_SECRET=a", "would replace the imagePull"),
         ("ARCHIVE=LICENSE", "LICENSE holds no image"),
+        ("mode=observe", "mode= has no effect: write its name in capitals"),
+        ("context=other", "context= has no effect"),
         ("CONTEXT=other", "no cluster is selected"),
         ("KUBECONFIG=missing", "no cluster is selected"),
     ],
@@ -83,6 +85,27 @@ def test_a_wrong_setting_is_named_before_the_question(run, variables, cause):
     done = run("PROFILE=kubeadm", *variables.split())
     assert (done.returncode, done.stdout) == (2, "")
     assert cause in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("values", "variables", "mode"),
+    [
+        (None, "PROFILE=kubeadm", "not set, which turns everything ON"),
+        (None, "PROFILE=kubeadm MODE=observe", "observe"),
+        ("connect: {profile: kubeadm, mode: off}", "", "off"),
+        ("connect: {mode: observe}", "PROFILE=kubeadm MODE=protect", "protect"),
+        ("connect: {mode: observe}\nconnect: {profile: kubeadm}", "", "not set, which turns"),
+    ],
+)
+def test_the_question_names_the_mode_as_helm_reads_it(run, user, tmp_path, values, variables, mode):
+    words = variables.split()
+    if values:
+        (tmp_path / "values.yaml").write_text(values)
+        words.append(f"VALUES={tmp_path}/values.yaml")
+    done = run(*words, answer="n\n")
+    assert "Profile:  kubeadm\n" in done.stdout, done.stderr
+    assert f"Mode:     {mode}" in done.stdout
+    assert releases(user) == []
 
 
 def test_an_image_for_another_architecture_is_refused(run, tmp_path):
@@ -210,6 +233,9 @@ def test_an_upgrade_finds_the_release_and_keeps_its_values(
         assert "mode: observe" in output(logged_in, helm, "get", "values", *where)
         assert "Release:  ops/mine (upgrade, keeping its values)\nProfile:  kubeadm" in done.stdout
         assert "after 0 s, the operator's Pods are not ready" in done.stderr
+        (tools / "values.yaml").write_text("connect: {connection: {volumeSize: 20Gi}}")
+        for variables in ((), (f"VALUES={tools}/values.yaml",)):
+            assert "Mode:     observe" in run(*variables, answer="n\n").stdout
         read = plane.kubectl("get", "deployment", "--namespace=ops", "mine-etcdmaint", "-ojson")
     finally:
         output(logged_in, helm, "uninstall", *where, "--no-hooks")

@@ -4,9 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from etcdmaint.api.metadata import is_paused
 from etcdmaint.cli.console import print_note
 from scripts.distribution.deploy import job_warnings
 from scripts.distribution.deploy_cluster import Cluster, Release
+from scripts.distribution.deploy_mode import describe_mode
 from scripts.distribution.deploy_progress import Outcome, Reading, progress
 
 IMAGE = "registry.example/etcdmaint:0.2.0-0123456789ab"
@@ -147,3 +149,50 @@ def test_a_log_that_is_gone_is_not_taken_for_one_without_a_warning(monkeypatch):
     (said,) = warnings_of(monkeypatch, job(), [], "")
     assert said.startswith("Suspend any other CronJob")
     assert said.endswith("cannot be read: the Pod of Job kube-system/j is gone")
+
+
+@pytest.mark.parametrize("value", ["true", "yes", "", "false", " False"])
+def test_it_does_not_wait_for_a_connection_that_the_operator_takes_for_paused(value):
+    annotations = {"etcdmaint.io/paused": value}
+    found = connection(Protected="Paused")
+    found["metadata"]["annotations"] = annotations
+    outcome, text = progress(replace(GOOD, connection=found), IMAGE, ())
+    assert outcome is (Outcome.DONE if is_paused(annotations) else Outcome.WAIT)
+    assert ("NOT protected. To resume" in text) == is_paused(annotations)
+
+
+def test_a_paused_etcd_that_is_down_is_named_and_not_waited_for():
+    found = connection()
+    found["metadata"]["annotations"] = {"etcdmaint.io/paused": "true"}
+    found["status"]["conditions"] = conditions(Reachable="NoMemberAnswers")
+    outcome, text = progress(replace(GOOD, connection=found), IMAGE, ())
+    assert outcome is Outcome.DONE
+    assert text.endswith("It is not Reachable: NoMemberAnswers: why")
+
+
+def test_a_trial_ends_with_what_to_check_before_protection():
+    _, text = progress(replace(GOOD, connection=connection({})), IMAGE, ())
+    for words in ("MODE=protect", "memory", "CronJob", "volumeSize"):
+        assert words in text
+
+
+@pytest.mark.parametrize(
+    ("earlier", "planned", "beginning", "turns_on"),
+    [
+        (None, {}, "not set, which turns everything ON", True),
+        (None, {"mode": "observe"}, "observe (a trial", False),
+        (None, {"mode": False}, "off (", False),
+        (None, {"policy": False}, "not set (connect.policy=false", False),
+        (None, {"profile": ""}, "none (", False),
+        ({"mode": "observe"}, {"mode": "protect"}, "protect (", True),
+        ({"mode": "observe"}, {"mode": ""}, "not set, which turns everything ON", True),
+        ({"policy": False}, {"policy": True}, "not set, which turns everything ON", True),
+        ({"mode": "protect"}, {"mode": "protect"}, "protect (", False),
+        ({}, {}, "not set (protection stays on", False),
+    ],
+)
+def test_the_question_names_the_mode_and_what_to_check(earlier, planned, beginning, turns_on):
+    profile = {"profile": "kubeadm"}
+    text = describe_mode(profile | planned, {} if earlier is None else profile | earlier)
+    assert text.startswith(beginning)
+    assert ("volumeSize" in text) == turns_on

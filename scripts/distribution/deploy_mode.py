@@ -1,0 +1,52 @@
+"""Says what the chart's `connect.mode` lets the operator do, before `make deploy` asks."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+BEFORE_PROTECTION = """\
+Before you turn protection on (docs/getting-started.md#end-the-trial):
+  1. Check the hosts' disk and memory. With a runaway writer, etcd can need many GB more of both.
+  2. Suspend any CronJob that defragments this etcd.
+  3. Set connect.connection.volumeSize to the size of etcd's disk, with VALUES=FILE."""
+
+_ACTIONS = "compacts, defragments, and drops all history of a full etcd"
+_EFFECTS = {
+    "observe": "a trial: the operator measures and makes dry runs",
+    "protect": f"by default, the operator {_ACTIONS}",
+    "off": "no compaction, no quota protection, and the policy is suspended",
+}
+
+
+def describe_mode(connect: Mapping[str, object], earlier: Mapping[str, object]) -> str:
+    """The mode and its effect, from the values below `connect` after and before this command."""
+    if not connect.get("profile"):
+        return "none (without a profile, the chart connects no etcd)"
+    mode = _mode(connect)
+    begins = _protects(connect) and not _protects(earlier)
+    if mode:
+        text = f"{mode} ({_EFFECTS[mode]})"
+    elif begins:
+        text = (
+            f"not set, which turns everything ON (the operator {_ACTIONS})\n"
+            "For a trial, add MODE=observe."
+        )
+    elif _protects(connect):
+        text = "not set (protection stays on, unless you have turned it off)"
+    else:
+        text = "not set (connect.policy=false turns nothing on)"
+    return f"{text}\n{BEFORE_PROTECTION}" if begins else text
+
+
+def _mode(connect: Mapping[str, object]) -> str:
+    """The mode, or "". YAML reads an unquoted off as false."""
+    mode = connect.get("mode")
+    return "off" if mode is False else str(mode or "")
+
+
+def _protects(connect: Mapping[str, object]) -> bool:
+    """Whether these values ask for protection."""
+    if not connect.get("profile"):
+        return False
+    mode = _mode(connect)
+    return mode == "protect" if mode else bool(connect.get("policy", True))
