@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 import time
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
@@ -9,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.cluster.chart import ROOT
 from tests.cluster.conftest import OperatorFactory
 from tests.cluster.objects import (
     ask,
@@ -439,7 +442,11 @@ def test_a_run_for_a_cluster_that_is_not_there_waits_a_moment_and_fails(
     until(lambda: phase_of(plane, namespace, "early") == "Pending", "pending")
     connect(plane, namespace, etcd)
     until(lambda: phase_of(plane, namespace, "early") == "Complete", "complete")
-    until(lambda: phase_of(plane, namespace, "never") == "Failed", "failed")
+    # The guide's command must end for a run that fails too.
+    guide = (ROOT / "docs/getting-started.md").read_text()
+    (ended,) = re.findall(r"kubectl wait .* (--for=\S+) .* edf/first", guide)
+    plane.kubectl("wait", "-n", namespace, *shlex.split(ended), "--timeout=60s", "edf/never")
+    assert phase_of(plane, namespace, "never") == "Failed"
     failed = condition(defrag(plane, namespace, "never") or {}, "Failed")
     assert failed["reason"] == "ClusterNotFound"
     assert "nowhere" in failed["message"]

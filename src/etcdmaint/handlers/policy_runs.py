@@ -31,6 +31,7 @@ from etcdmaint.errors import InvalidInput
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import Conflict, Forbidden, Json, NotFound, Rejected
 from etcdmaint.kube.resources import ETCD_CLUSTERS
+from etcdmaint.kube.targets._namespace_hint import namespace_hint
 
 _MAX_LABEL: Final = 63
 _RESOURCES: Final = {
@@ -196,9 +197,10 @@ def cluster_fault(
 ) -> tuple[PolicyResult, str] | None:
     """Why no run is made for a cluster: its object, None for none, is missing or paused (P30)."""
     namespace, name, kind = key
+    hint = namespace_hint(namespace, name)
     name = f"{kind} {namespace}/{name}"
     if cluster is None:
-        return PolicyResult.CLUSTER_NOT_FOUND, f"No run is made: there is no {name}."
+        return PolicyResult.CLUSTER_NOT_FOUND, f"No run is made: there is no {name}{hint}."
     if is_paused(cluster["metadata"].get("annotations")):
         return PolicyResult.CLUSTER_PAUSED, f"No run is made: an annotation pauses {name}."
     return None

@@ -15,6 +15,7 @@ from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.policy_selectors import written
 from etcdmaint.errors import ClusterNotFound
 from etcdmaint.kube.client import Forbidden
+from etcdmaint.kube.targets._namespace_hint import HINT
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout._frames_left import audited_frames, is_left_to_rewrite
 from etcdmaint.rollout._readers import UNREADABLE
@@ -102,7 +103,7 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
         return Condition(False, Forbidden.reason, GRANT_RIGHTS)
     if seen.spec.cluster_ref is None or isinstance(seen.etcd.fault, ClusterNotFound):
         is_why = ready.reason in ("NotThisCluster", ClusterNotFound.reason)
-        why = seen.etcd.fault or seen.etcd.unproven
+        why = str(seen.etcd.fault or seen.etcd.unproven).removesuffix(HINT)
         return replace(ready, message=f"{why}. {_REFER}") if is_why else ready
     only_wildcards = gateways and not gateways.verified and seen.file.policy.compresses
     if ready.reason == UNREADABLE:

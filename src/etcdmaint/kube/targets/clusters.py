@@ -32,6 +32,7 @@ from etcdmaint.etcd.types import Member
 from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS, ETCD_SNAPSHOTS, PODS, ObjectRef
 from etcdmaint.kube.targets import cozystack
+from etcdmaint.kube.targets._namespace_hint import namespace_hint
 from etcdmaint.kube.targets.credentials import make_login, make_tls, read_secret
 from etcdmaint.kube.targets.own_etcd import OwnEtcdCheck
 from etcdmaint.target import Controllers, Fields, Target
@@ -73,7 +74,8 @@ class Clusters:
         try:
             obj = await self.api.get(ETCD_CONNECTIONS, namespace, name)
         except NotFound:
-            raise ClusterNotFound(f"there is no EtcdConnection {namespace}/{name}") from None
+            hint = namespace_hint(namespace, name)
+            raise ClusterNotFound(f"there is no EtcdConnection {namespace}/{name}{hint}") from None
         try:
             connection = EtcdConnection.parse(obj)
             seeds = tuple(
@@ -161,7 +163,7 @@ class Clusters:
             # The kind is the default, so an object without it may mean the other one.
             raise ClusterNotFound(
                 f"there is no EtcdCluster {namespace}/{name}; an EtcdConnection needs "
-                "clusterRef.kind: EtcdConnection"
+                f"clusterRef.kind: EtcdConnection{namespace_hint(namespace, name)}"
             ) from None
         label = f"{cozystack.CLUSTER_LABEL}={name}"
         members = await self.api.list(ETCD_MEMBERS, namespace, labels=label)
