@@ -6,6 +6,9 @@ here are those of the releases. Keep them when a message changes.
 
 from __future__ import annotations
 
+import re
+
+_PREDICTION = re.compile(r"; a defragmentation of [^;]+ is expected[^;]*")
 _NOTE_REASONS = {
     "NOSPACE stays armed": "AlarmKept",
     "NOSPACE was disarmed": "AlarmDisarmed",
@@ -30,6 +33,11 @@ def is_dry_run(message: str) -> bool:
 def cause_of_refusal(message: str) -> str:
     """Return the message of a run that was refused, without its summary."""
     return message.removesuffix("nothing was touched").rstrip("; ")
+
+
+def without_prediction(message: str) -> str:
+    """Return the message of a member's row without the expected duration."""
+    return _PREDICTION.sub("", message)
 
 
 def is_rescue(action: str) -> bool:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, replace
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.defrag._checks.checklist import BEFORE_DEFRAGMENT
 from etcdmaint.defrag._checks.context import Intent, run_checks
 from etcdmaint.defrag._duration.stopwatch import Stopwatch
@@ -203,11 +204,12 @@ class Defragmenter:
                 after = (await client.status(timeout=timing.rpc_timeout)).db_size
             except EtcdError:
                 await clock.sleep(timing.quick_interval)
+        why = stored_text.without_prediction(row.message)
         if after is None:
             reason = "AfterSizeUnavailable"
-            message = f"{row.message}; done {how}, its size afterwards could not be read"
+            message = f"{why}; done {how}, its size afterwards could not be read"
         else:
-            message = f"{row.message}; done {how}, now {format_size(after)}"
+            message = f"{why}; done {how}, now {format_size(after)}"
         done = row.ended(Outcome.DEFRAGMENTED, reason, message, clock.now())
         before = row.db_size_before
         reclaimed = None if before is None or after is None else before - after

@@ -134,8 +134,8 @@ class RunState:
 
     @property
     def reclaimed_bytes(self) -> int:
-        """The sum over the members whose size afterwards is known; may be negative."""
-        return sum(row.reclaimed_bytes or 0 for row in self.rows)
+        """The sum over the members whose size afterwards is known. One that grew counts as zero."""
+        return sum(max(0, row.reclaimed_bytes or 0) for row in self.rows)
 
 
 class Ending(StrEnum):

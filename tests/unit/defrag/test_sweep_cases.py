@@ -1032,9 +1032,12 @@ class TestTheTimeThatATurnMayTake:
 
     def test_the_second_member_is_predicted_by_the_first_one(self) -> None:
         """D26: the rate is assumed for the first turn only."""
-        result, _ = self.run(Probes(found=()))
-        told = sorted("assumed" in row.message for row in result.state.rows)
-        assert told == [False, True]
+        process = Process(World([0.5, 0.5], leader=2), "1")
+        turns = []
+        process.on_turn = turns.append
+        timeless(process.sweep().run())
+        told = ["assumed" in turn.row.message for turn in turns if turn.row.in_flight]
+        assert told == [True, False]
 
     def test_an_api_server_that_stands_still_for_long_is_told_of(self) -> None:
         """D25: its nodes may become NotReady."""
@@ -1115,3 +1118,12 @@ def test_with_an_unknown_quota_the_alarm_of_a_removed_member_is_disarmed_too(mon
     del world.members[1]
     result = timeless(Process(world, "1").sweep().run())
     assert (result.ending, world.nospace) == (Ending.DONE, False)
+
+
+@pytest.mark.parametrize("dry_run", [True, False])
+def test_a_member_that_is_done_has_its_duration_and_no_prediction(dry_run: bool) -> None:
+    process = Process(World([0.5, 0.5, 0.5], leader=2), "1")
+    messages = [row.message for row in timeless(process.sweep(dry_run=dry_run).run()).state.rows]
+    assert ["is expected" in each for each in messages] == [dry_run] * 3
+    assert ["; done in " in each for each in messages] == [not dry_run] * 3
+    assert any("assumed" in each for each in messages) == dry_run

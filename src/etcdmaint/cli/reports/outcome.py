@@ -140,7 +140,8 @@ def _done(row: MemberRow, *, wide: bool) -> list[str]:
     why = _why(row)
     if row.outcome is Outcome.DEFRAGMENTED and not (row.reason or wide) and sys.stdout.isatty():
         why = ""  # the figures say enough
-    sizes = _sizes(row.db_size_before, row.db_size_after, row.reclaimed_bytes)
+    reclaimed = None if row.reclaimed_bytes is None else max(0, row.reclaimed_bytes)
+    sizes = _sizes(row.db_size_before, row.db_size_after, reclaimed)
     return [row.outcome.value, *sizes, "" if row.outcome is Outcome.SKIPPED else took(row), why]
 
 

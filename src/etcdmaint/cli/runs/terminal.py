@@ -227,7 +227,7 @@ def _ended(row: MemberRow) -> str:
         return f"{row.name}: defragmented{seconds}; its size is not known yet"
     return (
         f"{row.name}: {format_size(row.db_size_before)} → {format_size(row.db_size_after)}, "
-        f"{format_size(row.reclaimed_bytes or 0)} reclaimed{seconds}"
+        f"{format_size(max(0, row.reclaimed_bytes or 0))} reclaimed{seconds}"
     )
 
 

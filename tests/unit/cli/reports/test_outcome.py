@@ -251,3 +251,9 @@ def test_a_terminal_is_not_told_the_rule_for_each_member_if_none_is_due(
     told = " ".join(capsys.readouterr().out.split())
     assert "BelowThreshold" in told
     assert (SKIPPED.message in told) == (wide or not is_terminal)
+
+
+def test_a_member_that_grew_has_reclaimed_nothing(capsys) -> None:
+    grown = replace(DONE, db_size_after=481 << 20, reclaimed_bytes=-(1 << 20))
+    DefragResult(result(rows=(grown,))).tell(wide=False)
+    assert "480Mi 481Mi 0 2.5s" in " ".join(capsys.readouterr().out.split())

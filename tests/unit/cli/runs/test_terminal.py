@@ -77,7 +77,7 @@ DONE = replace(
         ),
         (
             replace(TURN, row=replace(DONE, db_size_after=481 << 20, reclaimed_bytes=-(1 << 20))),
-            "etcd-1: 480Mi → 481Mi, -1Mi reclaimed in 2.4s",
+            "etcd-1: 480Mi → 481Mi, 0B reclaimed in 2.4s",
         ),
     ],
     ids=["begins", "the last", "done", "failed", "size unknown", "grown"],

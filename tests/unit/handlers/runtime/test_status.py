@@ -120,6 +120,7 @@ def test_a_member_that_grew_is_recorded_as_it_is_and_an_unknown_size_stays_away(
         obj(), RunState(phase=Phase.RUNNING, reason="Running", rows=(grown, unknown)), NOW
     )
     assert status["members"][0]["reclaimedBytes"] == -5
+    assert (status["reclaimedBytes"], status["reclaimed"]) == (0, "0")
     assert "dbSizeAfter" not in status["members"][1]
     assert status["members"][0]["memberID"] == "0000000000000001"
 
