@@ -99,7 +99,8 @@ def _forecast(
     if size >= quota:
         return Forecast("full", now)
     if len(sizes) < LEAST:
-        return Forecast(f"not known until {LEAST} hours are measured ({len(sizes)} so far)")
+        # A sample belongs to an hour of the clock, so two can be a minute apart.
+        return Forecast(f"not known yet: needs up to {LEAST - len(sizes)} h more of measurements")
     pace = pace_of(sizes)
     left = (quota - size) / pace if pace > 0 else math.inf
     if left >= _FURTHEST.total_seconds():

@@ -53,7 +53,7 @@ def test_nothing_is_forecast_before_six_hours_were_measured() -> None:
     samples, now = grown(lambda hour: 500 + 100 * hour, 1 / 3)
     assert (
         forecast_in_use(samples, QUOTA, now).text
-        == "not known until 6 hours are measured (1 so far)"
+        == "not known yet: needs up to 5 h more of measurements"
     )
     samples, now = grown(lambda hour: 500 + 100 * hour, 5)
     assert forecast_in_use(samples, QUOTA, now).full_at is None
@@ -70,7 +70,7 @@ def test_a_restored_etcd_is_measured_anew() -> None:
     samples, now = grown(lambda hour: 500 + 50 * (hour % 20), 22, revision=restored)
     assert (
         forecast_in_use(samples, QUOTA, now).text
-        == "not known until 6 hours are measured (2 so far)"
+        == "not known yet: needs up to 4 h more of measurements"
     )
 
 
@@ -82,7 +82,8 @@ def test_a_file_is_judged_since_its_last_defragmentation() -> None:
 
     samples, now = grown(lambda _: 500, 32, churn=50, file=file)
     assert (
-        forecast_file(samples, QUOTA, now).text == "not known until 6 hours are measured (2 so far)"
+        forecast_file(samples, QUOTA, now).text
+        == "not known yet: needs up to 4 h more of measurements"
     )
     samples, now = grown(lambda _: 500, 40, churn=50, file=file)
     assert hours_left(forecast_file(samples, QUOTA, now).full_at, now) == pytest.approx(19, abs=1)

@@ -195,7 +195,10 @@ def test_a_new_leader_tells_a_bumped_revision_from_writes(raft_index, samples):
 def test_a_status_keeps_hourly_sizes_and_forecasts_from_them() -> None:
     """They are written with the rest, and are no reason for a write."""
     found = obj(look(db_size_in_use=600 * MIB, db_size=700 * MIB))
-    assert found["status"]["forecast"]["inUse"] == "not known until 6 hours are measured (1 so far)"
+    assert (
+        found["status"]["forecast"]["inUse"]
+        == "not known yet: needs up to 5 h more of measurements"
+    )
     for hour in range(1, 8):
         size = (600 + 100 * hour) * MIB
         grown = look(db_size_in_use=size, db_size=size + 100 * MIB)
