@@ -431,3 +431,16 @@ def test_it_compacts_regularly_if_asked(etcd_cluster_factory):
 def test_it_must_be_told_how_much_history_to_keep(etcdmaint, arguments):
     said = etcdmaint("protect", "--endpoints=127.0.0.1:1", *arguments)
     assert (said.code, "--keep" in said.err) == (2, True)
+
+
+def test_a_volume_size_below_the_file_is_ignored_with_one_warning(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
+    cluster.fill(bytes_live=4 << 20)
+    warning = (
+        "The volume size of 1Mi is ignored, because etcd's file is larger: correct --volume-size."
+    )
+    with protect(cluster, "--volume-size=1Mi") as service:
+        wait_said(service, f"The rescue is on. {warning}")
+        fill(cluster)
+        wait_said(service, "Rescued: dropped history")
+        assert service.log_text().count("VolumeSizeIgnored") == 1

@@ -55,6 +55,7 @@ from etcdmaint.protection.incidents import (
     with_incident,
 )
 from etcdmaint.protection.sampler import Sampler
+from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
 
 IDLE_PAUSE = 15.0
@@ -172,6 +173,7 @@ class Protector:
     def _begin_history(self) -> None:
         """Build all that holds rates and samples of the store. None of it is true after a restore."""
         self._restores = self.sampler.restores
+        self._volume_warning = ""
         self._healer = Healer(self._deps, self._dialler.connect)
         self._fuse = Fuse(self._clock, self.sampler)
         self._obstacles = Obstacles(self._deps, self.sampler, self._fuse)
@@ -244,12 +246,25 @@ class Protector:
             severity = Severity.NORMAL if now.status else Severity.WARNING
             self._recorder.event(severity, now.reason, now.message)
 
+    def _check_volume_size(self, target: Target) -> None:
+        """Warn once of a stated size that is not believed."""
+        warning = ""
+        if target.volume_size and not self.sampler.believed(target).volume_size:
+            warning = (
+                f"The volume size of {format_size(target.volume_size)} is ignored, because etcd's file is "
+                f"larger: correct {target.fields.volume_size}."
+            )
+        if warning and warning != self._volume_warning:
+            self._recorder.event(Severity.WARNING, "VolumeSizeIgnored", warning)
+        self._volume_warning = warning
+
     async def _step(self, cluster: ClusterClient, target: Target, allowed: Protection) -> float:
         try:
             status = await self._prevention.sample(cluster, target)
             if self.sampler.restores != self._restores:
                 self._begin_history()
                 status = await self._prevention.sample(cluster, target)
+            self._check_volume_size(target)
             if allowed != Protection() and not self._is_full:
                 await self._fuse.follow(cluster, target, self._prevention.growth.written)
             if target.paused or allowed == Protection():
@@ -342,6 +357,8 @@ class Protector:
             obstacle = ahead if ahead and ahead.status is False else obstacle or ahead
         actions = {"Early compaction": allowed.retention, "The rescue": allowed.rescue}
         told = [f"{name} is {'on' if on else 'off'}." for name, on in actions.items()]
+        if self._volume_warning:
+            told.append(self._volume_warning)
         if allowed.rescue and (unknown := unknown_disks(target, self.sampler.observation)):
             whose = f" for {', '.join(unknown)}" if len(unknown) < len(self.sampler.voters) else ""
             told.append(f"Room on the disk is not checked{whose}.")
