@@ -14,6 +14,7 @@ import os
 import re
 import sys
 from collections.abc import Sequence
+from itertools import takewhile
 from typing import Any, NoReturn
 
 import click
@@ -22,6 +23,7 @@ from etcdmaint import __version__
 from etcdmaint.cli import aliases, stray_errors
 from etcdmaint.cli._other_tools import refusal
 from etcdmaint.cli._pod_advice import repeat_flags
+from etcdmaint.cli._suggestions import similar_commands
 from etcdmaint.cli.console import print_note, program
 from etcdmaint.cli.exits import (
     MEANINGS,
@@ -114,6 +116,21 @@ class Commands(click.Group):
         assert isinstance(command, click.Command)
         return aliases.with_old_names(path, DescribedCommand(path, command))
 
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Find the command, or name similar ones."""
+        try:
+            return super().resolve_command(ctx, args)
+        except click.UsageError:
+            shown = [path for path, summary in (COMMANDS | GROUPS).items() if summary]
+            similar = " or ".join(
+                f"`{program()} {path}`" for path in similar_commands(args[0], self.path, shown)
+            )
+            if not similar:
+                raise
+            ctx.fail(f"No such command {args[0]!r}. Did you mean {similar}?")
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands without importing any."""
         with formatter.section("Commands"):
@@ -139,7 +156,18 @@ class Commands(click.Group):
             else:
                 commands = ", ".join(self._shown())
                 raise click.UsageError(f"a command is missing: {commands}", ctx)
-        return super().parse_args(ctx, args)
+        return super().parse_args(ctx, args if ctx.resilient_parsing else self._as_flags(args))
+
+    def _as_flags(self, args: list[str]) -> list[str]:
+        """Turn `help` and `version`, which are commands of etcdctl and kubectl, into their flags."""
+        match args:
+            case ["version", *_] if not self.path:
+                return ["--version"]
+            case ["help", *words]:
+                # Only names: a flag could take --help for its value, and the command would run.
+                names = takewhile(lambda word: not word.startswith("-"), words)
+                return self._as_flags([*names, "--help"])
+        return args
 
 
 @click.group(

@@ -99,6 +99,13 @@ def test_the_version_is_told(etcdmaint: CommandLine) -> None:
     ("arguments", "words"),
     [
         (["stauts"], ["No such command 'stauts'", "etcdmaint --help"]),
+        (["stauts"], ["Did you mean `etcdmaint status`?"]),
+        (["defragment"], ["Did you mean `etcdmaint defrag`?"]),
+        (["compaction"], ["Did you mean `etcdmaint compact`?"]),
+        (["purge"], ["Did you mean `etcdmaint storage purge`?"]),
+        (["storage", "verify"], ["Did you mean `etcdmaint storage verify-downgrade`?"]),
+        (["finalizer"], ["No such command 'finalizer'; see"]),
+        (["help", "frob"], ["No such command 'frob'; see"]),
         (["--frob", "status"], ["No such option '--frob'"]),
         (["status", "--frob"], ["No such option '--frob'", "etcdmaint status --help"]),
         (["status", "extra"], ["unexpected extra argument", "extra"]),
@@ -420,3 +427,20 @@ def test_connection_flags_alone_lack_a_command(etcdmaint: CommandLine) -> None:
     said = etcdmaint("--endpoints=127.0.0.1:1")
     assert said.code == ExitCode.USAGE
     assert "a command is missing: status, diagnose" in one_sentence(said)
+
+
+@pytest.mark.parametrize(
+    ("words", "same"),
+    [
+        ("version", "--version"),
+        ("help", "--help"),
+        ("help help", "--help"),
+        ("help defrag", "defrag --help"),
+        ("help storage get", "storage get --help"),
+        ("storage help get", "storage get --help"),
+        ("help storage validate --", "storage validate --help"),
+    ],
+)
+def test_help_and_version_work_as_commands(etcdmaint: CommandLine, words: str, same: str) -> None:
+    said = etcdmaint(*words.split())
+    assert (said.code, said.out) == (0, etcdmaint(*same.split()).out)
