@@ -18,6 +18,7 @@ theme:
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
       toggle: {icon: lucide/moon, name: As the system}
+extra_css: [stylesheets/tables.css]
 validation:
   invalid_links: true
   invalid_link_anchors: true

@@ -26,14 +26,14 @@ FLAGS = (
 )
 
 
-def evaluate(page, function):
+def evaluate(page, function, width=1200):
     """Return what a JavaScript function makes of the page's document. The page itself is not changed."""
     build.check_allowed("chromium")
     if (program := machine.browser()) is None:
         (pytest.fail if machine.required() else pytest.skip)("needs chromium (NODE=1 installs it)")
     frame = page.with_name("frame.html")
     frame.write_text(
-        f'<pre id="result"></pre><iframe width="1200" height="900" src="{page.name}"></iframe><script>'
+        f'<pre id="result"></pre><iframe width="{width}" height="900" src="{page.name}"></iframe><script>'
         f"onload = () => result.textContent = JSON.stringify(({function})(frames[0].document))</script>"
     )
     command = [program, *FLAGS, f"--user-data-dir={page.with_name('profile')}", "--dump-dom"]

@@ -82,6 +82,7 @@ def test_the_picture_has_the_proportions_of_the_data(cluster, snapshot, etcdmain
     ):
         assert text.replace("`", "") in seen["text"]
     assert (seen["active"], seen["overflow"]) == (0, 0)
+    assert browser.evaluate(page, MEASURE, width=320)["overflow"] == 0
     for absent in ("some words", "url(", "@import"):
         assert absent not in page.read_text("utf-8")
 
