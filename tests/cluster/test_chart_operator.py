@@ -144,6 +144,11 @@ def test_the_deployments_command_does_its_work_with_the_charts_rights_alone(
         with contextlib.suppress(NotReady):
             first.wait_until(lambda: counted(first.get("/metrics")[1], key), "counted", 60.0)
         check_the_counts(first.get("/metrics")[1], key)
+        plane.kubectl("delete", "--namespace=team-a", "etcdconnection", name)
+        reclaimed = ("etcdmaint_member_db_reclaimed_bytes_total", *key)
+        first.wait_until(
+            lambda: sample(first.get("/metrics")[1], *reclaimed) is None, "its series is gone", 60.0
+        )
         # No verb was missing, whoever asked: our own requests by their count, kopf by its log.
         for replica in (first, second):
             text = replica.get("/metrics")[1]
@@ -161,6 +166,8 @@ def check_the_counts(text: str, key: tuple[str, ...]) -> None:
     assert sample(text, "etcdmaint_runs_terminal_total", 'phase="Complete"') == 1
     assert sample(text, "etcdmaint_members_processed_total", 'outcome="Defragmented"') == 1
     assert (sample(text, "etcdmaint_member_reclaimed_bytes_total") or 0) > 1_000_000
+    of_member = sample(text, "etcdmaint_member_db_reclaimed_bytes_total", *key)
+    assert of_member == sample(text, "etcdmaint_member_reclaimed_bytes_total")
     assert sample(text, "etcdmaint_member_defrag_duration_seconds_count") == 1
     assert sample(text, "etcdmaint_sweep_overhead_seconds_count") == 1
     assert (sample(text, "etcdmaint_runs", 'phase="Complete"') or 0) >= 1

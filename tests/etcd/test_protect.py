@@ -50,18 +50,27 @@ def test_it_heals_names_the_cause_and_shows_metrics(etcd_cluster_factory, versio
     cluster = etcd_cluster_factory(size=1, version=version, quota_backend_bytes=SMALL)
     with protect(cluster, "--listen-address=127.0.0.1:0", "--name=patroni") as service:
         wait_said(service, "The rescue is on")
+        port = re.search(r"port=(\d+)", service.log_text())[1]
+
+        def scrape():
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as answer:
+                return answer.read().decode()
+
+        at_zero = r"(?m)^etcdmaint_member_db_reclaimed_bytes_total\S+ 0.0$"
+        wait_until(lambda: re.search(at_zero, scrape()), "the count begins at zero", 30)
         fill(cluster)
         wait_said(service, "Rescued: dropped history")
         said = service.log_text()
-        port = re.search(r"port=(\d+)", said)[1]
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as answer:
-            shown = answer.read().decode()
+        shown = scrape()
     assert not is_full(cluster)
     assert "100 % of the latest bytes were /service/" in said
     assert "xxxx" not in said
     assert re.findall(r"(\d) of 1 members? defragmented", said) == ["1"]
     assert said.count("the run has started") == 1
     reclaimed = re.search(r"^etcdmaint_member_reclaimed_bytes_total (.+)", shown, re.MULTILINE)
+    member_id = cluster.members[0].gateway.post("/v3/maintenance/status", {})["header"]["member_id"]
+    labels = f'kind="Standalone",member_id="{int(member_id):016x}",name="patroni",namespace=""'
+    assert f"etcdmaint_member_db_reclaimed_bytes_total{{{labels}}} {reclaimed[1]}\n" in shown
     assert f"({format_size(int(float(reclaimed[1])))} reclaimed)" in said
     assert (
         'action_timestamp_seconds{kind="Standalone",name="patroni",namespace="",type="NoSpace"}'

@@ -86,9 +86,10 @@ class RecordWriter:
         for row in self.durable.rows:
             if row.member_id not in pending or row.outcome is Outcome.PENDING:
                 continue
-            self._deps.instrumentation.member_finished(
-                row.outcome, row.reason, max(0, row.reclaimed_bytes or 0)
-            )
+            reclaimed = max(0, row.reclaimed_bytes or 0)
+            self._deps.instrumentation.member_finished(row.outcome, row.reason, reclaimed)
+            if reclaimed and self._deps.count_reclaimed:
+                self._deps.count_reclaimed(row.member_id, reclaimed)
             if row.outcome is Outcome.DEFRAGMENTED:
                 told = f"member {row.name}: {row.message}"
                 self._deps.recorder.event(Severity.NORMAL, "MemberDefragmented", told)

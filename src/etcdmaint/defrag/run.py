@@ -222,6 +222,8 @@ class RunDependencies:
     stop: asyncio.Event = field(default_factory=asyncio.Event)
     timing: Timing = field(default_factory=Timing)
     instrumentation: Instrumentation = field(default_factory=Instrumentation)
+    count_reclaimed: Callable[[int, int], None] | None = None
+    """Takes the ID of a member that was defragmented, and the bytes that it gave back."""
     is_wanted: Callable[[], Awaitable[bool]] | None = None
     holds_burst: Callable[[], bool] = bool
     presence: Presence | None = None

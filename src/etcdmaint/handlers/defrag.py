@@ -43,6 +43,7 @@ from etcdmaint.kube.client import Json, NotFound, Unavailable
 from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
+from etcdmaint.observability._reclaimed import count_reclaimed
 from etcdmaint.observability.metrics import DEFRAGMENT
 
 log = logging.getLogger(__name__)
@@ -214,6 +215,7 @@ class DefragController(Controller[SharedObject]):
             unattended=True,
             waits_for_room=bool(controller_of(it.obj)),
         )
+        key = (it.ref.namespace, cluster.name, cluster.kind)
         deps = RunDependencies(
             request=request,
             environment=environment,
@@ -223,7 +225,8 @@ class DefragController(Controller[SharedObject]):
             stop=stop,
             timing=own.timing,
             instrumentation=own.instrumentation,
-            holds_burst=partial(self.holds_burst, (it.ref.namespace, cluster.name, cluster.kind)),
+            count_reclaimed=partial(count_reclaimed, key),
+            holds_burst=partial(self.holds_burst, key),
         )
         return Sweep(deps, queue=own.queue, observer=own.observer)
 

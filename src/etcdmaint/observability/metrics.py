@@ -167,6 +167,11 @@ RECLAIMED_BYTES = Counter(
     "etcdmaint_member_reclaimed_bytes_total",
     "Bytes that runs and automatic rescues gave back to the disks; a member that grew counts as zero.",
 )
+MEMBER_DB_RECLAIMED = Counter(
+    "etcdmaint_member_db_reclaimed_bytes_total",
+    "Bytes by which runs and automatic rescues shrank this member's database file.",
+    _MEMBER,
+)
 DEFRAG_DURATION = Histogram(
     "etcdmaint_member_defrag_duration_seconds",
     "Duration of the Defragment RPCs that succeeded; the member answers no requests during that time.",

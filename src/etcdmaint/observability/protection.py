@@ -14,6 +14,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, format_id
 from etcdmaint.health._disk import Volumes, disk_of
 from etcdmaint.observability import metrics
+from etcdmaint.observability._reclaimed import show_reclaimed
 from etcdmaint.protection._floods.flood import Flood
 from etcdmaint.protection.protector import Protector
 from etcdmaint.protection.sampler import Sampler
@@ -89,4 +90,5 @@ def show_sizes(sampler: Sampler, cluster: ClusterClient | None, *labels: str) ->
         of_member = (*labels, format_id(member_id))
         metrics.MEMBER_DB_SIZE.show(sizes.db_size, *of_member)
         metrics.MEMBER_DB_SIZE_IN_USE.show(sizes.db_size_in_use, *of_member)
+        show_reclaimed(labels, member_id)
         metrics.MEMBER_QUOTA.show(sizes.quota or None, *of_member)

@@ -21,6 +21,7 @@ from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.controller import Controller
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.targets._resolver import ClusterResolver
+from etcdmaint.observability.metrics import MEMBER_DB_RECLAIMED
 from tests.unit.clock import FakeClock
 from tests.unit.handlers.runtime.house import House
 from tests.unit.handlers.scraping import LABELS, shown
@@ -100,6 +101,7 @@ def test_what_is_not_known_has_no_series_rather_than_a_zero(world: World) -> Non
 
 
 def test_a_deleted_cluster_leaves_no_series_behind(world: World) -> None:
+    MEMBER_DB_RECLAIMED.clear()  # Other tests do not delete their clusters.
     it = measured(world, True, True)
     with shown(world.connections.show_metrics):
         assert b"team-a" in generate_latest(REGISTRY)

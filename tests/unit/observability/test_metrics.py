@@ -11,7 +11,13 @@ from prometheus_client import REGISTRY, Counter, Gauge, Histogram, generate_late
 
 from etcdmaint.compaction.election import Result
 from etcdmaint.defrag.run import Instrumentation
-from etcdmaint.observability.metrics import COMPACTION_ROUNDS, DECLARED, DEFRAG_DURATION, StateGauge
+from etcdmaint.observability.metrics import (
+    COMPACTION_ROUNDS,
+    DECLARED,
+    DEFRAG_DURATION,
+    MEMBER_DB_RECLAIMED,
+    StateGauge,
+)
 from etcdmaint.observability.observers import (
     Defragmentations,
     count_round,
@@ -50,7 +56,8 @@ def test_a_metric_keeps_to_the_conventions(metric: Metric) -> None:
     assert help_text[0].isupper()
     if isinstance(metric, Histogram):
         assert name.endswith("_seconds")
-    if {"namespace", "member_id"} & set(metric._labelnames) and metric is not COMPACTION_ROUNDS:
+    removed_with_object = (COMPACTION_ROUNDS, MEMBER_DB_RECLAIMED)
+    if {"namespace", "member_id"} & set(metric._labelnames) and metric not in removed_with_object:
         assert isinstance(metric, StateGauge), "only a gauge may carry the name of an object"
 
 

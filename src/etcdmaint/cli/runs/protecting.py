@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import AsyncExitStack
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from etcdmaint.cli import signals
@@ -11,7 +12,7 @@ from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.compactor import Compactors, Count
-from etcdmaint.defrag.run import Instrumentation
+from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.diagnosis.latest_writer import latest_writer
 from etcdmaint.protection._rescue.progress import LoggedProgress, log
 from etcdmaint.protection.protector import Protection, rescue_dependencies
@@ -38,7 +39,7 @@ async def serve(
     stop = host.asked_to_stop
     deps = rescue_dependencies(host, LoggedProgress(name), host.clock, stop, host.timing)
     service = ProtectionService(
-        replace(deps, instrumentation=_rescue_counter(listen_address)),
+        deps if listen_address is None else _with_counters(deps, name),
         allowed,
         find_cause=latest_writer,
         compactors=Compactors(host.clock, _counter(listen_address)),
@@ -66,12 +67,12 @@ def _counter(listen_address: str | None) -> Count:
     return count_round
 
 
-def _rescue_counter(listen_address: str | None) -> Instrumentation:
-    if listen_address is None:
-        return Instrumentation()
+def _with_counters(deps: RunDependencies, name: str) -> RunDependencies:
+    from etcdmaint.observability._reclaimed import count_reclaimed
     from etcdmaint.observability._rescues import RescueCounter
 
-    return RescueCounter()
+    count = partial(count_reclaimed, ("", name, KIND))
+    return replace(deps, instrumentation=RescueCounter(), count_reclaimed=count)
 
 
 async def _serve_metrics(

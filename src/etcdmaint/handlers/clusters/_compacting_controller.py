@@ -8,6 +8,7 @@ from typing import TypeVar
 from etcdmaint.handlers.clusters.compaction import CompactionRequest
 from etcdmaint.handlers.clusters.etcd_monitor import EtcdMonitor
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
+from etcdmaint.observability._reclaimed import forget_reclaimed
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -32,6 +33,12 @@ class CompactingController(Controller[T]):
             return False
         it = self._tracked[uid]
         return it.compaction.is_current(it.obj)
+
+    def on_delete(self, uid: str) -> None:
+        """Also remove the counts of the object's members."""
+        if it := self._tracked.get(uid):
+            forget_reclaimed(it.ref.key)
+        super().on_delete(uid)
 
     async def release(self, it: T) -> None:
         """Leave the election, and close the connection."""

@@ -25,6 +25,7 @@ from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
+from etcdmaint.observability._reclaimed import show_reclaimed
 
 _AT_ONCE = 32
 
@@ -110,6 +111,7 @@ class ClusterObjectController(CompactingController[ClusterObject]):
                 metrics.MEMBER_REACHABLE.show(member.role is not None, *of_member)
                 metrics.MEMBER_DB_SIZE.show(member.db_size, *of_member)
                 metrics.MEMBER_DB_SIZE_IN_USE.show(member.db_size_in_use, *of_member)
+                show_reclaimed(labels, member.member_id)
                 usage = found.volume_usage.get(member.member_id)
                 metrics.MEMBER_VOLUME_USAGE.show(usage, *of_member)
                 metrics.MEMBER_QUOTA.show(member.quota, *of_member)

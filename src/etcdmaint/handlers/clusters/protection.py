@@ -33,6 +33,7 @@ from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ObjectRef
 from etcdmaint.kube.targets.cozystack import paused_by
 from etcdmaint.observability import metrics
+from etcdmaint.observability._reclaimed import count_reclaimed
 from etcdmaint.observability._rescues import RescueCounter
 from etcdmaint.observability.protection import show_last_rescue, show_protection, show_sizes
 from etcdmaint.protection._early_compaction.growth import Retention
@@ -103,7 +104,10 @@ class ProtectionController(Controller[ProtectedCluster]):
         rescues = rescue_dependencies(environment, progress, deps.clock, stop, deps.timing)
         protector = Protector(
             replace(
-                rescues, is_wanted=partial(allows, rescue=False), instrumentation=RescueCounter()
+                rescues,
+                is_wanted=partial(allows, rescue=False),
+                instrumentation=RescueCounter(),
+                count_reclaimed=partial(count_reclaimed, ref.key),
             ),
             latest_writer,
             partial(ClusterClient.connect, observer=deps.observer),

@@ -1,0 +1,24 @@
+"""The count of reclaimed bytes for each member. `cluster` is the namespace, name and kind of its object."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from etcdmaint.etcd.types import format_id
+from etcdmaint.observability import metrics
+
+
+def count_reclaimed(cluster: Sequence[str], member_id: int, reclaimed_bytes: int) -> None:
+    """Add to a member's count."""
+    metrics.MEMBER_DB_RECLAIMED.labels(*cluster, format_id(member_id)).inc(reclaimed_bytes)
+
+
+def show_reclaimed(cluster: Sequence[str], member_id: int) -> None:
+    """Begin a member's series at zero, so that `increase()` sees its first defragmentation."""
+    count_reclaimed(cluster, member_id, 0)
+
+
+def forget_reclaimed(cluster: Sequence[str]) -> None:
+    """Remove the series of an object that is gone."""
+    labels = dict(zip(("namespace", "name", "kind"), cluster, strict=True))
+    metrics.MEMBER_DB_RECLAIMED.remove_by_labels(labels)
