@@ -117,6 +117,7 @@ nav:
       - reference/support-matrix.md
       - reference/checks.md
       - reference/diagnosis.md
+      - reference/disposable.md
       - reference/defragmentation.md
       - reference/leader-transfer.md
       - reference/quota-protection.md

@@ -24,7 +24,7 @@ def test_an_object_that_a_resumed_count_has_missed_stays(plane):
         raise RevisionCompacted("compacted")
 
     plane.etcd.range_stream = compacted_once
-    assert "1 of 1 " in plane.run("storage", "purge", "cm").out
+    assert "1 of 1 " in plane.run("storage", "purge", "cm", "--yes").out
     assert plane.deleted == ["counted"]
     assert "configmaps/shop/behind" in plane.objects
 

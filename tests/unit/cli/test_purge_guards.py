@@ -256,7 +256,7 @@ def test_workloads_stay_if_unreadable_pods_may_not_fit(plane, resource, used, de
     create_jobs(plane, 3, encrypted=True)
     plane.create("replicationcontrollers/shop/r")
     plane.etcd.fill(used)
-    assert "could not be read" in purge(plane, resource).err
+    assert "not be read" in purge(plane, resource).everything
     assert len(plane.deleted) == deleted
 
 

@@ -52,7 +52,7 @@ CASES = {
         ),
         State.READ_ONLY, "NOSPACE",
         [
-            f"etcdmaint storage purge events --namespace=default --writer=acme-scaler {FLAGS}",
+            f"etcdmaint storage purge events --namespace=default --writer=acme-scaler --disposable {FLAGS}",
             f"etcdmaint rescue {FLAGS}",
         ],
     ),
@@ -147,14 +147,16 @@ def test_what_objects_say_of_themselves_never_becomes_a_word_of_the_shell(
     hostile = replace(EVENTS, writer="x;  rm -rf / $(id)", namespace="`id`")
     full = member(size=64, in_use=64, quota=64)
     found = diagnosed(full, alarms=FULL, live=60 * MIB, largest=(hostile,))
-    words = ["--namespace=`id`", "--writer=x;  rm -rf / $(id)", FLAGS]
-    assert shlex.split(commands(found)[0])[-3:] == words
+    words = ["--namespace=`id`", "--writer=x;  rm -rf / $(id)", "--disposable", FLAGS]
+    assert shlex.split(commands(found)[0])[-4:] == words
     found.tell(wide=False)
     (printed,) = (line for line in capsys.readouterr().out.splitlines() if "storage purge" in line)
-    assert shlex.split(printed)[-3:] == words, "as it is copied"
+    assert shlex.split(printed)[-4:] == words, "as it is copied"
 
 
-@pytest.mark.parametrize("resource", ["secrets", "customresourcedefinitions.apiextensions.k8s.io"])
+@pytest.mark.parametrize(
+    "resource", ["namespaces", "customresourcedefinitions.apiextensions.k8s.io"]
+)
 def test_live_data_that_cannot_be_purged_is_not_suggested_to_be(resource: str) -> None:
     full = member(size=64, in_use=64, quota=64)
     needed = replace(EVENTS, resource=resource)
@@ -168,15 +170,13 @@ def test_live_data_that_cannot_be_purged_is_not_suggested_to_be(resource: str) -
         (35, 64, EVENTS),
         (60, 0, EVENTS),
         (60, 640, EVENTS),
-        (60, 64, replace(EVENTS, namespace="", writer="")),
-        (60, 64, replace(EVENTS, percent=40)),
+        (60, 64, replace(EVENTS, percent=10, bytes=6 * MIB)),
         (60, 64, replace(EVENTS, resource="--yes")),
     ],
     ids=[
         "a rescue is enough",
         "unknown quota",
         "raised quota",
-        "a whole resource",
         "a minor part",
         "a flag",
     ],
@@ -184,7 +184,8 @@ def test_live_data_that_cannot_be_purged_is_not_suggested_to_be(resource: str) -
 def test_no_purge_is_advised_without_proof(live, quota, evidence):
     full = member(size=64, in_use=64, quota=quota)
     found = diagnosed(full, alarms=FULL, live=live * MIB, largest=(evidence,))
-    assert commands(found) == [f"etcdmaint rescue {FLAGS}"]
+    changes = [each for each in commands(found) if "storage scan" not in each]
+    assert changes == [f"etcdmaint rescue {FLAGS}"]
 
 
 def test_a_writer_is_not_stopped_where_compaction_helps_in_time():

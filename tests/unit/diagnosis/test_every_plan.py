@@ -254,14 +254,19 @@ def live_data_that_nearly_fills_etcd_can_be_deleted(case):
             yield is_other or bool(case.doing(Effect.DELETES, case.shown))
 
 
-def a_deletion_is_one_purge_of_no_nodes_and_nothing_that_may_run(case):
+def a_deletion_is_one_purge_of_what_is_disposable_or_a_dry_run(case):
     for step in case.doing(Effect.DELETES):
         yield "nodes" not in step.text or bool(case.facts.undeletable)
         if step.command:
             yield bool(re.fullmatch(r"etcdmaint storage purge [^|&;]*", step.command))
-            yield "--finished" in step.command or not re.search(
-                " (pods|jobs.batch|flows)", step.command
-            )
+            yield "--disposable" in step.command or "--dry-run" in step.command
+            if "example.com" in step.command:
+                yield "--disposable" not in step.command
+
+
+def the_quota_comes_before_a_dry_run(case):
+    for step in (each for each in case.own if re.search("purge .*--dry-run", each.command)):
+        yield any(each.number < step.number for each in case.doing(MORE_ROOM))
 
 
 def only_a_full_etcd_or_stopped_api_servers_lead_past_them(case):
@@ -278,6 +283,7 @@ def only_a_full_etcd_or_stopped_api_servers_lead_past_them(case):
 
 def events_and_finished_objects_go_before_a_restart(case):
     purges = [e for e in case.shown if re.search("purge events|--finished.*--in-etcd", e.command)]
+    purges = [each for each in purges if "--dry-run" not in each.command]
     if purges and case.facts.members[0].version != "3.5.6" and "smaller" not in case.space.cause:
         quotas = case.doing(Effect.RAISES_QUOTA, case.own)
         yield all(purges[0].number < each.number for each in quotas)
@@ -437,7 +443,8 @@ RULES = (
     there_is_one_quota_and_it_is_no_outlier,
     a_volume_that_ends_first_is_enlarged,
     a_hold_is_ended_by_a_person,
-    a_deletion_is_one_purge_of_no_nodes_and_nothing_that_may_run,
+    a_deletion_is_one_purge_of_what_is_disposable_or_a_dry_run,
+    the_quota_comes_before_a_dry_run,
     only_a_full_etcd_or_stopped_api_servers_lead_past_them,
     events_and_finished_objects_go_before_a_restart,
     a_flood_is_stopped_before_the_rescue_that_its_deletion_allows,

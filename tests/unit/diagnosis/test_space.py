@@ -156,7 +156,8 @@ def test_free_pages_do_not_hide_who_has_written_most_of_a_full_file():
 def test_no_advice_on_secrets_deletes_a_deployed_release(alarms, writer):
     secrets = replace(REPORTS, resource="secrets", writer=writer)
     diagnosis = diagnosed(FILLED, alarms=alarms, live=95 * MIB, largest=(secrets,), has_helm=True)
-    (step,) = (each for each in diagnosis.plan.steps if each.text.startswith("Delete"))
+    (step,) = (each for each in diagnosis.plan.steps if "purge" in each.command)
+    assert ("--dry-run" in step.command) is (writer != "helm")
     assert "status=superseded" in step.text + step.command
     assert ("--history-max" in texts(diagnosis)) is (writer == "helm")
     assert "Stop helm" not in texts(diagnosis)
@@ -172,11 +173,16 @@ def test_helms_history_is_purged_only_if_it_fills_etcd_and_the_step_says_where(
     namespace, percent, where
 ):
     secrets = replace(
-        REPORTS, resource="secrets", writer="helm", namespace=namespace, percent=percent
+        REPORTS,
+        resource="secrets",
+        writer="helm",
+        namespace=namespace,
+        percent=percent,
+        bytes=percent * MIB,
     )
     diagnosis = diagnosed(FILLED, alarms=FULL, live=95 * MIB, largest=(secrets,))
-    (step,) = (each for each in diagnosis.plan.steps if each.text.startswith("Delete"))
-    assert where in step.text if where else not step.command
+    purges = [each.text for each in diagnosis.plan.steps if "purge" in each.command]
+    assert where in purges[0] if where else not purges
 
 
 @pytest.mark.parametrize(
@@ -197,11 +203,10 @@ def test_only_events_get_a_shorter_time_to_live(largest):
 
 
 @pytest.mark.parametrize("alarms", [FULL, frozenset()])
-def test_a_purge_says_that_it_takes_all_and_offers_its_filters(alarms):
+def test_an_unknown_kind_is_only_shown(alarms):
     steps = diagnosed(FILLED, alarms=alarms, live=95 * MIB, largest=(REPORTS,)).findings[0].steps
     (text,) = (step.text for step in steps if "purge" in step.command)
-    everything = text.index("in namespace default that trivy wrote. This takes all of them")
-    assert everything < text.index("--older-than") < text.index("--selector")
+    assert "in namespace default that trivy wrote, and choose which to delete." in text
     assert ("finalizer" in text) == bool(alarms)
 
 
@@ -211,7 +216,8 @@ def test_a_purge_says_that_it_takes_all_and_offers_its_filters(alarms):
 def test_what_a_full_etcd_cannot_delete_is_deleted_after_the_rescue(resource):
     facts = {"live": 95 * MIB, "largest": (replace(REPORTS, resource=resource),)}
     told = texts(diagnosed(FILLED, alarms=FULL, **facts))
-    assert told.index("raise --quota") < told.index("accept writes") < told.index("Delete the")
+    step = "Delete the" if resource == "namespaces" else "Look at the"
+    assert told.index("raise --quota") < told.index("accept writes") < told.index(step)
     assert "If all of it is needed" not in told
     assert "rescue" not in texts(diagnosed(FILLED, **facts))
 

@@ -8,9 +8,28 @@ from typing import Final
 
 from etcdmaint.cli import console
 from etcdmaint.cli.exits import ExitCode
+from etcdmaint.compression.resources import Location
 from etcdmaint.quantities import format_count
 
 _MOST_NAMED: Final = 3
+NAMES: Final = "name"
+"""The output format that lists the objects of a dry run."""
+
+
+def name_of(at: Location) -> str:
+    """Return NAMESPACE/NAME, or the name of an object that is in no namespace."""
+    return f"{at.namespace}/{at.name}".lstrip("/")
+
+
+@dataclass(frozen=True, slots=True)
+class Staying:
+    """So many `objects` that --disposable keeps for one reason."""
+
+    reason: str
+    about: str
+    message: str
+    objects: int
+    example: str
 
 
 @dataclass(slots=True)
@@ -21,9 +40,9 @@ class Purged(console.CommandResult):
     or grace period allow it. `failed`: by reason. `encrypted` and `damaged` objects could not be read,
     so it is not known whether they match. `finalizers` counts the waiting objects by finalizer.
     `spared` objects have finished, and stay because their controller or a dependent has not.
+    Of `unconfirmed` ones it is not known whether they were deleted. `no_match` says why none was matched.
 
-    Only `in_etcd`: objects stay `with_finalizers` or `with_dependents`, and of `unconfirmed` ones it is not
-    known whether they were deleted.
+    Only `in_etcd`: objects stay `with_finalizers` or `with_dependents`.
     """
 
     resource: str
@@ -42,17 +61,25 @@ class Purged(console.CommandResult):
     with_finalizers: int = 0
     with_dependents: int = 0
     unconfirmed: int = 0
+    not_disposable: list[Staying] = field(default_factory=list)
+    no_match: str = ""
+
+    @property
+    def kept(self) -> int:
+        """How many of the matched objects are not disposable."""
+        return sum(each.objects for each in self.not_disposable)
 
     @property
     def to_delete(self) -> int:
         """How many of the matched objects the count has not left out."""
-        return self.matched - self.with_finalizers - self.with_dependents
+        return self.matched - self.with_finalizers - self.with_dependents - self.kept
 
     @property
     def exit_code(self) -> ExitCode:
-        """DONE only if every object was checked, no deletion has failed, and in etcd not all objects stay."""
+        """DONE only if every object was checked, no deletion has failed, and not all objects stay."""
         all_stay = self.in_etcd and self.matched and not (self.dry_run or self.deleted)
-        if self.failed or self.unconfirmed or all_stay:
+        none_is_disposable = self.kept and not (self.dry_run or self.to_delete)
+        if self.failed or self.unconfirmed or all_stay or none_is_disposable:
             return ExitCode.FAILED
         if self.damaged:
             return ExitCode.CORRUPT
@@ -84,6 +111,14 @@ class Purged(console.CommandResult):
 
     def tell(self, *, wide: bool) -> None:
         """One sentence, and why some are left."""
+        self.tell_count()
+        if self.kept:
+            stay = format_count(self.kept, "stays: it is", "stay: they are")
+            console.print_line(f"{stay} not known to be disposable.")
+        self.tell_the_rest()
+
+    def tell_count(self) -> None:
+        """Say how many were deleted, or would be."""
         matches = format_count(self.matched, f"object of {self.resource}", self.resource)
         if self.dry_run:
             would = self.to_delete - self.failed.total()
@@ -92,9 +127,15 @@ class Purged(console.CommandResult):
         else:
             verb = "was" if self.deleted == 1 else "were"
             console.print_line(f"{self.deleted} of {matches} {verb} deleted.")
+
+    def tell_the_rest(self) -> None:
+        """Say what became of the others, but for those that are not disposable."""
+        if self.no_match:
+            console.print_line(f"Nothing matches: {self.no_match}")
         if self.unconfirmed:
+            server = "etcd" if self.in_etcd else "the API server"
             console.print_line(
-                f"{self.unconfirmed} more may have been deleted: etcd did not answer."
+                f"{self.unconfirmed} more may have been deleted: {server} did not answer."
             )
         if unread := self.encrypted + self.damaged:
             console.print_line(f"{unread} more could not be read, and may match.")

@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from etcdmaint.diagnosis._groups import groups_of, plural_of
 from etcdmaint.diagnosis._meaning import snapshots
 from etcdmaint.diagnosis._meaning.fill import RECLAIMABLE, SURPLUS, Fill
 from etcdmaint.diagnosis._meaning.quotas import ROOMY
@@ -13,7 +14,6 @@ from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis._model.pace import HOUR
 from etcdmaint.diagnosis._remedies import cures, writers
 from etcdmaint.diagnosis._remedies.deletion import refusal, room_for_live_data, why_undeletable
-from etcdmaint.diagnosis._remedies.purge_steps import groups_of, plural_of
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.quantities import format_size
@@ -255,7 +255,7 @@ def _against_excess(fill: Fill, excess: Evidence) -> list[Step]:
     facts, role = fill.facts, Role.CURE
     if _rescue_goes_first(fill):
         facts, role = replace(facts, alarms=frozenset()), Role.FOLLOW_UP
-    steps = room_for_live_data(facts, excess, role)
+    steps = room_for_live_data(facts, excess, role, needed=fill.stays - ROOMY * fill.quota)
     gains = [each.gain for each in steps if Effect.DELETES in each.effect]
     if gains and (not gains[0] or fill.stays - gains[0] <= NEARLY_FULL * fill.quota):
         return steps

@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n&etcdmaint/storage/proto/_outline.proto\x12\x11\x65tcdmaint.outline\"\xb2\x04\n\x06Stored\x12-\n\x03raw\x18\x02 \x01(\x0b\x32 .etcdmaint.outline.Stored.Object\x1a\x17\n\x04Time\x12\x0f\n\x07seconds\x18\x01 \x01(\x03\x1a#\n\x05Label\x12\x0b\n\x03key\x18\x01 \x01(\x0c\x12\r\n\x05value\x18\x02 \x01(\x0c\x1aY\n\x05Owner\x12\x0c\n\x04kind\x18\x01 \x01(\x0c\x12\x0c\n\x04name\x18\x03 \x01(\x0c\x12\x0b\n\x03uid\x18\x04 \x01(\x0c\x12\x13\n\x0b\x61pi_version\x18\x05 \x01(\x0c\x12\x12\n\ncontroller\x18\x06 \x01(\x08\x1a\x8f\x02\n\x08Metadata\x12\x0b\n\x03uid\x18\x05 \x01(\x0c\x12:\n\x12\x63reation_timestamp\x18\x08 \x01(\x0b\x32\x1e.etcdmaint.outline.Stored.Time\x12:\n\x12\x64\x65letion_timestamp\x18\t \x01(\x0b\x32\x1e.etcdmaint.outline.Stored.Time\x12/\n\x06labels\x18\x0b \x03(\x0b\x32\x1f.etcdmaint.outline.Stored.Label\x12\x39\n\x10owner_references\x18\r \x03(\x0b\x32\x1f.etcdmaint.outline.Stored.Owner\x12\x12\n\nfinalizers\x18\x0e \x03(\x0c\x1aN\n\x06Object\x12\x34\n\x08metadata\x18\x01 \x01(\x0b\x32\".etcdmaint.outline.Stored.Metadata\x12\x0e\n\x06status\x18\x03 \x01(\x0c\"\x1a\n\tPodStatus\x12\r\n\x05phase\x18\x01 \x01(\x0c\"r\n\tJobStatus\x12:\n\nconditions\x18\x01 \x03(\x0b\x32&.etcdmaint.outline.JobStatus.Condition\x1a)\n\tCondition\x12\x0c\n\x04type\x18\x01 \x01(\x0c\x12\x0e\n\x06status\x18\x02 \x01(\x0c\"\x9d\x01\n\x14SigningRequestStatus\x12\x45\n\nconditions\x18\x01 \x03(\x0b\x32\x31.etcdmaint.outline.SigningRequestStatus.Condition\x12\x13\n\x0b\x63\x65rtificate\x18\x02 \x01(\x0c\x1a)\n\tCondition\x12\x0c\n\x04type\x18\x01 \x01(\x0c\x12\x0e\n\x06status\x18\x06 \x01(\x0c\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n&etcdmaint/storage/proto/_outline.proto\x12\x11\x65tcdmaint.outline\"\xa3\x07\n\x06Stored\x12,\n\x04type\x18\x01 \x01(\x0b\x32\x1e.etcdmaint.outline.Stored.Type\x12-\n\x03raw\x18\x02 \x01(\x0b\x32 .etcdmaint.outline.Stored.Object\x1a\x17\n\x04Time\x12\x0f\n\x07seconds\x18\x01 \x01(\x03\x1a#\n\x05Label\x12\x0b\n\x03key\x18\x01 \x01(\x0c\x12\r\n\x05value\x18\x02 \x01(\x0c\x1aY\n\x05Owner\x12\x0c\n\x04kind\x18\x01 \x01(\x0c\x12\x0c\n\x04name\x18\x03 \x01(\x0c\x12\x0b\n\x03uid\x18\x04 \x01(\x0c\x12\x13\n\x0b\x61pi_version\x18\x05 \x01(\x0c\x12\x12\n\ncontroller\x18\x06 \x01(\x08\x1a\x15\n\x06\x46ields\x12\x0b\n\x03raw\x18\x01 \x01(\x0c\x1a\xa2\x01\n\x07Manager\x12\x0f\n\x07manager\x18\x01 \x01(\x0c\x12\x11\n\toperation\x18\x02 \x01(\x0c\x12,\n\x04time\x18\x04 \x01(\x0b\x32\x1e.etcdmaint.outline.Stored.Time\x12\x30\n\x06\x66ields\x18\x07 \x01(\x0b\x32 .etcdmaint.outline.Stored.Fields\x12\x13\n\x0bsubresource\x18\x08 \x01(\x0c\x1a\x80\x03\n\x08Metadata\x12\x0b\n\x03uid\x18\x05 \x01(\x0c\x12:\n\x12\x63reation_timestamp\x18\x08 \x01(\x0b\x32\x1e.etcdmaint.outline.Stored.Time\x12:\n\x12\x64\x65letion_timestamp\x18\t \x01(\x0b\x32\x1e.etcdmaint.outline.Stored.Time\x12/\n\x06labels\x18\x0b \x03(\x0b\x32\x1f.etcdmaint.outline.Stored.Label\x12\x34\n\x0b\x61nnotations\x18\x0c \x03(\x0b\x32\x1f.etcdmaint.outline.Stored.Label\x12\x39\n\x10owner_references\x18\r \x03(\x0b\x32\x1f.etcdmaint.outline.Stored.Owner\x12\x12\n\nfinalizers\x18\x0e \x03(\x0c\x12\x39\n\x0emanaged_fields\x18\x11 \x03(\x0b\x32!.etcdmaint.outline.Stored.Manager\x1aN\n\x06Object\x12\x34\n\x08metadata\x18\x01 \x01(\x0b\x32\".etcdmaint.outline.Stored.Metadata\x12\x0e\n\x06status\x18\x03 \x01(\x0c\x1a\x14\n\x04Type\x12\x0c\n\x04kind\x18\x02 \x01(\x0c\"\x1a\n\tPodStatus\x12\r\n\x05phase\x18\x01 \x01(\x0c\"r\n\tJobStatus\x12:\n\nconditions\x18\x01 \x03(\x0b\x32&.etcdmaint.outline.JobStatus.Condition\x1a)\n\tCondition\x12\x0c\n\x04type\x18\x01 \x01(\x0c\x12\x0e\n\x06status\x18\x02 \x01(\x0c\"\x9d\x01\n\x14SigningRequestStatus\x12\x45\n\nconditions\x18\x01 \x03(\x0b\x32\x31.etcdmaint.outline.SigningRequestStatus.Condition\x12\x13\n\x0b\x63\x65rtificate\x18\x02 \x01(\x0c\x1a)\n\tCondition\x12\x0c\n\x04type\x18\x01 \x01(\x0c\x12\x0e\n\x06status\x18\x06 \x01(\x0c\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -22,25 +22,31 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'etcdmaint.storage.proto._ou
 if _descriptor._USE_C_DESCRIPTORS == False:
   DESCRIPTOR._options = None
   _globals['_STORED']._serialized_start=62
-  _globals['_STORED']._serialized_end=624
-  _globals['_STORED_TIME']._serialized_start=119
-  _globals['_STORED_TIME']._serialized_end=142
-  _globals['_STORED_LABEL']._serialized_start=144
-  _globals['_STORED_LABEL']._serialized_end=179
-  _globals['_STORED_OWNER']._serialized_start=181
-  _globals['_STORED_OWNER']._serialized_end=270
-  _globals['_STORED_METADATA']._serialized_start=273
-  _globals['_STORED_METADATA']._serialized_end=544
-  _globals['_STORED_OBJECT']._serialized_start=546
-  _globals['_STORED_OBJECT']._serialized_end=624
-  _globals['_PODSTATUS']._serialized_start=626
-  _globals['_PODSTATUS']._serialized_end=652
-  _globals['_JOBSTATUS']._serialized_start=654
-  _globals['_JOBSTATUS']._serialized_end=768
-  _globals['_JOBSTATUS_CONDITION']._serialized_start=727
-  _globals['_JOBSTATUS_CONDITION']._serialized_end=768
-  _globals['_SIGNINGREQUESTSTATUS']._serialized_start=771
-  _globals['_SIGNINGREQUESTSTATUS']._serialized_end=928
-  _globals['_SIGNINGREQUESTSTATUS_CONDITION']._serialized_start=887
-  _globals['_SIGNINGREQUESTSTATUS_CONDITION']._serialized_end=928
+  _globals['_STORED']._serialized_end=993
+  _globals['_STORED_TIME']._serialized_start=165
+  _globals['_STORED_TIME']._serialized_end=188
+  _globals['_STORED_LABEL']._serialized_start=190
+  _globals['_STORED_LABEL']._serialized_end=225
+  _globals['_STORED_OWNER']._serialized_start=227
+  _globals['_STORED_OWNER']._serialized_end=316
+  _globals['_STORED_FIELDS']._serialized_start=318
+  _globals['_STORED_FIELDS']._serialized_end=339
+  _globals['_STORED_MANAGER']._serialized_start=342
+  _globals['_STORED_MANAGER']._serialized_end=504
+  _globals['_STORED_METADATA']._serialized_start=507
+  _globals['_STORED_METADATA']._serialized_end=891
+  _globals['_STORED_OBJECT']._serialized_start=893
+  _globals['_STORED_OBJECT']._serialized_end=971
+  _globals['_STORED_TYPE']._serialized_start=973
+  _globals['_STORED_TYPE']._serialized_end=993
+  _globals['_PODSTATUS']._serialized_start=995
+  _globals['_PODSTATUS']._serialized_end=1021
+  _globals['_JOBSTATUS']._serialized_start=1023
+  _globals['_JOBSTATUS']._serialized_end=1137
+  _globals['_JOBSTATUS_CONDITION']._serialized_start=1096
+  _globals['_JOBSTATUS_CONDITION']._serialized_end=1137
+  _globals['_SIGNINGREQUESTSTATUS']._serialized_start=1140
+  _globals['_SIGNINGREQUESTSTATUS']._serialized_end=1297
+  _globals['_SIGNINGREQUESTSTATUS_CONDITION']._serialized_start=1256
+  _globals['_SIGNINGREQUESTSTATUS_CONDITION']._serialized_end=1297
 # @@protoc_insertion_point(module_scope)

@@ -1,0 +1,386 @@
+"""Answers "may this object go?" for `storage purge --disposable` and for `diagnose`. Pure.
+
+An object is disposable only if we know that its deletion sets nothing off:
+
+1. Its kind has a row in `TABLE`, and that row says that it has served its purpose.
+2. It has no finalizer, except those that its row lists.
+3. Nothing would run it again.
+4. All that it owns is disposable too, since the garbage collector deletes that.
+
+`why_it_stays` checks the first three, and `why_its_dependents_keep_it` the fourth. What is not known keeps
+an object. A backup never gets a row: it has finished, and is needed all the same.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from enum import Enum, StrEnum, auto
+from typing import Final, NamedTuple
+
+from etcdmaint._purge.outline import Outline, Owner
+from etcdmaint.compression.resources import Location, named
+
+Resource = tuple[str, str]
+"""An API group and a plural."""
+
+
+class Reason(StrEnum):
+    """Why an object stays. JSON output has these values."""
+
+    NOT_LISTED = "NotListed"
+    UNREADABLE = "Unreadable"
+    NOT_FINISHED = "NotFinished"
+    NOT_ARCHIVED = "NotArchived"
+    NOT_SUPERSEDED = "NotSuperseded"
+    FINALIZER = "Finalizer"
+    DECLARED = "Declared"
+    CONTROLLED = "Controlled"
+    OWNER_UNREADABLE = "OwnerUnreadable"
+    OTHER_CREATOR = "OtherCreator"
+    UNKNOWN_CREATOR = "UnknownCreator"
+    OWNS = "Owns"
+    MAY_OWN = "MayOwn"
+    CHANGED = "Changed"
+
+
+_WORDS: Final = {
+    Reason.NOT_LISTED: "not of a kind that is known to be disposable",
+    Reason.UNREADABLE: "encrypted or damaged",
+    Reason.NOT_FINISHED: "not finished",
+    Reason.NOT_ARCHIVED: "waiting to be archived",
+    Reason.NOT_SUPERSEDED: "not superseded",
+    Reason.FINALIZER: "guarded by the finalizer {}",
+    Reason.DECLARED: "declared by {}",
+    Reason.CONTROLLED: "below a custom controller ({})",
+    Reason.OWNER_UNREADABLE: "below an owner that cannot be read ({})",
+    Reason.OTHER_CREATOR: "created by {}, which --creator does not name",
+    Reason.UNKNOWN_CREATOR: "created by a client that is not known",
+    Reason.OWNS: "needed for dependent {}",
+    Reason.MAY_OWN: "beside unreadable {}, which may be dependents",
+    Reason.CHANGED: "written during the count",
+}
+
+
+class Objection(NamedTuple):
+    """A reason, with the finalizer, tool, client or kind that it is about."""
+
+    reason: Reason
+    about: str = ""
+
+    def __str__(self) -> str:
+        return _WORDS[self.reason].format(self.about)
+
+
+class Ancestor(NamedTuple):
+    """An owner that exists. `revision` is that of a Certificate, and else 0."""
+
+    has_finished: bool
+    owners: tuple[Owner, ...] = ()
+    revision: int = 0
+
+
+class Missing(Enum):
+    """Why there is no `Ancestor`."""
+
+    GONE = auto()
+    UNKNOWN = auto()
+
+
+FindOwner = Callable[[str, Owner], Ancestor | Missing]
+"""Looks up an owner of an object in a namespace."""
+
+
+# When has an object served its purpose? Each row names one of these.
+
+
+def _always(_at: Location, _outline: Outline, _find: FindOwner) -> Reason | None:
+    return None
+
+
+def _when_finished(_at: Location, outline: Outline, _find: FindOwner) -> Reason | None:
+    return None if outline.ending else Reason.NOT_FINISHED
+
+
+def _when_archived(_at: Location, outline: Outline, _find: FindOwner) -> Reason | None:
+    labels = outline.labels
+    if not outline.ending or labels.get("workflows.argoproj.io/completed") == "false":
+        return Reason.NOT_FINISHED
+    if labels.get("workflows.argoproj.io/workflow-archiving-status") == "Pending":
+        return Reason.NOT_ARCHIVED
+    # Kubeflow Pipelines has an archive of its own.
+    if "pipeline/runid" in labels and "pipeline/persistedFinalState" not in labels:
+        return Reason.NOT_ARCHIVED
+    return None
+
+
+def _when_helm_has_superseded(at: Location, outline: Outline, _find: FindOwner) -> Reason | None:
+    if not is_helm_revision(at) or outline.labels.get("owner") != "helm":
+        return Reason.NOT_LISTED
+    return None if outline.labels.get("status") == "superseded" else Reason.NOT_SUPERSEDED
+
+
+def _when_renewed(at: Location, outline: Outline, find: FindOwner) -> Reason | None:
+    owner = outline.controller
+    if owner and (owner.group, owner.kind) == ("cert-manager.io", "Certificate"):
+        certificate = find(at.namespace, owner)
+        if isinstance(certificate, Ancestor) and 0 < outline.revision < certificate.revision:
+            return None
+    return Reason.NOT_SUPERSEDED
+
+
+def _when_of_kyverno(_at: Location, outline: Outline, _find: FindOwner) -> Reason | None:
+    """Other tools write these kinds too, and some record what they cannot find again."""
+    is_kyvernos = outline.labels.get("app.kubernetes.io/managed-by") == "kyverno"
+    return None if is_kyvernos else Reason.NOT_LISTED
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Row:
+    """Kinds whose objects can be disposable. `why` is the reason, and `source` is where it was read."""
+
+    group: str
+    kinds: str
+    why: str
+    source: str
+    goes: Callable[[Location, Outline, FindOwner], Reason | None]
+    runs: bool = False
+    """Whether creating such an object starts work."""
+    is_made_anew: bool = False
+    finalizers: tuple[str, ...] = ()
+    """The harmless ones. They only run if the API server deletes the object."""
+    parts: tuple[Resource, ...] = ()
+    """What it may own, although that has no row."""
+
+
+_TASK_RESULTS: Final = ("argoproj.io", "workflowtaskresults")
+
+TABLE: Final = (
+    Row(
+        group="",
+        kinds="Event",
+        goes=_always,
+        why="Kubernetes lets each expire after an hour.",
+        source="kubernetes v1.37.3, pkg/registry/core/event/storage/storage.go",
+    ),
+    Row(
+        group="",
+        kinds="Pod",
+        goes=_when_finished,
+        runs=True,
+        # Cilium collects the endpoints of finished Pods. Before Argo 3.5.2, a Pod owns its task result.
+        parts=(("cilium.io", "ciliumendpoints"), _TASK_RESULTS),
+        why="Kubernetes itself deletes finished Pods once there are 12,500.",
+        source="kubernetes v1.37.3, pkg/controller/podgc/gc_controller.go",
+    ),
+    Row(
+        group="batch",
+        kinds="Job",
+        goes=_when_finished,
+        runs=True,
+        why="Kubernetes itself deletes a finished Job after its ttlSecondsAfterFinished.",
+        source="kubernetes v1.37.3, pkg/controller/ttlafterfinished",
+    ),
+    Row(
+        group="argoproj.io",
+        kinds="Workflow",
+        goes=_when_archived,
+        runs=True,
+        parts=(
+            _TASK_RESULTS,
+            ("argoproj.io", "workflowtasksets"),
+            ("argoproj.io", "workflowartifactgctasks"),
+        ),
+        why="Argo's own ttlStrategy deletes them. Its finalizer would delete their artifacts.",
+        source="argo-workflows f016ad89, IsDone in workflow/common/util.go",
+    ),
+    Row(
+        group="tekton.dev",
+        kinds="PipelineRun TaskRun CustomRun",
+        goes=_when_finished,
+        runs=True,
+        finalizers=(
+            "chains.tekton.dev",
+            "chains.tekton.dev/pipelinerun",
+            "chains.tekton.dev/taskrun",
+            "results.tekton.dev/customrun",
+            "results.tekton.dev/pipelinerun",
+            "results.tekton.dev/taskrun",
+        ),
+        parts=(("resolution.tekton.dev", "resolutionrequests"),),
+        why="Tekton does nothing at their deletion. Chains only signs a run first, and Results stores it.",
+        source="pkg/reconciler in tektoncd/pipeline 3ee1745a and chains e44b60fe; results b2abcb69",
+    ),
+    Row(
+        group="",
+        kinds="Secret",
+        goes=_when_helm_has_superseded,
+        why="Helm needs a superseded revision only for a rollback, or while none is deployed.",
+        source="helm v4.2.4, pkg/action/upgrade.go and rollback.go",
+    ),
+    Row(
+        group="cert-manager.io",
+        kinds="CertificateRequest",
+        goes=_when_renewed,
+        parts=(("acme.cert-manager.io", "orders"),),
+        why="cert-manager reads no request below its Certificate's status.revision.",
+        source="cert-manager v1.21.1, internal/controller/certificates/policies/gatherer.go",
+    ),
+    Row(
+        group="kyverno.io",
+        kinds="AdmissionReport ClusterAdmissionReport BackgroundScanReport ClusterBackgroundScanReport",
+        goes=_always,
+        is_made_anew=True,
+        why="They only feed the policy reports. Kyverno's chart deletes admission reports that pile up.",
+        source="kyverno v1.12.5, charts/kyverno/templates/cleanup",
+    ),
+    Row(
+        group="reports.kyverno.io",
+        kinds="EphemeralReport ClusterEphemeralReport",
+        goes=_always,
+        is_made_anew=True,
+        why="Kyverno merges each into a policy report, and deletes it.",
+        source="kyverno v1.19.0, pkg/controllers/report/aggregate/controller.go",
+    ),
+    Row(
+        group="wgpolicyk8s.io",
+        kinds="PolicyReport ClusterPolicyReport",
+        goes=_when_of_kyverno,
+        is_made_anew=True,
+        why="Kyverno writes each result again at its next scan, or when it next admits that object.",
+        source="kyverno v1.19.0, pkg/controllers/report/background/controller.go",
+    ),
+    Row(
+        group="aquasecurity.github.io",
+        # A ClusterComplianceReport is configuration.
+        kinds="VulnerabilityReport ClusterVulnerabilityReport SbomReport ClusterSbomReport "
+        "ConfigAuditReport ClusterConfigAuditReport RbacAssessmentReport ClusterRbacAssessmentReport "
+        "InfraAssessmentReport ClusterInfraAssessmentReport ExposedSecretReport",
+        goes=_always,
+        is_made_anew=True,
+        why="Trivy's operator deletes reports itself to have them made anew.",
+        source="trivy-operator v0.32.0, pkg/operator/ttl_report.go",
+    ),
+)
+
+SCHEDULES: Final = {
+    ("batch", "CronJob"): "kubernetes v1.37.3, pkg/controller/cronjob/utils.go",
+    ("apps", "ReplicaSet"): "kubernetes v1.37.3, pkg/controller/controller_utils.go",
+    ("argoproj.io", "CronWorkflow"): "argo-workflows f016ad89, workflow/cron/operator.go",
+    ("keda.sh", "ScaledJob"): "keda 8b4f083c, pkg/scaling/executor/scale_jobs.go",
+    ("kubeflow.org", "ScheduledWorkflow"): "kubeflow/pipelines 02765c11, scheduled_workflow.go",
+}
+"""Controllers that go by the clock, or count only what still runs. They never miss what has finished."""
+
+# Any other kind of Kubernetes creates no work: a client has only tied its object to that owner.
+_CONTROLLERS: Final = frozenset(
+    ("CronJob", "DaemonSet", "Job", "ReplicaSet", "ReplicationController", "StatefulSet")
+)
+OFTEN_ENCRYPTED: Final = frozenset({("", "secrets"), ("", "configmaps")})
+"""If these cannot be read, they keep no owner. Otherwise no cluster that encrypts them could be helped."""
+
+_BY_KIND: Final = {(row.group, kind): row for row in TABLE for kind in row.kinds.split()}
+KINDS: Final[Mapping[Resource, str]] = {
+    (group, f"{kind.lower()}s"): kind for group, kind in _BY_KIND
+}
+ROWS: Final[Mapping[Resource, Row]] = {
+    resource: _BY_KIND[resource[0], kind] for resource, kind in KINDS.items()
+}
+
+
+def why_it_stays(
+    at: Location, outline: Outline | None, find: FindOwner, *, creator: str, in_etcd: bool
+) -> Objection | None:
+    """Return None if the object may go, unless its dependents keep it.
+
+    `creator` is the client whose flood is meant, or "". `in_etcd`: it would be deleted past the API server.
+    """
+    row = ROWS.get((at.group, at.resource))
+    if row is None:
+        return Objection(Reason.NOT_LISTED)
+    if outline is None:
+        return Objection(Reason.UNREADABLE)
+    if reason := row.goes(at, outline, find):
+        return Objection(reason)
+    for finalizer in outline.finalizers:
+        if in_etcd or finalizer not in row.finalizers:
+            return Objection(Reason.FINALIZER, finalizer)
+    if not row.runs:
+        return None
+    if outline.declared_by:
+        return Objection(Reason.DECLARED, outline.declared_by)
+    return _by_owners(at, outline, find) or _by_creator(outline, creator)
+
+
+def _by_owners(at: Location, outline: Outline, find: FindOwner) -> Objection | None:
+    """Look for a custom controller at any level. Every owner counts: k3s marks none as a controller."""
+    owners = list(outline.owners)
+    for owner in owners:
+        if (owner.group, owner.kind) in SCHEDULES:
+            continue
+        found = find(at.namespace, owner)
+        if found is Missing.GONE:
+            continue
+        if found is Missing.UNKNOWN:
+            return Objection(Reason.OWNER_UNREADABLE, owner.kind)
+        if owner.is_custom and not (_is_run(owner) and found.has_finished):
+            return Objection(Reason.CONTROLLED, owner.kind)
+        owners += (each for each in found.owners if each not in owners)
+    return None
+
+
+def _by_creator(outline: Outline, creator: str) -> Objection | None:
+    """Without a controller, only its creator knows whether it would create the object again."""
+    for owner in outline.owners:
+        if owner.is_controller and (owner.kind in _CONTROLLERS or owner.is_custom):
+            return None
+    if not outline.creator:
+        return Objection(Reason.UNKNOWN_CREATOR)
+    if outline.creator != creator:
+        return Objection(Reason.OTHER_CREATOR, outline.creator)
+    return None
+
+
+def may_go_with_its_owner(at: Location, outline: Outline, *, creator: str) -> bool:
+    """Whether the garbage collector may take a dependent. It does so only once all its owners are gone."""
+    rows = (_BY_KIND.get((owner.group, owner.kind)) for owner in outline.owners)
+    if all(row and (at.group, at.resource) in row.parts for row in rows):
+        return not outline.finalizers
+    return not why_it_stays(at, outline, lambda *_: Missing.GONE, creator=creator, in_etcd=False)
+
+
+def why_its_dependents_keep_it(
+    needed: Collection[Resource], unreadable: Collection[Resource]
+) -> Objection | None:
+    """Return None if all that an object owns may go with it.
+
+    `needed` are the resources of those dependents that may not, at any depth. `unreadable` are those of the
+    objects in its namespace whose owners are not known.
+    """
+    if needed:
+        return Objection(Reason.OWNS, named(*min(needed)))
+    if possible := set(unreadable) - OFTEN_ENCRYPTED:
+        return Objection(Reason.MAY_OWN, named(*min(possible)))
+    return None
+
+
+def who_may_create_it_again(at: Location, outline: Outline) -> str:
+    """Return the tool that declares any object, or the kind of a controller that may miss it; else ""."""
+    if is_helm_revision(at):
+        return ""
+    owner = outline.controller
+    if outline.declared_by or owner is None:
+        return outline.declared_by
+    if owner.is_custom and not _is_run(owner) and (owner.group, owner.kind) not in SCHEDULES:
+        return f"their {owner.kind}"
+    return f"their {owner.kind}" if owner.is_controller and not outline.ending else ""
+
+
+def is_helm_revision(at: Location) -> bool:
+    """Whether Helm keeps a revision of a release under this name."""
+    return at.name.startswith("sh.helm.release.v1.")
+
+
+def _is_run(owner: Owner) -> bool:
+    row = _BY_KIND.get((owner.group, owner.kind))
+    return row is not None and row.runs

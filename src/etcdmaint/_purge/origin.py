@@ -1,0 +1,88 @@
+"""Tells where an object comes from: the client that has created it, and the tool that declares it. Pure.
+
+Kubernetes records neither, so both are read from metadata.managedFields. Labels prove nothing, since
+controllers pass them on. They pass on annotations too, so one counts only if it names that very object.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache
+from typing import Final, NamedTuple
+
+LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
+TRACKING_ID: Final = "argocd.argoproj.io/tracking-id"
+
+_TOOLS: Final = {
+    # k3s names its own helm-controller after the node.
+    "Helm": r"[Hh]elm(_.*)?|helm-controller@.*|terraform-provider-helm.*|fleetagent",
+    "Argo CD": r"argocd-(application-)?controller",
+    "Flux": r"kustomize-controller|helm-controller",
+    "kubectl apply": r"kubectl-client-side-apply|kubectl-last-applied",
+}
+# The API server makes up the first two. Argo's controller takes over the spec of any client's Workflow.
+_NO_CREATORS: Final = ("ancient-changes", "before-first-apply", "workflow-controller")
+
+
+class Manager(NamedTuple):
+    """An entry of metadata.managedFields that is not for a subresource.
+
+    `fields` is the JSON text of what it owns. `is_first`: it has not written since the object's creation.
+    """
+
+    name: str
+    applies: bool
+    fields: bytes
+    is_first: bool
+
+
+_SIGNS_OF_THE_CREATOR: Final[tuple[Callable[[Manager], bool], ...]] = (
+    lambda manager: b'"f:generateName"' in manager.fields,
+    lambda manager: b'"f:spec"' in manager.fields,
+    lambda manager: b'"f:containers"' in manager.fields,
+    lambda manager: manager.is_first,
+)
+
+
+def creator_among(managers: Sequence[Manager]) -> str:
+    """Return the manager that has created an object; "" unless the signs single one out."""
+    left = [each for each in managers if each.name not in _NO_CREATORS]
+    for has_sign in _SIGNS_OF_THE_CREATOR:
+        found = list(filter(has_sign, left))
+        if len(found) == 1:
+            return found[0].name
+        left = found or left
+    return ""
+
+
+def declaring_tool(
+    kind: str, name: str, managers: Sequence[Manager], annotations: Mapping[str, str]
+) -> str:
+    """Return the tool that would create this object again, such as Helm; "" if none is known."""
+    for manager in managers:
+        if tool := _tool_of(manager.name, manager.applies):
+            return tool
+    # APPLICATION:GROUP/KIND:NAMESPACE/NAME
+    tracked = annotations.get(TRACKING_ID, "")
+    if f"/{kind}:" in tracked and tracked.endswith(f"/{name}"):
+        return "Argo CD"
+    if LAST_APPLIED in annotations and _may_name(annotations[LAST_APPLIED], kind, name):
+        return "kubectl apply"
+    return ""
+
+
+@lru_cache(maxsize=256)
+def _tool_of(manager: str, applies: bool) -> str:
+    if manager == "kubectl" and applies:
+        return "kubectl apply"
+    return next((tool for tool, names in _TOOLS.items() if re.fullmatch(names, manager)), "")
+
+
+def _may_name(manifest: str, kind: str, name: str) -> bool:
+    try:
+        applied = json.loads(manifest)
+        return (applied["kind"], applied["metadata"].get("name")) == (kind, name)
+    except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
+        return True

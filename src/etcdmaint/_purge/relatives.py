@@ -1,0 +1,177 @@
+"""Reads what `disposable` needs to know about the owners and the dependents of a purge's objects."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from functools import lru_cache
+from typing import Final
+
+from etcdmaint._purge import disposable
+from etcdmaint._purge.definitions import DEFINITIONS, CustomResources, ReadRange
+from etcdmaint._purge.dependents import Dependents
+from etcdmaint._purge.disposable import Ancestor, Missing, Objection, Resource
+from etcdmaint._purge.outline import Outline, Owner
+from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.objects._finished import PODS
+from etcdmaint.storage.scan import Span, spans_of
+
+_AT_ONCE: Final = 16
+# The Jobs of one schedule share one.
+_shared_ancestor = lru_cache(maxsize=1024)(Ancestor)
+
+
+class Relatives(Dependents):
+    """The owners and dependents of the objects of one `kind`, in one `namespace` or in all ("").
+
+    First `take` all of `others`, and then `take_own` each object of the purge's own keys. `creator` is the
+    client whose flood is meant. Its coroutines raise EtcdError and KmsUnavailable.
+    """
+
+    def __init__(
+        self,
+        kind: str,
+        namespace: str,
+        keyspace: Keyspace,
+        decrypt_for: Callable[[str, str], Decrypt | None],
+        read: ReadRange,
+        *,
+        namespaced: bool,
+        creator: str,
+    ) -> None:
+        super().__init__(kind, namespace, keyspace, decrypt_for, namespaced=namespaced)
+        self.creator = creator
+        self._read = read
+        self._stored = CustomResources(read, keyspace, decrypt_for)
+        self._needed = set[bytes]()
+        self._unreadable: defaultdict[str, Counter[Resource]] = defaultdict(Counter)
+        self._owners: dict[str, Ancestor | Missing] = {}
+        self._unread_owners = set[tuple[str, Owner]]()
+        self._uids_below: set[str] | None = None
+
+    async def others(self, own: Span) -> tuple[Span, ...]:
+        """Return where dependents can be, beside the `own` keys. An owner has none in another namespace."""
+        spans = self.spans_beside(own)
+        if not self._namespace:
+            return spans
+        elsewhere: list[Span] = []
+        for folder in await self._folders():
+            inside = folder + f"{self._namespace}/".encode("utf-8", "surrogateescape")
+            elsewhere += [(folder, inside), (prefix_end(inside), prefix_end(folder))]
+        slots = asyncio.Semaphore(_AT_ONCE)
+
+        async def has_keys(span: Span) -> bool:
+            async with slots:
+                return bool((await self._read(*span, count_only=True)).count)
+
+        # Most are empty, and a scan would ask for one after the other.
+        left = [part for span in spans for part in _without(span, spans_of(elsewhere))]
+        used = await asyncio.gather(*map(has_keys, left))
+        return tuple(span for span, is_used in zip(left, used, strict=True) if is_used)
+
+    async def _folders(self) -> list[bytes]:
+        folders = self._keyspace.built_in_prefixes()
+        prefix = self._keyspace.prefix(*DEFINITIONS)
+        for entry in (await self._read(prefix, prefix_end(prefix), keys_only=True)).kvs:
+            plural, _, group = entry.key.removeprefix(prefix).partition(b".")
+            folders.append(b"%s%s/%s/" % (self._keyspace.root, group, plural))
+        return [*folders, prefix]
+
+    def add(self, at: Location, entry: KeyValue, outline: Outline | None) -> None:
+        """Note an object as a dependent, and a Job or a run also as an owner."""
+        super().add(at, entry, outline)
+        resource = (at.group, at.resource)
+        if outline is None:
+            self._unreadable[at.namespace if self._namespaced else ""][resource] += 1
+            return
+        if outline.owners and not disposable.may_go_with_its_owner(
+            at, outline, creator=self.creator
+        ):
+            self._needed.add(entry.key)
+        # There can be one for each Pod, and looking them up one by one takes as long as the deletion.
+        row = disposable.ROWS.get(resource)
+        if row and row.runs and resource != PODS:
+            name = _name(at.namespace, at.group, disposable.KINDS[resource], at.name)
+            self._owners[name] = _ancestor(outline)
+
+    def take_own(self, at: Location, entry: KeyValue, outline: Outline | None) -> None:
+        """Note one of the purge's own objects if another of them may own it. There can be millions."""
+        if self._uids_below is None:
+            self._uids_below = self.keep_only_those_below()
+        below = self._uids_below
+        if outline is None or any(o.kind == self.kind or o.uid in below for o in outline.owners):
+            self.add(at, entry, outline)
+
+    async def objections(
+        self, objects: Sequence[tuple[Location, Outline | None]], *, in_etcd: bool
+    ) -> list[Objection | None]:
+        """Ask `why_it_stays` for each. It is asked again until all owners that it wants have been read."""
+        while True:
+            found = [
+                disposable.why_it_stays(*each, self._find, creator=self.creator, in_etcd=in_etcd)
+                for each in objects
+            ]
+            if not self._unread_owners:
+                return found
+            await self._stored.learn_kinds(owner for _, owner in self._unread_owners)
+            await asyncio.gather(*(self._read_owners() for _ in range(_AT_ONCE)))
+
+    def objection_of_dependents(self, at: Location) -> Objection | None:
+        """Ask `why_its_dependents_keep_it`, after all objects were taken."""
+        keys = (each.key for each in self.below(at) if each.key in self._needed)
+        needed = set(filter(None, map(self._keyspace.resource, keys)))
+        return disposable.why_its_dependents_keep_it(needed, self._unreadable.get(at.namespace, ()))
+
+    @property
+    def matter(self) -> bool:
+        """Whether any object has a dependent, or may have one."""
+        return bool(self._by_name or self._unreadable)
+
+    def of(self, objects: Iterable[Location]) -> tuple[Counter[Resource], Counter[Resource]]:
+        """Count the dependents of these objects, and the unreadable objects that may be among them."""
+        keys = set[bytes]()
+        namespaces = set[str]()
+        for at in objects if self.matter else ():
+            keys.update(each.key for each in self.below(at))
+            namespaces.add(at.namespace)
+        unreadable = Counter[Resource]()
+        for namespace in namespaces:
+            unreadable.update(self._unreadable.get(namespace))
+        return Counter(filter(None, map(self._keyspace.resource, keys))), unreadable
+
+    def _find(self, namespace: str, owner: Owner) -> Ancestor | Missing:
+        name = _name(namespace, owner.group, owner.kind, owner.name)
+        if name not in self._owners:
+            self._unread_owners.add((namespace, owner))
+        return self._owners.get(name, Missing.UNKNOWN)
+
+    async def _read_owners(self) -> None:
+        while self._unread_owners:
+            namespace, owner = self._unread_owners.pop()
+            may_exist, outline = await self._stored.owner(namespace, owner)
+            missing = Missing.UNKNOWN if may_exist else Missing.GONE
+            name = _name(namespace, owner.group, owner.kind, owner.name)
+            self._owners[name] = _ancestor(outline) if outline else missing
+
+
+def _name(namespace: str, group: str, kind: str, name: str) -> str:
+    """One string takes a third of the memory of its parts."""
+    return f"{namespace}/{group}/{kind}/{name}"
+
+
+def _ancestor(outline: Outline) -> Ancestor:
+    return _shared_ancestor(bool(outline.ending), outline.owners, outline.revision)
+
+
+def _without(span: Span, holes: Sequence[Span]) -> list[Span]:
+    """Return what is left of a span. The `holes` are sorted and apart."""
+    start, end = span
+    parts = []
+    for hole_start, hole_end in holes:
+        parts.append((start, min(end, hole_start)))
+        start = max(start, hole_end)
+    parts.append((start, end))
+    return [part for part in parts if part[0] < part[1]]

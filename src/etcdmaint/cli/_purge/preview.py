@@ -1,0 +1,187 @@
+"""Shows what a purge has selected, what stays, and what the deletion sets off."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from etcdmaint._purge.count import UNKNOWN, Count, Deletions
+from etcdmaint._purge.disposable import ROWS, Resource
+from etcdmaint.cli import console
+from etcdmaint.cli._purge.request import PurgeRequest
+from etcdmaint.cli._purge.result import NAMES, name_of
+from etcdmaint.compression.resources import Location, named
+from etcdmaint.quantities import format_count, format_list
+
+_AGES: Final = {
+    0: "under an hour",
+    1: "of 1 to 24 hours",
+    2: "of 1 to 7 days",
+    3: "of 7 to 30 days",
+    4: "over 30 days",
+    UNKNOWN: "not known",
+}
+_MOST_REASONS: Final = 3
+_NO_STATE: Final = "without a phase or state"
+_LAST_GOOD_REVISION: Final = (
+    "whether a Helm release is failed or pending. It may then lose its last good revision"
+)
+
+
+class Preview:
+    """The description of the objects that are `going`, which a count has found."""
+
+    def __init__(self, request: PurgeRequest, count: Count, going: Sequence[Deletions]) -> None:
+        self._request = request
+        self._result = request.result
+        self._count = count
+        self._going = going
+        self._states = Counter[str]()
+        self._selectors = Counter[str]()
+        self._ages = Counter[int]()
+        self._finalizers = Counter[str]()
+        self._creators = Counter[str]()
+        self._unread = 0
+        for description, number in (item for each in going for item in each.descriptions.items()):
+            if description is None:
+                self._unread += number
+                continue
+            ending, selector, age, finalizers, creator = description
+            self._states[ending or selector.partition("=")[2] or _NO_STATE] += number
+            self._selectors[selector] += number
+            self._ages[age] += number
+            self._finalizers.update(dict.fromkeys(finalizers, number))
+            self._creators[creator] += number
+        del self._selectors[""]
+        del self._creators[""]
+
+    def as_result(self) -> int:
+        """Write the result of a dry run, or of a purge that can delete nothing. Return the exit code."""
+        request = self._request
+        result = self._result
+        if request.style == NAMES:
+            self._list_names()
+        elif request.is_for_people and request.has_preview:
+            result.tell_count()
+            if result.to_delete:
+                more = ", …" if result.to_delete > len(result.examples) else ""
+                console.print_detail(f"Names: {', '.join(result.examples)}{more}")
+            self._describe()
+            result.tell_the_rest()
+            for line in self._next_steps():
+                console.print_line(line)
+        else:
+            console.show(result, request.style)
+        return result.exit_code
+
+    def before_deletion(self) -> None:
+        """Say what is about to be deleted. A script is only warned of what could not be read."""
+        request = self._request
+        result = self._result
+        has_reader = not request.yes or result.in_etcd or request.selection.disposable
+        if not (request.is_for_people and has_reader):
+            if unread := self._count.relatives.unread:
+                objects = format_count(unread, "object", "objects")
+                console.print_note(f"warning: {objects} could not be read, and may be dependents")
+            return
+        result.announce(" in etcd itself" if result.in_etcd else "")
+        self._describe()
+        if staying := result.with_finalizers + result.with_dependents:
+            console.print_detail(f"Kept: {staying} more with finalizers or dependents.")
+        if result.spared:
+            console.print_detail(
+                f"Kept: {result.spared} more whose controller or dependent may run."
+            )
+
+    def _list_names(self) -> None:
+        for at in self._locations(*self._going):
+            console.print_line(name_of(at))
+        if self._result.no_match:
+            console.print_note(f"nothing matches: {self._result.no_match}")
+        if self._result.kept:
+            console.print_note(f"--disposable leaves out {self._result.kept} more")
+        for reason, number in self._result.failed.items():
+            console.print_note(f"{number} cannot be deleted now: {reason}")
+
+    def _describe(self) -> None:
+        if self._result.to_delete:
+            for line in (*self._what_is_selected(), *self._what_it_sets_off()):
+                console.print_detail(line)
+        staying = self._result.not_disposable
+        for each in staying[:_MOST_REASONS]:
+            objects = format_count(each.objects, "that is", "that are")
+            console.print_detail(f"Kept: {objects} {each.message}, such as {each.example}.")
+        if more := sum(each.objects for each in staying[_MOST_REASONS:]):
+            console.print_detail(f"Kept: {more} for other reasons, which --dry-run -o yaml lists.")
+
+    def _what_is_selected(self) -> Iterator[str]:
+        request = self._request
+        selection = request.selection
+        if replace(selection, disposable=False).by_key and not selection.name_prefix:
+            where = f"namespace {request.namespace}" if request.namespace else "the whole cluster"
+            which = "all disposable" if selection.disposable else "all"
+            yield f"No condition is given: this takes {which} {self._result.resource} in {where}."
+        if self._states.keys() - {_NO_STATE}:
+            yield f"State: {_listed(self._states, '{number} {name}')}."
+        if self._ages.keys() - {UNKNOWN}:
+            ages = (f"{self._ages[age]} {words}" for age, words in _AGES.items() if self._ages[age])
+            yield f"Age: {', '.join(ages)}."
+
+    def _what_it_sets_off(self) -> Iterator[str]:
+        request = self._request
+        is_disposable = request.selection.disposable
+        row = ROWS.get(request.resource)
+        owned, unreadable = self._count.relatives.of(self._locations(*self._going))
+        if self._finalizers:
+            risk = "" if is_disposable else " A finalizer can delete data outside the cluster."
+            yield f"Finalizers that run: {_listed(self._finalizers, '{name} ({number})')}.{risk}"
+        if owned:
+            yield f"Deleted with them, since they own these: {_by_resource(owned)}."
+        if row and row.is_made_anew:
+            yield "Created again: their writer makes new reports until it is stopped."
+        elif self._creators and not is_disposable:
+            yield f"May be created again: {_listed(self._creators, '{number} by {name}')}."
+        if self._unread:
+            yield f"Not looked at: {self._unread} of them, which are encrypted or damaged."
+        elif unreadable:
+            yield f"Not looked at: whether they own any of {_by_resource(unreadable)} that cannot be read."
+        if not is_disposable:
+            yield "Not looked at: whether anything still uses them, or reacts to their deletion."
+        elif request.resource == ("", "secrets"):
+            yield f"Not looked at: {_LAST_GOOD_REVISION}."
+        elif row and row.runs:
+            yield "Not looked at: whether anyone still needs their logs or results."
+
+    def _next_steps(self) -> Iterator[str]:
+        result = self._result
+        if result.kept:
+            owned, _ = self._count.relatives.of(self._locations(self._count.kept.objects))
+            with_them = f", and with them {_by_resource(owned)}" if owned else ""
+            yield (
+                f"Without --disposable, up to {result.kept} more would go{with_them}. "
+                "Look at those with --dry-run first."
+            )
+        if not (result.dry_run and result.to_delete):
+            return
+        flags = ["--older-than=DURATION", "--selector=LABEL=VALUE"]
+        if self._selectors and not self._request.selection.fields:
+            field = self._selectors.most_common(1)[0][0].partition("=")[0]
+            flags.insert(0, f"--field-selector={field}=STATE")
+        yield f"To narrow this, add {' or '.join(flags)}. To list every name, add -o {NAMES}."
+        if result.to_delete > result.failed.total():
+            yield "If none of them is needed, delete them by the same command without --dry-run."
+
+    def _locations(self, *found: Deletions) -> Iterator[Location]:
+        for each in found:
+            yield from each.locations(self._request.scope.keyspace)
+
+
+def _listed(numbers: Counter[str], form: str) -> str:
+    return format_list(form.format(name=name, number=n) for name, n in numbers.most_common())
+
+
+def _by_resource(numbers: Counter[Resource]) -> str:
+    """None is left out: the rarest may be the volume claim."""
+    return ", ".join(f"{number} {named(*each)}" for each, number in sorted(numbers.items()))

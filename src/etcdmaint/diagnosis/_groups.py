@@ -1,0 +1,83 @@
+"""Turns the largest objects of a diagnosis into the groups and conditions of a purge. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdmaint._purge.disposable import ROWS, Resource, Row
+from etcdmaint._purge.selection import Selection
+from etcdmaint.compression.resources import BUILT_IN
+from etcdmaint.diagnosis.findings import Evidence, Facts
+
+
+def plural_of(most: Evidence) -> str:
+    """The resource's name, without a prefix and without the group of Jobs."""
+    return most.resource.rpartition("/")[2].removesuffix(".batch")
+
+
+def resource_of(most: Evidence) -> Resource:
+    """Their API group and plural."""
+    name = plural_of(most)
+    plural, _, group = name.partition(".")
+    return BUILT_IN.get(name, (group, plural))
+
+
+def namespace_of(most: Evidence) -> str:
+    """The namespace that has most of them, or ""."""
+    return most.namespace or (most.kin.namespace if most.kin else "")
+
+
+def table_row(most: Evidence) -> Row | None:
+    """Their row in the table of what can be disposable. That of Secrets is only for Helm's."""
+    if plural_of(most) == "secrets" and not most.is_of_helm:
+        return None
+    return ROWS.get(resource_of(most))
+
+
+def selection_of(most: Evidence) -> Selection:
+    """The conditions that take these objects, in their namespace."""
+    selection = most.kin.selection if most.kin else Selection(writer=most.writer)
+    row = table_row(most)
+    if row and row.runs:
+        # Their controller wrote all of them last.
+        return replace(selection, writer="", creator=most.disposal.creator if most.disposal else "")
+    return selection
+
+
+def groups_of(facts: Facts, most: Evidence) -> tuple[Evidence, ...]:
+    """What is purged for these objects. Finished owners and their Pods are one cause. Pods go first."""
+    most = _whole_of(facts, most)
+    ended = {plural_of(each): each for each in facts.largest if each.kin and each.kin.phases}
+    pods = ended.get("pods")
+    owners = ended.get("jobs") if most == pods else most
+    if not (pods and pods.kin and owners and owners in ended.values()):
+        return (most,)
+    is_apart = len({namespace_of(pods), namespace_of(owners)} - {""}) > 1
+    are_theirs = pods.kin.owner_group == resource_of(owners)[0]
+    return (pods, owners) if are_theirs and not is_apart else (most,)
+
+
+def _whole_of(facts: Facts, most: Evidence) -> Evidence:
+    """Parts, such as cert-manager's Orders, go with their owners if those are disposable."""
+    owner_group = most.kin.owner_group if most.kin else ""
+    for each in facts.largest if owner_group else ():
+        row = table_row(each)
+        has_them = row and row.group == owner_group and resource_of(most) in row.parts
+        if has_them and each.disposal and each.disposal.percent:
+            return each
+    return most
+
+
+def group_bytes(most: Evidence) -> int | None:
+    """What the objects of `selection_of` take; None if that is not known."""
+    return most.bytes and most.bytes * (most.kin.percent if most.kin else 100) // 100
+
+
+def disposable_percent(most: Evidence) -> int:
+    """The share of `group_bytes` that is expected to be disposable.
+
+    Without a sample, only the kind tells: nearly all Events are, and all revisions of a release but the latest.
+    """
+    if most.disposal:
+        return most.disposal.percent
+    return 100 if plural_of(most) == "events" or most.is_of_helm else 0

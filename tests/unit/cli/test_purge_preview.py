@@ -1,0 +1,196 @@
+"""What `storage purge` shows before it deletes, and how a person narrows it. The servers are fakes."""
+
+import asyncio
+import json
+from datetime import timedelta
+
+import pytest
+
+from tests.unit.cli.fake_plane import FakePlane, key_of
+from tests.unit.clock import START
+
+OF_REPLICAS = [{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "r", "controller": True}]
+
+
+@pytest.fixture
+def plane(etcdmaint, monkeypatch):
+    return FakePlane(etcdmaint, monkeypatch)
+
+
+def purge(plane, words):
+    return plane.run("storage", "purge", *words.split())
+
+
+def pod(plane, name, hours=2, status=None, **metadata):
+    path = f"pods/shop/{name}"
+    created = (START - timedelta(hours=hours)).isoformat()
+    plane.create(path, creationTimestamp=created, ownerReferences=OF_REPLICAS, **metadata)
+    stored = plane.objects[path] | {"status": status or {"phase": "Failed"}}
+    plane.etcd.write(key_of(path), json.dumps(stored).encode())
+    plane.objects[path]["metadata"]["resourceVersion"] = str(plane.etcd.revision)
+
+
+def claim(plane, owner):
+    metadata = {"uid": "c", "ownerReferences": [{"kind": "Pod", "name": owner, "uid": owner}]}
+    value = json.dumps({"metadata": metadata}).encode()
+    plane.etcd.write(b"/registry/persistentvolumeclaims/shop/c", value)
+
+
+@pytest.fixture
+def mixed(plane):
+    pod(plane, "evicted")
+    pod(plane, "held", 30, finalizers=["example.com/remove-files"])
+    pod(plane, "seed", managedFields=[{"manager": "helm"}])
+    pod(plane, "writer")
+    claim(plane, "writer")
+    plane.create("configmaps/shop/sealed", encrypted=True)
+    plane.create("configmaps/bank/sealed", encrypted=True)
+    return plane
+
+
+@pytest.mark.parametrize("dry_run", ["--dry-run", ""])
+def test_the_dry_run_and_the_question_show_what_the_deletion_sets_off(mixed, dry_run):
+    mixed.agrees = False
+    assert (
+        "   State: 4 Failed.\n"
+        "   Age: 3 of 1 to 24 hours, 1 of 1 to 7 days.\n"
+        "   Finalizers that run: example.com/remove-files (1). "
+        "A finalizer can delete data outside the cluster.\n"
+        "   Deleted with them, since they own these: 1 persistentvolumeclaims.\n"
+        "   May be created again: 1 by Helm.\n"
+        "   Not looked at: whether they own any of 1 configmaps that cannot be read.\n"
+    ) in purge(mixed, f"pods --finished {dry_run}").out
+    assert not mixed.deleted
+
+
+@pytest.mark.parametrize("way", ["", "--in-etcd"])
+def test_a_dry_run_says_what_stays_and_ends_with_how_to_go_on(mixed, way):
+    said = purge(mixed, f"pods -n shop --finished --disposable --dry-run {way}")
+    first, *_, more, narrow, delete = said.out.splitlines()
+    assert (said.code, first) == (0, "1 of 4 pods would be deleted. Nothing was changed.")
+    assert "Kept: 1 that is declared by Helm, such as shop/seed." in said.out
+    assert "up to 3 more would go, and with them 1 persistentvolumeclaims." in more
+    assert "--field-selector=status.phase=STATE" in narrow
+    assert "without --dry-run" in delete
+
+
+def test_json_has_each_reason_and_a_purge_that_can_take_nothing_fails(mixed):
+    said = purge(mixed, "pods --disposable --yes -o json")
+    reasons = {each["reason"]: each["example"] for each in json.loads(said.out)["notDisposable"]}
+    assert reasons == {"Finalizer": "shop/held", "Declared": "shop/seed", "Owns": "shop/writer"}
+    assert (said.code, mixed.deleted) == (0, ["evicted"])
+    assert (purge(mixed, "pods --disposable").code, mixed.questions) == (1, 0)
+
+
+def test_every_name_can_be_listed(mixed):
+    said = purge(mixed, "pods --dry-run -o name")
+    assert said.out.split() == ["shop/evicted", "shop/held", "shop/seed", "shop/writer"]
+    assert purge(mixed, "pods --dry-run -o name --disposable").out == "shop/evicted\n"
+
+
+@pytest.mark.parametrize(
+    ("selector", "names"),
+    [
+        ("status.phase=Processed", "ab"),
+        ("status.phase==Processed,status.run.done=true", "b"),
+        ("status.run.tries=3 --field-selector status.phase=Processed", "b"),
+        ("status.phase=processed", ""),
+        ("status.run=None", ""),
+    ],
+)
+def test_a_field_selector_takes_what_has_all_its_values(plane, selector, names):
+    pod(plane, "a", status={"phase": "Processed"})
+    pod(plane, "b", status={"phase": "Processed", "run": {"done": True, "tries": 3}})
+    pod(plane, "c", status={"phase": "New", "run": {"tries": 3}})
+    assert purge(plane, f"pods --yes --field-selector {selector}").code == 0
+    assert plane.deleted == list(names)
+
+
+@pytest.mark.parametrize(
+    ("words", "why"),
+    [
+        ("pods --field-selector=status.phase!=Running", "is not status.FIELD=VALUE"),
+        ("pods --field-selector=status.phase=", "is not status.FIELD=VALUE"),
+        ("pods --field-selector=", "is not status.FIELD=VALUE"),
+        ("pods --field-selector=spec.nodeName=a", "is not status.FIELD=VALUE"),
+        ("pods --creator=", "--creator"),
+        ("pods -o name", "is needed with -o name"),
+        ("cm --disposable", "not known what the deletion of configmaps sets off"),
+        ("events --creator=a", "--writer"),
+    ],
+)
+def test_what_cannot_be_meant_is_refused(mixed, words, why):
+    said = purge(mixed, f"{words} --yes")
+    assert (said.code, mixed.deleted) == (2, [])
+    assert why in said.err
+
+
+@pytest.mark.parametrize(
+    ("words", "why"),
+    [
+        ("pods -n shp", "--namespace leaves none of 4"),
+        ("pods -n shop --name-prefix=x", "--name-prefix leaves none of 4"),
+        ("pods --name-prefix=x", "--name-prefix leaves none of 4"),
+        ("pods --finished --owner=Deployment/r", "--owner leaves none of 4"),
+        ("pods --writer=helm --older-than=3h", "--older-than leaves none of 1"),
+        ("pods --field-selector=status.phase=Done", "--field-selector leaves none of 4"),
+        ("jobs", "this etcd has none below /registry/jobs/"),
+    ],
+)
+def test_the_condition_that_left_nothing_is_named(mixed, words, why):
+    assert f"Nothing matches: {why}." in purge(mixed, words).out
+
+
+def before_each_read(plane, action):
+    stream = plane.etcd.range_stream
+
+    def read(start, end, **flags):
+        action(start, end)
+        return stream(start, end, **flags | {"revision": 0})
+
+    plane.etcd.range_stream = read
+
+
+@pytest.mark.parametrize(("resource", "times"), [("pods", 1), ("events", 0)])
+def test_dependents_are_read_once_in_the_namespace_and_not_for_events(mixed, resource, times):
+    mixed.create("events/shop/e")
+    read = []
+    before_each_read(mixed, lambda a, b: read.extend(k for k in mixed.etcd.entries if a <= k < b))
+    assert purge(mixed, f"{resource} -n shop --disposable").code == 0
+    assert read.count(key_of("configmaps/shop/sealed")) == times
+    assert key_of("configmaps/bank/sealed") not in read
+
+
+def test_an_object_stays_that_is_newer_than_what_was_read_of_its_dependents(plane):
+    def create(start, _end):
+        if start == b"/registry/pods/":
+            pod(plane, "new")
+            claim(plane, "new")
+
+    pod(plane, "old")
+    before_each_read(plane, create)
+    assert "written during the count" in purge(plane, "pods --disposable").out
+    assert plane.deleted == ["old"]
+
+
+@pytest.mark.parametrize("answers", [True, False])
+def test_after_an_interruption_the_count_has_the_deletions_that_were_under_way(plane, answers):
+    for number in range(100):
+        plane.create(f"configmaps/shop/{number}")
+    command = []
+    delete = plane.delete
+
+    async def answer_late(*arguments, **flags):
+        answer = await delete(*arguments, **flags)
+        is_last = len(plane.deleted) == 40
+        if is_last:
+            command[0].cancel()
+        await asyncio.sleep(600 if is_last and not answers else 0.1)
+        return answer
+
+    plane.while_asking = lambda: command.append(asyncio.current_task())
+    plane.delete = answer_late
+    said = purge(plane, "cm")
+    assert (said.code, len(plane.deleted)) == (130, 40)
+    assert f"{40 if answers else 39} of 100 configmaps were deleted." in said.out
+    assert ("1 more may have been deleted: the API server" in said.out) is not answers
