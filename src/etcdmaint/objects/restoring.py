@@ -7,6 +7,7 @@ from typing import Final
 
 from etcdmaint.api.names import COZYSTACK_GROUP
 from etcdmaint.compression.resources import BUILT_IN, Location, named
+from etcdmaint.objects._finished import JOBS, PODS, ending_of
 from etcdmaint.objects.paths import Document, part
 
 NAMESPACES: Final = ("", "namespaces")
@@ -121,10 +122,6 @@ def _is_finished(at: Location, status: Document) -> bool:
     """Whether this is a single run that has ended, and would run again if it were created."""
     if at.group == COZYSTACK_GROUP and at.resource in ("etcddefrags", "etcdsnapshots"):
         return status.get("phase") in ("Complete", "Failed")
-    if (at.group, at.resource) == BUILT_IN["jobs"]:
-        return any(
-            each.get("type") in ("Complete", "Failed") and each.get("status") == "True"
-            for each in status.get("conditions") or ()
-        )
-    is_pod = (at.group, at.resource) == BUILT_IN["pods"]
-    return is_pod and status.get("phase") in ("Succeeded", "Failed")
+    resource = (at.group, at.resource)
+    may_be_a_run = resource in (PODS, JOBS) or BUILT_IN.get(at.resource) != resource
+    return may_be_a_run and bool(ending_of(*resource, status))

@@ -11,6 +11,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import cache
 
 from etcdmaint.compression.frame import FrameError
 from etcdmaint.compression.resources import INTERNAL, Keyspace, Location, named
@@ -18,6 +19,7 @@ from etcdmaint.compression.stored_value import Content, identify
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, ObjectDamaged, SchemaUnknown
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.objects import decoding, restoring, unknown_fields
+from etcdmaint.objects._finished import JOBS, PODS, can_finish
 from etcdmaint.objects.definition import Definition
 from etcdmaint.objects.labels import LabelCondition
 from etcdmaint.objects.manifest import to_manifest
@@ -95,6 +97,9 @@ class Export:
         self._selected: dict[Location, bytes] = {}
         self._dependencies: dict[Location, KeyValue] = {}
         self._plain_status: set[tuple[str, str]] = set()
+        self._runs: set[Location] = set()
+        # Finished custom resources, with their versions. Only their CRD tells whether they would run again.
+        self._undecided: dict[Location, str] = {}
 
     def take(self, entries: Iterable[KeyValue]) -> None:
         """Collect the selected objects among these keys. Raises KmsUnavailable."""
@@ -113,6 +118,7 @@ class Export:
 
     def finish(self) -> None:
         """Read the CRDs of what was collected, and add the dependencies. Raises KmsUnavailable."""
+        self._leave_out_finished()
         needed = {Location(*DEFINITIONS, "", f"{at.resource}.{at.group}") for at in self._manifests}
         namespaces = {Location(*NAMESPACES, "", at.namespace) for at in self._manifests}
         for at in self._dependencies.keys() & {*needed, *namespaces, *self._selected}:
@@ -143,6 +149,31 @@ class Export:
             if (at.group, at.resource) == DEFINITIONS:
                 with self._recording_failure(self._dependencies[at].key):
                     check_definition(json.loads(self._manifests[at]))
+
+    def _leave_out_finished(self) -> None:
+        """A custom resource comes back finished if its status is no subresource."""
+        keeps_status = cache(self._keeps_status)
+        for at, api_version in self._undecided.items():
+            resource = named(at.group, at.resource)
+            if not keeps_status(resource, api_version.rpartition("/")[2]):
+                del self._manifests[at]
+                self.omitted[Omission.FINISHED][resource] += 1
+        self._undecided.clear()
+
+    def _keeps_status(self, resource: str, version: str) -> bool:
+        with suppress(*_UNREADABLE, AttributeError, LookupError, TypeError):
+            definition = self._decode(self._dependencies[Location(*DEFINITIONS, "", resource)])
+            spec = definition.document["spec"]
+            found = {each["name"]: each for each in spec["versions"]}[version]
+            # v1beta1 has what all versions share in its spec.
+            return all("status" not in part(each, "subresources") for each in (spec, found))
+        return False
+
+    @property
+    def starting_again(self) -> list[Location]:
+        """The exported runs that lose their status, and so start from the beginning when they are applied."""
+        exported = sorted(self._runs & self._manifests.keys())
+        return [at for at in exported if "status" not in self.manifest(at)]
 
     def _convert(self, at: Location, definition: Definition | None) -> None:
         """Give a manifest a version that is served. If that raises SchemaUnknown, the manifest stays."""
@@ -212,11 +243,17 @@ class Export:
         if not all(condition(labels) for condition in selection.labels):
             return None
         self._selected[at] = entry.key
-        if not any(target.name for target in targets):
-            for reason in restoring.omissions(at, document):
-                if reason not in selection.include:
-                    return reason
-        self._manifests[at] = json.dumps(self._manifest(entry, decoded))
+        reasons = restoring.omissions(at, document)
+        is_named = any(target.name for target in targets)
+        against = [] if is_named else [each for each in reasons if each not in selection.include]
+        if against and (against != [Omission.FINISHED] or resource in (PODS, JOBS)):
+            return against[0]
+        manifest = self._manifest(entry, decoded)
+        self._manifests[at] = json.dumps(manifest)
+        if against:
+            self._undecided[at] = str(manifest["apiVersion"])
+        if Omission.FINISHED in reasons or (can_finish(*resource) and resource != PODS):
+            self._runs.add(at)
         return None
 
     def _decode(self, entry: KeyValue) -> decoding.DecodedObject:

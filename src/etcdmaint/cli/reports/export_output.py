@@ -113,6 +113,12 @@ def report_written(export: Export, revision: int) -> None:
     locations = export.locations
     counts = Counter(named(at.group, at.resource) for at in locations)
     console.print_note(f"exported from revision {revision}: {_counted(counts)}")
+    if runs := export.starting_again:
+        again = _counted(Counter(named(at.group, at.resource) for at in runs))
+        names = format_list(f"{at.namespace}/{at.name}".lstrip("/") for at in runs)
+        console.print_note(
+            f"warning: {again} lose their status, and run again when applied: {names}"
+        )
     for (resource, stored, served), number in sorted(export.converted.items()):
         console.print_note(
             f"converted {resource} ({number}) to {served}, because {stored} is no longer served"

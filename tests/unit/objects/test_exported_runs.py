@@ -1,0 +1,52 @@
+"""An exported run loses its status, and starts again when it is applied."""
+
+import json
+
+import pytest
+
+from etcdmaint.cli.reports.export_output import report_gaps, report_written
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.objects.restoring import Omission
+from etcdmaint.storage.export import Export, ExportSelection
+
+DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/taskruns.tekton.dev"
+LEFT_OUT = "left out taskruns.tekton.dev (1): they have finished, and would run again"
+WARNING = "run again when applied: ci/deploy"
+
+
+@pytest.mark.parametrize(
+    ("succeeded", "subresources", "include", "told"),
+    [
+        ("True", {"status": {}}, (), LEFT_OUT),
+        ("False", {"status": {}}, (Omission.FINISHED,), WARNING),
+        ("Unknown", {"status": {}}, (), WARNING),
+        ("True", {}, (), ""),
+    ],
+)
+def test_no_run_starts_again_unannounced(capsys, succeeded, subresources, include, told):
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    version = {"name": "v1", "served": True, "schema": schema, "subresources": subresources}
+    objects = {
+        b"/registry/tekton.dev/taskruns/ci/deploy": {
+            "apiVersion": "tekton.dev/v1",
+            "kind": "TaskRun",
+            "metadata": {"name": "deploy", "namespace": "ci"},
+            "status": {"conditions": [{"type": "Succeeded", "status": succeeded}]},
+        },
+        DEFINITION: {
+            "apiVersion": "apiextensions.k8s.io/v1",
+            "kind": "CustomResourceDefinition",
+            "metadata": {"name": "taskruns.tekton.dev"},
+            "spec": {"group": "tekton.dev", "versions": [version]},
+        },
+    }
+    export = Export(ExportSelection(include=frozenset(include)), Keyspace(), lambda value, _: value)
+    export.take(KeyValue(key, json.dumps(obj).encode(), 1, 1, 1, 0) for key, obj in objects.items())
+    export.finish()
+    assert report_gaps(export) == 0
+    report_written(export, 1)
+    said = capsys.readouterr().err
+    assert told in said
+    assert ("run again" in said) is bool(told)
+    assert any(at.name == "deploy" for at in export.locations) is (told != LEFT_OUT)
