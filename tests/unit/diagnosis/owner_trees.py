@@ -38,7 +38,10 @@ _PARTS = {
     "WorkflowTaskResult": ("Workflow", "Pod"),
     "ResolutionRequest": ("PipelineRun", "TaskRun"),
 }
-_HARMLESS = {"PipelineRun": "chains.tekton.dev/pipelinerun", "TaskRun": "results.tekton.dev/taskrun"}
+_HARMLESS = {
+    "PipelineRun": "chains.tekton.dev/pipelinerun",
+    "TaskRun": "results.tekton.dev/taskrun",
+}
 _TOOLS = ("helm", "argocd-controller", "kustomize-controller", "kubectl-client-side-apply")
 _APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _TRACKED = "argocd.argoproj.io/tracking-id"
@@ -121,7 +124,9 @@ def status_of(kind, *, is_finished=True):
     if kind == "Job":
         return {"active": 1, "startTime": AT}
     if kind in ("PipelineRun", "TaskRun"):
-        return {"conditions": [{"type": "Succeeded", "status": "True" if is_finished else "Unknown"}]}
+        return {
+            "conditions": [{"type": "Succeeded", "status": "True" if is_finished else "Unknown"}]
+        }
     if kind == "Backup":
         return {"phase": "Completed" if is_finished else "InProgress"}
     if kind in ("Pod", "Workflow"):
@@ -155,6 +160,22 @@ class Forest:
                 self._vary(each, above, elsewhere)
         if not is_real:
             self._damage(above)
+
+    @property
+    def has_work_for_the_collector(self):
+        """Whether some of the flood's own group go with their dependents, and others stay for theirs."""
+        flood = [each for each in self.objects if each.name.startswith("run-")]
+        rules = Rules(self.objects, None if flood[0].controller else CLIENT, is_wary=True)
+        alike = (
+            each
+            for each in flood
+            if (each.owners, each.controller) == (flood[0].owners, flood[0].controller)
+        )
+        whys = {each: rules.why_needed(each, in_etcd=True) for each in alike}
+        going = {each for each, why in whys.items() if not why}
+        return collected(self.objects, going) > going and any(
+            "owns" in why for why in whys.values()
+        )
 
     def _add(self, kind, namespace, name=""):
         each = Drawn(kind, namespace, name or f"part-{len(self.objects)}")
@@ -303,7 +324,9 @@ class Rules:
         owners = list(each.owners) if each.kind in RUNS else []
         for owner in owners:
             if owner in self.objects and owner.kind not in _SCHEDULES:
-                if "." in KINDS[owner.kind].group and not (owner.kind in RUNS and owner.is_finished):
+                if "." in KINDS[owner.kind].group and not (
+                    owner.kind in RUNS and owner.is_finished
+                ):
                     return f"is below {owner}"
                 owners += [higher for higher in owner.owners if higher not in owners]
         return ""
@@ -350,7 +373,9 @@ def follow(text, command, objects, run):
 
     rules = Rules(objects, told["creator"], is_wary=True)
     # In etcd, a Job stays until its Pods have gone.
-    with_pods = {o for each in objects if each.kind == "Pod" for o in each.owners if o.kind == "Job"}
+    with_pods = {
+        o for each in objects if each.kind == "Pod" for o in each.owners if o.kind == "Job"
+    }
     meant = set(named) - (with_pods if in_etcd else set())
     left = [each for each in meant - gone if not rules.why_needed(each, in_etcd=in_etcd)]
     assert not left, f"{command} left {left}"

@@ -1,0 +1,123 @@
+"""The purges that `diagnose` prints are pasted, beside the real garbage collector and encrypted Secrets."""
+
+import json
+import random
+import shlex
+
+import pytest
+
+from etcdmaint._purge.disposable import ROWS, TABLE
+from etcdmaint.cli.commands import diagnose
+from tests.etcd.commandline import PatientCommandLine
+from tests.unit.diagnosis.owner_trees import Forest, follow
+
+from . import incidents
+from .chart import helm
+from .purging import KINDS, path_of, started
+
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
+
+# The flood, whether NOSPACE is armed, and the kinds that are purged.
+INCIDENTS = [
+    (incidents.events, True, "Event"),
+    (incidents.evicted_pods_of_an_operator, False, "Pod"),
+    (incidents.jobs_of_a_cronjob, True, "Pod Job"),
+    (incidents.jobs_of_a_client, False, "Job"),
+    (incidents.workflows_of_a_cronworkflow, True, "Workflow"),
+    (incidents.submitted_workflows, False, "Workflow"),
+    (incidents.pipeline_runs, False, "PipelineRun"),
+    (incidents.task_runs_of_pipelines, False, "Pod TaskRun"),
+    (incidents.requests_with_larger_orders, True, "CertificateRequest"),
+    (incidents.admission_reports, False, "AdmissionReport"),
+    (incidents.ephemeral_reports, True, "EphemeralReport"),
+    (incidents.policy_reports, False, "PolicyReport"),
+    (incidents.vulnerability_reports, True, "VulnerabilityReport"),
+]
+
+
+@pytest.fixture(scope="module")
+def shared_site(tmp_path_factory):
+    with started(tmp_path_factory.mktemp("site")) as site:
+        yield site
+
+
+@pytest.fixture
+def site(shared_site):
+    shared_site.begin()
+    return shared_site
+
+
+@pytest.fixture
+def etcdmaint(capsys, monkeypatch):
+    monkeypatch.setattr(diagnose, "WATCHING_SECONDS", 0.3)
+    return PatientCommandLine(capsys, monkeypatch)
+
+
+def cure(site, etcdmaint, kinds, *flags, is_full):
+    """Paste the printed purges, which must be deletions of these kinds. Return the paths that are gone."""
+    before = site.settle()
+    steps = site.printed_purges(etcdmaint, *flags, is_full=is_full)
+    commands = [shlex.split(step["command"])[1:] for step in steps]
+    purged = [words[2].partition(".")[0] for words in commands]
+    assert purged == [KINDS[kind].plural for kind in kinds.split()], steps
+    for words in commands:
+        has = [flag in words for flag in ("--disposable", "--dry-run", "--in-etcd")]
+        assert has == [True, False, is_full], steps
+        said = site.paste(etcdmaint, words)
+        assert said.code == 0, said.everything
+    site.make_room()
+    return before - site.settle()
+
+
+def test_each_row_of_the_table_has_an_incident():
+    kinds = ["Secret", *(kind for *_, some in INCIDENTS for kind in some.split())]
+    assert {ROWS[KINDS[kind].group, KINDS[kind].plural] for kind in kinds} == set(TABLE)
+
+
+@pytest.mark.parametrize(("write", "is_full", "kinds"), INCIDENTS)
+def test_the_printed_purge_deletes_an_ordinary_flood_and_leaves_what_is_needed(
+    site, etcdmaint, write, is_full, kinds
+):
+    flood = set(map(path_of, write(site)))
+    assert cure(site, etcdmaint, kinds, is_full=is_full) == flood
+
+
+def test_helms_encrypted_history_is_deleted_with_the_key_and_the_release_still_upgrades(
+    site, etcdmaint, tmp_path
+):
+    def run(*words):
+        where = f"--namespace={site.namespace}"
+        return helm(*words, where, folder=tmp_path, kubeconfig=site.plane.kubeconfig()).stdout
+
+    (chart := tmp_path / "till").mkdir()
+    (chart / "Chart.yaml").write_text("{apiVersion: v2, name: till, version: 1.0.0}")
+    (chart / "prices").write_bytes(random.randbytes(250_000))
+    for _ in range(9):
+        run("upgrade", "--install", "till", str(chart))
+    gone = cure(site, etcdmaint, "Secret", f"--encryption-config={site.keys}", is_full=False)
+    assert gone == {f"secrets/{site.namespace}/sh.helm.release.v1.till.v{n}" for n in range(1, 9)}
+    run("upgrade", "till", str(chart))
+    assert [each["revision"] for each in json.loads(run("history", "till", "-ojson"))] == [9, 10]
+
+
+@pytest.mark.parametrize(
+    ("kind", "is_full"), [("Pod", True), ("Job", False), ("PipelineRun", False)]
+)
+def test_the_real_collector_takes_nothing_of_a_drawn_store_that_is_not_disposable(
+    site, etcdmaint, kind, is_full
+):
+    namespaces = site.namespace, site.new_namespace()
+    forests = (Forest(random, kind, namespaces, is_real=True) for _ in range(100))
+    objects = next(each for each in forests if each.has_work_for_the_collector).objects
+    site.plant(objects)
+
+    def run(words):
+        said = site.paste(etcdmaint, words)
+        assert said.code == 0, said.everything
+        site.make_room()
+        left = site.settle()
+        return {each for each in objects if each.path not in left}
+
+    (step,) = site.printed_purges(etcdmaint, is_full=is_full)
+    gone = follow(step["text"], step["command"], objects, run)
+    assert any(each.name.startswith("part-") for each in gone)
