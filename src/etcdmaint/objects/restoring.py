@@ -7,7 +7,7 @@ from typing import Final
 
 from etcdmaint.api.names import COZYSTACK_GROUP
 from etcdmaint.compression.resources import BUILT_IN, Location, named
-from etcdmaint.objects._finished import JOBS, PODS, ending_of
+from etcdmaint.objects._finished import can_finish, ending_of
 from etcdmaint.objects.paths import Document, part
 
 NAMESPACES: Final = ("", "namespaces")
@@ -123,5 +123,6 @@ def _is_finished(at: Location, status: Document) -> bool:
     if at.group == COZYSTACK_GROUP and at.resource in ("etcddefrags", "etcdsnapshots"):
         return status.get("phase") in ("Complete", "Failed")
     resource = (at.group, at.resource)
-    may_be_a_run = resource in (PODS, JOBS) or BUILT_IN.get(at.resource) != resource
-    return may_be_a_run and bool(ending_of(*resource, status))
+    # Any other kind that has ended may be a record, which a restore needs.
+    is_run = can_finish(*resource) and resource not in RUNTIME_STATE
+    return is_run and bool(ending_of(*resource, status))

@@ -10,39 +10,45 @@ from etcdmaint.etcd.types import KeyValue
 from etcdmaint.objects.restoring import Omission
 from etcdmaint.storage.export import Export, ExportSelection
 
-DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/taskruns.tekton.dev"
+DEFINITIONS = "/registry/apiextensions.k8s.io/customresourcedefinitions"
 LEFT_OUT = "left out taskruns.tekton.dev (1): they have finished, and would run again"
 WARNING = "run again when applied: ci/deploy"
 
 
 @pytest.mark.parametrize(
-    ("succeeded", "subresources", "include", "told"),
+    ("group", "succeeded", "subresources", "include", "told"),
     [
-        ("True", {"status": {}}, (), LEFT_OUT),
-        ("False", {"status": {}}, (Omission.FINISHED,), WARNING),
-        ("Unknown", {"status": {}}, (), WARNING),
-        ("True", {}, (), ""),
+        ("tekton.dev", "True", {"status": {}}, (), LEFT_OUT),
+        ("tekton.dev", "False", {"status": {}}, (Omission.FINISHED,), WARNING),
+        ("tekton.dev", "Unknown", {"status": {}}, (), WARNING),
+        ("tekton.dev", "True", {}, (), ""),
+        ("example.com", "True", {"status": {}}, (), WARNING),
     ],
 )
-def test_no_run_starts_again_unannounced(capsys, succeeded, subresources, include, told):
+def test_no_run_starts_again_unannounced(capsys, group, succeeded, subresources, include, told):
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     version = {"name": "v1", "served": True, "schema": schema, "subresources": subresources}
     objects = {
-        b"/registry/tekton.dev/taskruns/ci/deploy": {
-            "apiVersion": "tekton.dev/v1",
+        f"/registry/{group}/taskruns/ci/deploy": {
+            "apiVersion": f"{group}/v1",
             "kind": "TaskRun",
             "metadata": {"name": "deploy", "namespace": "ci"},
-            "status": {"conditions": [{"type": "Succeeded", "status": succeeded}]},
+            "status": {
+                "completionTime": "2027",
+                "conditions": [{"type": "Succeeded", "status": succeeded}],
+            },
         },
-        DEFINITION: {
+        f"{DEFINITIONS}/taskruns.{group}": {
             "apiVersion": "apiextensions.k8s.io/v1",
             "kind": "CustomResourceDefinition",
-            "metadata": {"name": "taskruns.tekton.dev"},
-            "spec": {"group": "tekton.dev", "versions": [version]},
+            "metadata": {"name": f"taskruns.{group}"},
+            "spec": {"group": group, "versions": [version]},
         },
     }
     export = Export(ExportSelection(include=frozenset(include)), Keyspace(), lambda value, _: value)
-    export.take(KeyValue(key, json.dumps(obj).encode(), 1, 1, 1, 0) for key, obj in objects.items())
+    export.take(
+        KeyValue(key.encode(), json.dumps(obj).encode(), 1, 1, 1, 0) for key, obj in objects.items()
+    )
     export.finish()
     assert report_gaps(export) == 0
     report_written(export, 1)

@@ -117,7 +117,7 @@ def report_written(export: Export, revision: int) -> None:
         again = _counted(Counter(named(at.group, at.resource) for at in runs))
         names = format_list(f"{at.namespace}/{at.name}".lstrip("/") for at in runs)
         console.print_note(
-            f"warning: {again} lose their status, and run again when applied: {names}"
+            f"warning: {again} lose their status, and may run again when applied: {names}"
         )
     for (resource, stored, served), number in sorted(export.converted.items()):
         console.print_note(
