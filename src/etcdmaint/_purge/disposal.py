@@ -79,6 +79,7 @@ async def disposal_in(
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await _read_dependents(member, relatives, keyspace, resource, namespace)
+        relatives.link_others()
     objections = [
         objection or relatives.objection_of_dependents(each.at)
         for each, objection in zip(sample, objections, strict=True)

@@ -10,13 +10,14 @@ from typing import Final
 
 from etcdmaint._purge import disposable
 from etcdmaint._purge.definitions import DEFINITIONS, CustomResources, ReadRange
-from etcdmaint._purge.dependents import Dependents
+from etcdmaint._purge.dependents import Dependent, Dependents
 from etcdmaint._purge.disposable import Ancestor, Missing, Objection, Resource
 from etcdmaint._purge.outline import Outline, Owner
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.objects._finished import PODS
+from etcdmaint.storage._packed_rows import PackedRows
 from etcdmaint.storage.scan import Span, spans_of
 
 _AT_ONCE: Final = 16
@@ -27,8 +28,8 @@ _shared_ancestor = lru_cache(maxsize=1024)(Ancestor)
 class Relatives(Dependents):
     """The owners and dependents of the objects of one `kind`, in one `namespace` or in all ("").
 
-    First `take` all of `others`, and then `take_own` each object of the purge's own keys. `creator` is the
-    client whose flood is meant. Its coroutines raise EtcdError and KmsUnavailable.
+    First `take` all of `others`, then `link_others`, and then `take_own` each object of the purge's own keys.
+    `creator` is the client whose flood is meant. Its coroutines raise EtcdError and KmsUnavailable.
     """
 
     def __init__(
@@ -50,7 +51,9 @@ class Relatives(Dependents):
         self._unreadable: defaultdict[str, Counter[Resource]] = defaultdict(Counter)
         self._owners: dict[str, Ancestor | Missing] = {}
         self._unread_owners = set[tuple[str, Owner]]()
-        self._uids_below: set[str] | None = None
+        self._uids_below = set[str]()
+        # Millions of objects can have owners of other kinds, and few of those are below one of ours.
+        self._unlinked = PackedRows()
 
     async def others(self, own: Span) -> tuple[Span, ...]:
         """Return where dependents can be, beside the `own` keys. An owner has none in another namespace."""
@@ -97,12 +100,33 @@ class Relatives(Dependents):
             name = _name(at.namespace, at.group, disposable.KINDS[resource], at.name)
             self._owners[name] = _ancestor(outline)
 
+    def _is_below(self, owners: tuple[Owner, ...]) -> bool:
+        return any(each.kind == self.kind or each.uid in self._uids_below for each in owners)
+
+    def _link(self, at: Location, dependent: Dependent, owners: tuple[Owner, ...]) -> None:
+        if self._is_below(owners):
+            self._uids_below.add(dependent.uid)
+            super()._link(at, dependent, owners)
+        else:
+            self._unlinked.extend([(*dependent, tuple(each.uid for each in owners))])
+
+    def link_others(self) -> None:
+        """Find the dependents that were taken before their owners, and forget all unrelated objects."""
+        known = 0
+        linked = set[bytes]()
+        while known < len(self._uids_below):
+            known = len(self._uids_below)
+            for key, revision, uid, size, owners in self._unlinked:
+                if key not in linked and not self._uids_below.isdisjoint(owners):
+                    linked.add(key)
+                    self._uids_below.add(uid)
+                    for owner in owners:
+                        self._by_uid[owner].append(Dependent(key, revision, uid, size))
+        self._unlinked = PackedRows()
+
     def take_own(self, at: Location, entry: KeyValue, outline: Outline | None) -> None:
         """Note one of the purge's own objects if another of them may own it. There can be millions."""
-        if self._uids_below is None:
-            self._uids_below = self.keep_only_those_below()
-        below = self._uids_below
-        if outline is None or any(o.kind == self.kind or o.uid in below for o in outline.owners):
+        if outline is None or self._is_below(outline.owners):
             self.add(at, entry, outline)
 
     async def objections(

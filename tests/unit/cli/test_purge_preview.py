@@ -56,7 +56,7 @@ def test_the_dry_run_and_the_question_show_what_the_deletion_sets_off(mixed, dry
         "   Age: 3 of 1 to 24 hours, 1 of 1 to 7 days.\n"
         "   Finalizers that run: example.com/remove-files (1). "
         "A finalizer can delete data outside the cluster.\n"
-        "   Deleted with them, since they own these: 1 persistentvolumeclaims.\n"
+        "   Deleted with them, since they own these: up to 1 persistentvolumeclaims.\n"
         "   May be created again: 1 by Helm.\n"
         "   Not looked at: whether they own any of 1 configmaps that cannot be read.\n"
     ) in purge(mixed, f"pods --finished {dry_run}").out
@@ -70,7 +70,7 @@ def test_a_dry_run_says_what_stays_and_ends_with_how_to_go_on(mixed, way):
     assert (said.code, first) == (0, "1 of 4 pods would be deleted. Nothing was changed.")
     assert "Kept: 1 that is declared by Helm, such as shop/seed." in said.out
     assert "up to 3 more would go, and with them 1 persistentvolumeclaims." in more
-    assert "--field-selector=status.phase=STATE" in narrow
+    assert narrow.startswith("To narrow this, add --older-than")
     assert "without --dry-run" in delete
 
 
@@ -80,6 +80,19 @@ def test_json_has_each_reason_and_a_purge_that_can_take_nothing_fails(mixed):
     assert reasons == {"Finalizer": "shop/held", "Declared": "shop/seed", "Owns": "shop/writer"}
     assert (said.code, mixed.deleted) == (0, ["evicted"])
     assert (purge(mixed, "pods --disposable").code, mixed.questions) == (1, 0)
+
+
+def test_a_field_selector_is_offered_for_several_states_and_hides_no_pod_that_runs(mixed):
+    pod(mixed, "runs", status={"phase": "Running"})
+    assert "--field-selector=status.phase=STATE" in purge(mixed, "pods --dry-run").out
+    said = purge(mixed, "pods --dry-run --field-selector=status.phase=Running")
+    assert "1 of these 1 may still run\n" in said.err
+
+
+def test_a_purge_through_the_api_server_of_a_full_etcd_names_the_rescue(plane):
+    plane.create("events/shop/e")
+    plane.etcd.nospace = True
+    assert "run `etcdmaint rescue --endpoints=" in purge(plane, "events").err
 
 
 def test_every_name_can_be_listed(mixed):

@@ -138,7 +138,7 @@ class Preview:
             risk = "" if is_disposable else " A finalizer can delete data outside the cluster."
             yield f"Finalizers that run: {_listed(self._finalizers, '{name} ({number})')}.{risk}"
         if owned:
-            yield f"Deleted with them, since they own these: {_by_resource(owned)}."
+            yield f"Deleted with them, since they own these: up to {_by_resource(owned)}."
         if row and row.is_made_anew:
             yield "Created again: their writer makes new reports until it is stopped."
         elif self._creators and not is_disposable:
@@ -165,8 +165,8 @@ class Preview:
             )
         if not (result.dry_run and result.to_delete):
             return
-        flags = ["--older-than=DURATION", "--selector=LABEL=VALUE"]
-        if self._selectors and not self._request.selection.fields:
+        flags = ["--older-than=24h", "--selector=LABEL=VALUE"]
+        if self._selectors and len(self._states) > 1 and not self._request.selection.fields:
             field = self._selectors.most_common(1)[0][0].partition("=")[0]
             flags.insert(0, f"--field-selector={field}=STATE")
         yield f"To narrow this, add {' or '.join(flags)}. To list every name, add -o {NAMES}."
