@@ -212,10 +212,12 @@ def requests_with_larger_orders(site):
     return [obj for number in FLOOD for obj in issuance(number + 1, LARGE)]
 
 
-def _policy_report(site, manager="reports-controller", labels=_OF_KYVERNO, padding=0):
+def _policy_report(
+    site, manager="reports-controller", labels=_OF_KYVERNO, padding=0, kind="PolicyReport"
+):
     pod = reference(_running_pod(site))
     how = {"ownerReferences": [pod], "labels": labels, "padding": padding}
-    return site.create("PolicyReport", pod["uid"], manager, _RESULTS | {"scope": pod}, **how)
+    return site.create(kind, pod["uid"], manager, _RESULTS | {"scope": pod}, **how)
 
 
 def _interim_reports(site, kind):
@@ -234,9 +236,15 @@ def ephemeral_reports(site):
     return _interim_reports(site, "EphemeralReport")
 
 
-def policy_reports(site):
-    _policy_report(site, "falcosidekick", {"app.kubernetes.io/managed-by": "falcosidekick"})
-    return [_policy_report(site, padding=LARGE) for _ in FLOOD]
+def policy_reports(site, kind="PolicyReport"):
+    _policy_report(
+        site, "falcosidekick", {"app.kubernetes.io/managed-by": "falcosidekick"}, kind=kind
+    )
+    return [_policy_report(site, padding=LARGE, kind=kind) for _ in FLOOD]
+
+
+def open_reports(site):
+    return policy_reports(site, "Report")
 
 
 def vulnerability_reports(site):

@@ -32,6 +32,7 @@ KINDS = owner_trees.KINDS | {
         ("cert-manager.io", "v1", "CertificateRequest"),
         ("grafana.integreatly.org", "v1beta1", "Grafana"),
         ("kyverno.io", "v2", "AdmissionReport"),
+        ("openreports.io", "v1alpha1", "Report"),
         ("reports.kyverno.io", "v1", "EphemeralReport"),
         ("wgpolicyk8s.io", "v1alpha2", "PolicyReport"),
     )

@@ -116,7 +116,7 @@ def test_a_flood_is_braked_and_a_full_etcd_is_rescued_with_a_brake(start, tmp_pa
         assert (create(), create("default")) == (403, 201)
 
         scene.diagnose()
-        scene.step("Delete the configmaps .*that are not needed")
+        scene.step("Look at the configmaps .*--dry-run")
         plane.api.request("DELETE", PATHS["configmaps"].format("scanner"))
         scene.step("Only after a deletion: Drop all history")
         scene.step("Give free space back")
@@ -137,6 +137,6 @@ def test_pods_that_fill_etcd_are_deleted_after_the_rescue(start, tmp_path):
         assert "space exceeded" in plane.kubectl("delete", "pod", "p0", check=False).stderr
         assert scene.diagnose() == "READ-ONLY"
         scene.follow()
-        scene.step("Only after the rescue: Delete the pods")
+        assert "Only after the rescue: Look at the pods" in scene.text
         plane.kubectl("delete", "pod", "p0")
         scene.assert_works()

@@ -31,6 +31,7 @@ INCIDENTS = [
     (incidents.admission_reports, False, "AdmissionReport"),
     (incidents.ephemeral_reports, True, "EphemeralReport"),
     (incidents.policy_reports, False, "PolicyReport"),
+    (incidents.open_reports, True, "Report"),
     (incidents.vulnerability_reports, True, "VulnerabilityReport"),
 ]
 

@@ -33,7 +33,9 @@ OF_THE_MACHINE = (
     "proposals fail",
 )
 # Steps for a case that does not apply, unless the scene says so.
-_CONDITIONAL = r"Or, if|Only after a deletion|Delete the|Turn on quota protection"
+_CONDITIONAL = (
+    r"Or, if|Only after a deletion|Delete the|.* Delete only those|Turn on quota protection"
+)
 _ANSWERS = {"top": ["--for=1s"]} | {
     each: ["--yes"] for each in ("rescue", "purge", "rewrite", "defrag")
 }

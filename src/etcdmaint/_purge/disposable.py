@@ -52,11 +52,11 @@ _WORDS: Final = {
     Reason.NOT_SUPERSEDED: "not superseded",
     Reason.FINALIZER: "guarded by the finalizer {}",
     Reason.DECLARED: "declared by {}",
-    Reason.CONTROLLED: "below a custom controller ({})",
+    Reason.CONTROLLED: "below an owner that may still act ({})",
     Reason.OWNER_UNREADABLE: "below an owner that cannot be read ({})",
     Reason.OTHER_CREATOR: "created by {}, which --creator does not name",
     Reason.UNKNOWN_CREATOR: "created by a client that is not known",
-    Reason.OWNS: "needed for dependent {}",
+    Reason.OWNS: "not deletable without dependent {}",
     Reason.MAY_OWN: "beside unreadable {}, which may be dependents",
     Reason.CHANGED: "written during the count",
 }
@@ -249,6 +249,14 @@ TABLE: Final = (
         is_made_anew=True,
         why="Kyverno writes each result again at its next scan, or when it next admits that object.",
         source="kyverno v1.19.0, pkg/controllers/report/background/controller.go",
+    ),
+    Row(
+        group="openreports.io",
+        kinds="Report ClusterReport",
+        goes=_when_of_kyverno,
+        is_made_anew=True,
+        why="Kyverno can write its policy reports as these.",
+        source="kyverno v1.19.0, pkg/utils/report/new.go",
     ),
     Row(
         group="aquasecurity.github.io",

@@ -64,7 +64,7 @@ def _whole_of(facts: Facts, most: Evidence) -> Evidence:
         row = table_row(each)
         has_them = row and row.group == owner_group and resource_of(most) in row.parts
         if has_them and each.disposal and each.disposal.percent:
-            return each
+            return replace(each, bytes=(each.bytes or 0) + (group_bytes(most) or 0))
     return most
 
 

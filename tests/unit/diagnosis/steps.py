@@ -184,7 +184,7 @@ STEPS = {
     "writers.stop_before_rescue": ["It is the next step, before the rescue."] * 2,
     "writers.stop_while_full": [CLIENT, CLIENT],
     "writers.stop": [flood("Stop scanner")],
-    "purge_steps._deletion": [leak("Have the application"), flood("Delete the configmaps")],
+    "purge_steps._deletion": [leak("Have the application"), CLIENT],
     "purge_steps._purge": [Followed("test_helms_history_is_deleted_and_its_release_stays", "superseded")],
     "deletion._lasting": [CLIENT],
     "deletion._EVENT_TTL": [CLIENT],

@@ -206,7 +206,7 @@ def test_only_events_get_a_shorter_time_to_live(largest):
 def test_an_unknown_kind_is_only_shown(alarms):
     steps = diagnosed(FILLED, alarms=alarms, live=95 * MIB, largest=(REPORTS,)).findings[0].steps
     (text,) = (step.text for step in steps if "purge" in step.command)
-    assert "in namespace default that trivy wrote, and choose which to delete." in text
+    assert "in namespace default that trivy wrote. Delete only those that you know" in text
     assert ("finalizer" in text) == bool(alarms)
 
 

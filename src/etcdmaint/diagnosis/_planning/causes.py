@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from etcdmaint.diagnosis._groups import groups_of, plural_of
+from etcdmaint.diagnosis._groups import group_bytes, groups_of, plural_of
 from etcdmaint.diagnosis._meaning import snapshots
 from etcdmaint.diagnosis._meaning.fill import RECLAIMABLE, SURPLUS, Fill
 from etcdmaint.diagnosis._meaning.quotas import ROOMY
@@ -250,12 +250,19 @@ def _rescue_goes_first(fill: Fill) -> bool:
     return fill.armed and fill.rescue_suffices and not fill.facts.is_stopped
 
 
+def _worth_deleting(fill: Fill, excess: Evidence) -> float:
+    """The bytes with which a deletion ends the finding. A minor part of the group must also leave room."""
+    ends_it = fill.stays - NEARLY_FULL * fill.quota
+    leaves_room = fill.stays - ROOMY * fill.quota
+    return max(ends_it, min(leaves_room, (group_bytes(excess) or 0) / 2))
+
+
 def _against_excess(fill: Fill, excess: Evidence) -> list[Step]:
     """A deletion is offered only if it ends the finding."""
     facts, role = fill.facts, Role.CURE
     if _rescue_goes_first(fill):
         facts, role = replace(facts, alarms=frozenset()), Role.FOLLOW_UP
-    steps = room_for_live_data(facts, excess, role, needed=fill.stays - ROOMY * fill.quota)
+    steps = room_for_live_data(facts, excess, role, _worth_deleting(fill, excess))
     gains = [each.gain for each in steps if Effect.DELETES in each.effect]
     if gains and (not gains[0] or fill.stays - gains[0] <= NEARLY_FULL * fill.quota):
         return steps
