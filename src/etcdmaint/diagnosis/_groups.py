@@ -8,6 +8,8 @@ from etcdmaint._purge.disposable import ROWS, Resource, Row
 from etcdmaint._purge.selection import Selection
 from etcdmaint.compression.resources import BUILT_IN
 from etcdmaint.diagnosis.findings import Evidence, Facts
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.health.quota import HEADROOM_LIMIT
 
 
 def plural_of(most: Evidence) -> str:
@@ -50,7 +52,7 @@ def groups_of(facts: Facts, most: Evidence) -> tuple[Evidence, ...]:
     ended = {plural_of(each): each for each in facts.largest if each.kin and each.kin.phases}
     pods = ended.get("pods")
     owners = ended.get("jobs") if most == pods else most
-    if not (pods and pods.kin and owners and owners in ended.values()):
+    if not (pods and pods.kin and owners and plural_of(owners) in ended):
         return (most,)
     is_apart = len({namespace_of(pods), namespace_of(owners)} - {""}) > 1
     are_theirs = pods.kin.owner_group == resource_of(owners)[0]
@@ -63,9 +65,24 @@ def _whole_of(facts: Facts, most: Evidence) -> Evidence:
     for each in facts.largest if owner_group else ():
         row = table_row(each)
         has_them = row and row.group == owner_group and resource_of(most) in row.parts
-        if has_them and each.disposal and each.disposal.percent:
+        is_together = namespace_of(each) in ("", namespace_of(most))
+        if (
+            has_them
+            and is_together
+            and disposable_percent(each)
+            and _collector_follows(facts, each)
+        ):
             return replace(each, bytes=(each.bytes or 0) + (group_bytes(most) or 0))
     return most
+
+
+def _collector_follows(facts: Facts, owners: Evidence) -> bool:
+    """It does not run under NOSPACE, so the owners alone must free enough for the rescue."""
+    if AlarmKind.NOSPACE not in facts.alarms:
+        return not facts.api_servers_down
+    freed = (group_bytes(owners) or 0) * disposable_percent(owners) // 100
+    quota = facts.fullest.quota if facts.fullest else None
+    return (facts.live or 0) - freed < HEADROOM_LIMIT * (quota or 0)
 
 
 def group_bytes(most: Evidence) -> int | None:
