@@ -20,6 +20,7 @@ from typing import Final, NamedTuple
 
 from etcdmaint._purge.outline import Outline, Owner
 from etcdmaint.compression.resources import Location, named
+from etcdmaint.storage.groups import HELM_KEY
 
 Resource = tuple[str, str]
 """An API group and a plural."""
@@ -287,6 +288,7 @@ _CONTROLLERS: Final = frozenset(
 OFTEN_ENCRYPTED: Final = frozenset({("", "secrets"), ("", "configmaps")})
 """If these cannot be read, they keep no owner. Otherwise no cluster that encrypts them could be helped."""
 
+_HELM_REVISION: Final = HELM_KEY.decode()
 _BY_KIND: Final = {(row.group, kind): row for row in TABLE for kind in row.kinds.split()}
 KINDS: Final[Mapping[Resource, str]] = {
     (group, f"{kind.lower()}s"): kind for group, kind in _BY_KIND
@@ -386,7 +388,7 @@ def who_may_create_it_again(at: Location, outline: Outline) -> str:
 
 def is_helm_revision(at: Location) -> bool:
     """Whether Helm keeps a revision of a release under this name."""
-    return at.name.startswith("sh.helm.release.v1.")
+    return at.name.startswith(_HELM_REVISION)
 
 
 def _is_run(owner: Owner) -> bool:

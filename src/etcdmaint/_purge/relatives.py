@@ -18,7 +18,7 @@ from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.objects._finished import PODS
 from etcdmaint.storage._packed_rows import PackedRows
-from etcdmaint.storage.scan import Span, spans_of
+from etcdmaint.storage.scan import Span
 
 _AT_ONCE: Final = 16
 # The Jobs of one schedule share one.
@@ -57,9 +57,8 @@ class Relatives(Dependents):
 
     async def others(self, own: Span) -> tuple[Span, ...]:
         """Return where dependents can be, beside the `own` keys. An owner has none in another namespace."""
-        spans = self.spans_beside(own)
         if not self._namespace:
-            return spans
+            return self.spans_beside(own)
         elsewhere: list[Span] = []
         for folder in await self._folders():
             inside = folder + f"{self._namespace}/".encode("utf-8", "surrogateescape")
@@ -71,7 +70,7 @@ class Relatives(Dependents):
                 return bool((await self._read(*span, count_only=True)).count)
 
         # Most are empty, and a scan would ask for one after the other.
-        left = [part for span in spans for part in _without(span, spans_of(elsewhere))]
+        left = self.spans_beside(own, elsewhere=elsewhere)
         used = await asyncio.gather(*map(has_keys, left))
         return tuple(span for span, is_used in zip(left, used, strict=True) if is_used)
 
@@ -94,7 +93,7 @@ class Relatives(Dependents):
             at, outline, creator=self.creator
         ):
             self._needed.add(entry.key)
-        # There can be one for each Pod, and looking them up one by one takes as long as the deletion.
+        # There can be one for each Pod, and each lookup would be a request of its own.
         row = disposable.ROWS.get(resource)
         if row and row.runs and resource != PODS:
             name = _name(at.namespace, at.group, disposable.KINDS[resource], at.name)
@@ -182,20 +181,9 @@ class Relatives(Dependents):
 
 
 def _name(namespace: str, group: str, kind: str, name: str) -> str:
-    """One string takes a third of the memory of its parts."""
+    """One string takes less memory than its parts."""
     return f"{namespace}/{group}/{kind}/{name}"
 
 
 def _ancestor(outline: Outline) -> Ancestor:
     return _shared_ancestor(bool(outline.ending), outline.owners, outline.revision)
-
-
-def _without(span: Span, holes: Sequence[Span]) -> list[Span]:
-    """Return what is left of a span. The `holes` are sorted and apart."""
-    start, end = span
-    parts = []
-    for hole_start, hole_end in holes:
-        parts.append((start, min(end, hole_start)))
-        start = max(start, hole_end)
-    parts.append((start, end))
-    return [part for part in parts if part[0] < part[1]]

@@ -80,7 +80,7 @@ def _collector_follows(facts: Facts, owners: Evidence) -> bool:
     """It does not run under NOSPACE, so the owners alone must free enough for the rescue."""
     if AlarmKind.NOSPACE not in facts.alarms:
         return not facts.api_servers_down
-    freed = (group_bytes(owners) or 0) * disposable_percent(owners) // 100
+    freed = disposable_bytes(owners) or 0
     quota = facts.fullest.quota if facts.fullest else None
     return (facts.live or 0) - freed < HEADROOM_LIMIT * (quota or 0)
 
@@ -88,6 +88,12 @@ def _collector_follows(facts: Facts, owners: Evidence) -> bool:
 def group_bytes(most: Evidence) -> int | None:
     """What the objects of `selection_of` take; None if that is not known."""
     return most.bytes and most.bytes * (most.kin.percent if most.kin else 100) // 100
+
+
+def disposable_bytes(most: Evidence) -> int | None:
+    """What a purge with --disposable is expected to free; None if that is not known."""
+    size = group_bytes(most)
+    return size and size * disposable_percent(most) // 100
 
 
 def disposable_percent(most: Evidence) -> int:
