@@ -8,12 +8,12 @@ import pytest
 
 from etcdmaint._purge.disposable import ROWS, TABLE
 from etcdmaint.cli.commands import diagnose
-from tests.etcd.commandline import PatientCommandLine
+from tests.etcd.commandline import PatientCommandLine, endpoints
 from tests.unit.diagnosis.owner_trees import Forest, follow
 
 from . import incidents
 from .chart import helm
-from .purging import KINDS, path_of, started
+from .purging import KINDS, path_of, reference, started
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(600)]
 
@@ -81,6 +81,23 @@ def test_the_printed_purge_deletes_an_ordinary_flood_and_leaves_what_is_needed(
 ):
     flood = set(map(path_of, write(site)))
     assert cure(site, etcdmaint, kinds, is_full=is_full) == flood
+
+
+def test_the_collector_follows_a_kind_in_lowercase_and_so_does_the_purge(site, etcdmaint):
+    flood = incidents.jobs_of_a_client(site)
+    job, pod, *others = flood
+    owners = [reference(job) | {"kind": "job"}]
+    claim = site.create("PersistentVolumeClaim", "scratch", "script", ownerReferences=owners)
+    assert cure(site, etcdmaint, "Job", is_full=False) == set(map(path_of, others))
+    words = [
+        "storage",
+        "purge",
+        "jobs",
+        f"--namespace={site.namespace}",
+        endpoints(site.plane.etcd),
+    ]
+    assert site.paste(etcdmaint, [*words, f"--name-prefix={job['metadata']['name']}"]).code == 0
+    assert not site.settle() & set(map(path_of, (job, pod, claim)))
 
 
 def test_helms_encrypted_history_is_deleted_with_the_key_and_the_release_still_upgrades(

@@ -92,6 +92,12 @@ FindOwner = Callable[[str, Owner], Ancestor | Missing]
 """Looks up an owner of an object in a namespace."""
 
 
+def has_finished(outline: Outline) -> bool:
+    """Whether a run is over. Argo can set a Workflow's final phase while it still waits for its Pods."""
+    is_completing = outline.labels.get("workflows.argoproj.io/completed") == "false"
+    return bool(outline.ending) and not is_completing
+
+
 # When has an object served its purpose? Each row names one of these.
 
 
@@ -105,7 +111,7 @@ def _when_finished(_at: Location, outline: Outline, _find: FindOwner) -> Reason 
 
 def _when_archived(_at: Location, outline: Outline, _find: FindOwner) -> Reason | None:
     labels = outline.labels
-    if not outline.ending or labels.get("workflows.argoproj.io/completed") == "false":
+    if not has_finished(outline):
         return Reason.NOT_FINISHED
     if labels.get("workflows.argoproj.io/workflow-archiving-status") == "Pending":
         return Reason.NOT_ARCHIVED

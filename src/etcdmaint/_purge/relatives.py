@@ -100,7 +100,7 @@ class Relatives(Dependents):
             self._owners[name] = _ancestor(outline)
 
     def _is_below(self, owners: tuple[Owner, ...]) -> bool:
-        return any(each.kind == self.kind or each.uid in self._uids_below for each in owners)
+        return any(each.kind in self._spellings or each.uid in self._uids_below for each in owners)
 
     def _link(self, at: Location, dependent: Dependent, owners: tuple[Owner, ...]) -> None:
         if self._is_below(owners):
@@ -186,4 +186,4 @@ def _name(namespace: str, group: str, kind: str, name: str) -> str:
 
 
 def _ancestor(outline: Outline) -> Ancestor:
-    return _shared_ancestor(bool(outline.ending), outline.owners, outline.revision)
+    return _shared_ancestor(disposable.has_finished(outline), outline.owners, outline.revision)
