@@ -49,7 +49,7 @@ def selection_of(most: Evidence) -> Selection:
 def groups_of(facts: Facts, most: Evidence) -> tuple[Evidence, ...]:
     """What is purged for these objects. Finished owners and their Pods are one cause. Pods go first."""
     most = _whole_of(facts, most)
-    ended = {plural_of(each): each for each in facts.largest if each.kin and each.kin.phases}
+    ended = {plural_of(each): each for each in _beside(facts, most) if each.kin and each.kin.phases}
     pods = ended.get("pods")
     owners = ended.get("jobs") if most == pods else most
     if not (pods and pods.kin and owners and plural_of(owners) in ended):
@@ -59,10 +59,16 @@ def groups_of(facts: Facts, most: Evidence) -> tuple[Evidence, ...]:
     return (pods, owners) if are_theirs and not is_apart else (most,)
 
 
+def _beside(facts: Facts, most: Evidence) -> list[Evidence]:
+    """The largest objects of the same cluster. Others that share this etcd have another prefix."""
+    prefix = most.resource.rpartition("/")[0]
+    return [each for each in facts.largest if each.resource.rpartition("/")[0] == prefix]
+
+
 def _whole_of(facts: Facts, most: Evidence) -> Evidence:
     """Parts, such as cert-manager's Orders, go with their owners if those are disposable."""
     owner_group = most.kin.owner_group if most.kin else ""
-    for each in facts.largest if owner_group else ():
+    for each in _beside(facts, most) if owner_group else ():
         row = table_row(each)
         has_them = row and row.group == owner_group and resource_of(most) in row.parts
         is_together = namespace_of(each) in ("", namespace_of(most))
