@@ -170,6 +170,7 @@ def follow_runbook(scene):
     """Run the commands that change something, with etcd's address for the profile of a kubeadm host."""
     page = RUNBOOK.read_text().replace("RESOURCE", REPORTS).replace("NAMESPACE", "scanner")
     page = page.replace("--profile kubeadm", f"--endpoints {scene.etcd.client_urls[0]}")
+    page = page.replace(" --dry-run", "")  # The namespace has only the flood's objects.
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     env = os.environ | {"KUBECONFIG": str(scene.plane.kubeconfig()), "PATH": path}
     began = time.monotonic()

@@ -146,6 +146,8 @@ def test_a_flood_is_braked_with_no_person_acting_and_the_runbook_makes_etcd_smal
         ), said
         steps = ("2. Brake it", "4. Delete the objects")
         said = "".join(node.follow(step, FILLED_IN) for step in steps)
+        assert names_below(node, f"{STORED}/scanner/") == set(scanner["created"])
+        said += node.follow("4. Delete the objects", FILLED_IN.replace(" --dry-run", ""))
         said += make_small(node) + node.follow("6. Lift the brake", FILLED_IN)
         print(said)
 

@@ -63,7 +63,7 @@ EXAMPLES: Final = {
     "storage estimate": {"Estimate the saving for this host's etcd": "--profile=kubeadm"},
     "storage purge": {
         "Show the Events that are older than an hour": "events --older-than=1h --profile=kubeadm --dry-run",
-        "Delete the Jobs that have a label": "jobs -n ci -l app=build --profile=kubeadm",
+        "Delete a CronJob's old Jobs": "jobs -n ci --owner=CronJob/build --disposable --profile=kubeadm",
         "Delete finished Pods from a full etcd": "pods -n ci --disposable --in-etcd --profile=kubeadm",
     },
     "storage rewrite": {"Write all values back uncompressed": "--to=bare --profile=kubeadm"},
