@@ -20,11 +20,11 @@ _VALUE = b"k8s:enc:aesgcm:v1:key:".ljust(1 << 20, b"x")
 class ModelledEtcd:
     """Three members with little live data, and the person who answers questions."""
 
-    def __init__(self, etcdmaint, monkeypatch):
+    def __init__(self, etcdmaint, monkeypatch, size=3):
         self.loop, self._etcdmaint = virtual_loop(monkeypatch), etcdmaint
         self.agrees, self.questions, self._monkeypatch = True, 0, monkeypatch
         network = rpc.Network(START.timestamp())
-        self.etcd = self.loop.run_until_complete(self._found())
+        self.etcd = self.loop.run_until_complete(self._found(size))
         self.members = self.etcd.members
         network.hosts = {f"{each.name}.invalid": each for each in self.members}
         monkeypatch.setattr(Caller, "open", lambda *a, **k: network.open(*a, **k))
@@ -67,10 +67,10 @@ class ModelledEtcd:
 
         self._monkeypatch.setattr(rpc._Call, "header", older)
 
-    async def _found(self):
+    async def _found(self, size):
         store = Store([Block(b"/registry/configmaps/a/", 0, 3, _VALUE)])
         etcd = Etcd(store, 0xC1, "3.7", 100 << 20, 1e-6, contextvars.copy_context())
-        for number in (1, 2, 3):
+        for number in range(1, size + 1):
             etcd.add(number, f"m{number}").start()
         etcd.lead(etcd.members[0])
         return etcd

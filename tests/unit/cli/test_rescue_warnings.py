@@ -1,5 +1,6 @@
 """`rescue` warns of the raft log and of the disk before it asks. The etcd is a model."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -93,3 +94,18 @@ def test_a_person_is_warned_of_copies_that_may_not_fit(model):
     said = model.run("rescue", "--volume-size=2500Mi")
     assert OF_THE_DISK in said.err
     assert model.questions == 1
+
+
+@pytest.mark.parametrize(
+    ("command", "told"),
+    [
+        ("rescue", r"up to [\d.]+s \(less once history is dropped\)"),
+        ("defrag --all --dry-run", r"about [\d.]+s"),
+    ],
+)
+def test_a_duration_before_the_compaction_is_an_upper_bound(etcdmaint, monkeypatch, command, told):
+    model = ModelledEtcd(etcdmaint, monkeypatch, size=1)
+    model.fill(1.01)
+    model.agrees = False
+    said = " ".join(model.run(*command.split()).everything.split())
+    assert re.search(f"is the only member, and does not answer for {told}", said), said

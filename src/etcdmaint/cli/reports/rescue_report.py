@@ -309,7 +309,8 @@ def show_plan(
     history = (
         f"drop history{when}: {format_count(kept, 'revision is', 'revisions are')} kept now, "
         f"and the newest one of each of the "
-        f"{counted}live keys stays; a client that watches from an older revision lists again"
+        f"{counted}live keys stays; older revisions can no longer be read, and a client that watches "
+        "from one lists again"
         if kept
         else "drop no history, there is none"
     )

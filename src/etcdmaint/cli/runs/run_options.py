@@ -16,7 +16,7 @@ import click
 
 from etcdmaint.cli.options import DURATION, PERCENT, SIZE, VERSION, Command, grouped, option
 from etcdmaint.errors import InvalidInput
-from etcdmaint.quantities import format_size, rough_duration
+from etcdmaint.quantities import format_size
 
 if TYPE_CHECKING:
     from etcdmaint.cli.source.connection import ConnectionOptions
@@ -53,12 +53,13 @@ class RunOptions:
         uid, accept_down = str(uuid.uuid4()), self.accept_down
         return RunRequest(name=name, uid=uid, rule=self.rule, accept_down=accept_down, **more)
 
-    async def risk(self, connection: ConnectionOptions) -> str:
+    async def risk(self, connection: ConnectionOptions, *, compacts: bool = False) -> str:
         """Say what may happen while a member is down and the others are defragmented; "" if none is down.
 
+        `compacts`: whether history is dropped first.
         Raises InvalidInput for a name that no member has, and EtcdError.
         """
-        from etcdmaint.defrag._duration.turn_limit import predict, still_valid
+        from etcdmaint.defrag._duration.turn_limit import predict, still_valid, time_blocked
         from etcdmaint.defrag._member.turns import read_turns
         from etcdmaint.etcd.cluster import ask_any
         from etcdmaint.etcd.types import MemberStatus
@@ -88,10 +89,10 @@ class RunOptions:
             _, turns = await ask_any(cluster, lambda client: read_turns(client, timeout=timeout))
         turns = still_valid(turns, datetime.now(UTC))
         expected = [predict(n, each.db_size_in_use, (), turns).seconds for n, each in up.items()]
+        blocked = time_blocked(max(expected, default=0.0), before_compaction=compacts)
         return (
             f"{', '.join(down)} {'are' if down[1:] else 'is'} down. The others are defragmented one at a time, "
-            "for about "
-            f"{rough_duration(max(expected, default=0.0))} each: meanwhile clients of that member wait for "
+            f"each for {blocked}: meanwhile clients of that member wait for "
             "it, and if it fails or restarts, etcd has no majority and takes no writes until it is back."
         )
 

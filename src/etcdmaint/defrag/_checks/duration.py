@@ -70,15 +70,15 @@ def _warn_of_silence(it: Candidate, probes: Probes, budget: Budget) -> None:
             f"{it.view.target.fields.max_turn} is longer than a liveness probe allows",
             f"the kubelet may restart {name} after {rough_duration(shortest.budget)}",
         )
+    is_plan_of_rescue = it.deps.is_rescue and it.deps.request.dry_run
+    blocked = turn_limit.time_blocked(max(expected, 1), before_compaction=is_plan_of_rescue)
     if probes.api_server and expected > turn_limit.LONG_FOR_API_SERVER:
-        # The plan of a rescue is made before history is dropped, which shortens the turn.
-        about = "up to" if it.turns.full and it.deps.request.dry_run else "about"
-        why = f"the one beside {name} does not answer for {about} {rough_duration(expected)}"
+        why = f"the one beside {name} does not answer for {blocked}"
         it.record.warn("LongTurn", "Nodes that use one API server alone may become NotReady", why)
     if sum(not member.is_learner for member in it.seen.members) == 1:
         it.record.note_once(
             "Every client stops during the defragmentation",
-            f"{name} is the only member, and does not answer for about {rough_duration(max(expected, 1))}",
+            f"{name} is the only member, and does not answer for {blocked}",
         )
 
 

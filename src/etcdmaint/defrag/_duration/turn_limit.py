@@ -85,6 +85,13 @@ class Prediction:
         return f"{told} (at an assumed {ASSUMED_RATE // 10**6} MB/s)" if self.assumed else told
 
 
+def time_blocked(seconds: float, *, before_compaction: bool) -> str:
+    """Say how long a turn takes. One that was predicted before a compaction counts the history too."""
+    if before_compaction:
+        return f"up to {rough_duration(seconds)} (less once history is dropped)"
+    return f"about {rough_duration(seconds)}"
+
+
 def still_valid(turns: Sequence[Turn], now: datetime) -> tuple[Turn, ...]:
     """The turns that are not too old to tell anything, in their order."""
     # Also one that is said to be of next year: a clock was wrong.
