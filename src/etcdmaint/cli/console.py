@@ -120,10 +120,12 @@ def print_table(
     *,
     numbers: frozenset[str] = frozenset(),
     reason: str = "",
+    spare: Sequence[str] = (),
 ) -> None:
     """Write a table to standard output; the columns in `numbers` are aligned to the right.
 
     `reason` names a column of sentences, which go below the table where a terminal has no room for them.
+    The `spare` columns are left out, in that order, before a table is split.
     """
     cells = [[one_line(cell) for cell in row] for row in rows]
     if not sys.stdout.isatty():
@@ -137,8 +139,9 @@ def print_table(
         ]
     vivid = is_terminal(sys.stdout) and not os.environ.get("NO_COLOR")
     width = terminal_width(sys.stdout)
+    lines = lay_out(columns, cells, numbers=numbers, reason=reason, width=width, spare=spare)
     with writing(sys.stdout):
-        for text, is_title in lay_out(columns, cells, numbers=numbers, reason=reason, width=width):
+        for text, is_title in lines:
             print(f"\x1b[1m{text}\x1b[0m" if vivid and is_title else text)
 
 

@@ -1,7 +1,8 @@
 """Fits tables and sentences to the width of a terminal, which would break them inside a number.
 
 A table that is too wide gives up, in this order: blanks, its column of reasons, one-line titles, and the middle
-of long names. If that is not enough, it is split into several tables. No figure is cut, and no column is lost.
+of long names. If that is not enough, it leaves out the columns that its caller can spare, and then it is split
+into several tables. No figure is cut, and no other column is lost.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import zip_longest
 from typing import Final, NamedTuple
+
+from etcdmaint.quantities import format_list
 
 _GAP: Final = 3
 _NARROW_GAP: Final = 2
@@ -104,11 +107,13 @@ def lay_out(
     reason: str = "",
     width: int | None = None,
     live: bool = False,
+    spare: Sequence[str] = (),
 ) -> list[Line]:
     """Lay a table out within `width`, or as wide as its content without one.
 
     `numbers` are the titles of the columns that are aligned to the right. `reason` is that of a column of
-    sentences. A `live` table fills a screen: its names may be shorter, and no note says so.
+    sentences. A `live` table fills a screen: its names may be shorter, and no note says so. The `spare`
+    columns are left out, in that order, while the table would be split.
     """
     columns = [
         _Column((title,), tuple(cells), title in numbers)
@@ -127,10 +132,19 @@ def lay_out(
         else:
             notes = _notes(columns[0], sentences)
     lines: list[Line] = []
-    tables = _narrowed(columns, width, _LEAST_LIVE_NAME if live else _LEAST_NAME)
+    least_name = _LEAST_LIVE_NAME if live else _LEAST_NAME
+    tables = _narrowed(columns, width, least_name)
+    left_out: list[str] = []
+    for title in spare:
+        if len(tables) > 1:
+            left_out.append(title)
+            columns = [each for each in columns if each.title != (title,)]
+            tables = _narrowed(columns, width, least_name)
     for table in tables:
         lines += [Line(""), *_render(table, _GAP if _total(table, _GAP) <= width else _NARROW_GAP)]
-    if not live and any(column.is_shortened for table in tables for column in table):
+    if not live and left_out:
+        notes.append(f"There is no room for {format_list(left_out)}. Add `| cat` to see all.")
+    elif not live and any(column.is_shortened for table in tables for column in table):
         notes.append(_SHORTENED)
     if notes:
         lines += [Line(""), *(Line(line) for note in notes for line in wrap(note, width, "  "))]

@@ -6,6 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdmaint.cli import console
+from etcdmaint.cli.commands.top import WriterRow, WritersReport
 from etcdmaint.cli.layout import lay_out, shorten, width_of
 
 NAMES = st.text("ab/-\u754c", min_size=1, max_size=90)
@@ -72,3 +74,24 @@ def test_a_table_of_too_many_figures_is_split_and_each_part_names_the_rows() -> 
         ["MEMBER", "C"],
         [row[0], row[3]],
     ]
+
+
+@pytest.mark.parametrize(
+    ("objects", "width", "titles"),
+    [
+        (40, 80, "WRITES/S BYTES/S RESOURCE NAMESPACE WRITER"),
+        (1, 80, "WRITES/S BYTES/S RESOURCE NAME WRITER"),
+        (40, 200, "WRITES/S BYTES/S OBJECTS RESOURCE NAMESPACE NAME WRITER"),
+    ],
+)
+def test_top_keeps_a_resource_and_its_writer_on_one_line(
+    capsys, monkeypatch, objects, width, titles
+):
+    names = "kube-node-lease", "ip-10-0-1-11.eu-central-1", "kube-controller-manager"
+    row = WriterRow(3.0, 150_000, objects, "leases.coordination.k8s.io", *names)
+    monkeypatch.setattr(console, "terminal_width", lambda _: width)
+    WritersReport("member a", 10, 1, 3.0, 150_000, [row]).tell(wide=False)
+    first, line, *rest = capsys.readouterr().out.splitlines()
+    assert first.split() == titles.split()
+    assert ("leases.c" in line, line.endswith("-manager"), len(line) <= width) == (True,) * 3
+    assert ("There is no room for OBJECTS, NAME" in " ".join(rest)) is (width == 80)

@@ -9,8 +9,9 @@ import signal
 import sys
 import termios
 import tty
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Self
 
 import click
@@ -81,7 +82,9 @@ class WritersReport(console.CommandResult):
     def tell(self, *, wide: bool) -> None:
         """A line for each."""
         cells = [_cells(row) for row in self.rows]
-        console.print_table(_COLUMNS, cells, numbers=frozenset(_COLUMNS[:3]))
+        console.print_table(
+            _COLUMNS, cells, numbers=frozenset(_COLUMNS[:3]), spare=_spare(self.rows)
+        )
         console.print_line()
         console.print_line(f"{self.summary()}.")
 
@@ -206,6 +209,13 @@ def _cells(row: WriterRow) -> tuple[str, ...]:
     return (*rates, str(row.objects), row.resource, row.namespace, row.name, row.writer)
 
 
+def _spare(rows: Sequence[WriterRow]) -> tuple[str, ...]:
+    """The columns that a narrow terminal gives up, in this order, to keep a resource beside its writer."""
+    if all(row.objects == 1 for row in rows) or not any(row.namespace for row in rows):
+        return "OBJECTS", "NAMESPACE", "NAME"
+    return "OBJECTS", "NAME", "NAMESPACE"
+
+
 class _Screen:
     """The terminal while `top` shows its figures: a screen of its own, and keys without Enter.
 
@@ -267,12 +277,10 @@ class _Screen:
 
         width, height = self._live.console.size
         cells = [list(map(printable, _cells(row))) for row in report.rows[: max(height - 4, 1)]]
+        spare = _spare(report.rows)
+        fitted = partial(lay_out, numbers=_COLUMNS[:3], width=width, live=True, spare=spare)
         # A table that had to be narrowed may take more lines than it has rows.
-        while (
-            len(table := lay_out(_COLUMNS, cells, numbers=_COLUMNS[:3], width=width, live=True))
-            > height - 3
-            and len(cells) > 1
-        ):
+        while len(table := fitted(_COLUMNS, cells)) > height - 3 and len(cells) > 1:
             cells.pop()
         keys = "q: quit   w: sort by writes   b: sort by bytes"
         lines = (
