@@ -33,26 +33,48 @@ from etcdmaint.defrag.sweep import Sweep
 from etcdmaint.diagnosis._model.calls import Call, Verb
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.findings import Facts
-from etcdmaint.errors import EtcdError, EtcdmaintError, KubeError, LockHeld, PermissionDenied
+from etcdmaint.errors import (
+    EtcdError,
+    EtcdmaintError,
+    KubeError,
+    LockHeld,
+    NoDiskSpace,
+    PermissionDenied,
+)
 from etcdmaint.etcd._absences import Absences
 from etcdmaint.etcd._link import Link
 from etcdmaint.etcd.cluster import ask_any
 
 _AS_ASKED = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
+_TOO_LARGE = frozenset({NoDiskSpace.reason, "TurnTooLong"})
 _REMEDIES = NEXT_STEPS | {
     LockHeld.reason: f"wait for it. {BREAK_LOCK}",
     PermissionDenied.reason: "give it another --user",
 }
 
 
+class _CopyTooLarge(Exception):
+    """A defragmentation would skip a member for what it has in use. The message is the obstacle."""
+
+
 async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
-    """Add what would stop the advised commands. It takes at most twice --command-timeout, and the way."""
+    """Add what would stop the advised commands. It takes at most twice --command-timeout, and the way.
+
+    It takes as long again if the answers change the plan, which then compacts before it defragments.
+    """
+    facts = await _asked(connection, facts)
+    return await _asked(connection, facts) if facts.copy_is_too_large else facts
+
+
+async def _asked(connection: ConnectionOptions, facts: Facts) -> Facts:
+    """Ask the commands that have not answered yet."""
     if facts.silent and facts.majority is False:  # The plan begins with the only remedy.
         return facts
     calls = {step.call: None for each in findings_of(facts) for step in each.steps if step.call}
     if facts.ticket_held:  # The plan already says to wait for that client.
         calls = {call: None for call in calls if call.verb is not Verb.RESCUE}
-    obstacles: dict[Call, str] = {}
+    obstacles = dict(facts.obstacles)
+    too_large: set[Call] = set()
     unknown: set[str] = set()
 
     async def restarts() -> bool:
@@ -71,6 +93,9 @@ async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
                 Link(facts.round_trip).allow(2 * connection.command_timeout)
             ):
                 obstacles[call] = await _CHECKS[call.verb](own, asked)
+        except _CopyTooLarge as error:
+            obstacles[call] = str(error)
+            too_large.add(call)
         except ModuleNotFoundError as error:
             unknown.add(f"{doubt}: {missing_package(error)}.")
         except (TimeoutError, KubeError) as error:
@@ -83,8 +108,13 @@ async def with_obstacles(connection: ConnectionOptions, facts: Facts) -> Facts:
         except click.ClickException as error:
             obstacles[call] = _refusal(error.format_message())
 
-    await asyncio.gather(*map(ask, calls))
-    return replace(facts, obstacles=obstacles, unknown=(*facts.unknown, *sorted(unknown)))
+    await asyncio.gather(*(ask(call) for call in calls if call not in facts.obstacles))
+    return replace(
+        facts,
+        obstacles=obstacles,
+        copy_is_too_large=facts.copy_is_too_large or bool(too_large),
+        unknown=(*facts.unknown, *sorted(unknown.difference(facts.unknown))),
+    )
 
 
 def _refusal(why: str, remedy: str = "") -> str:
@@ -120,9 +150,12 @@ async def _defrag(connection: ConnectionOptions, call: Call) -> str:
     if not (skipped := [row for row in trial.state.rows if row.reason not in _AS_ASKED]):
         return ""
     names, first = ", ".join(row.name for row in skipped), skipped[0]
-    return (
+    obstacle = (
         f"At the present sizes, the next command skips {names}. For {first.name}, {first.message}."
     )
+    if any(row.reason in _TOO_LARGE for row in skipped):
+        raise _CopyTooLarge(obstacle)
+    return obstacle
 
 
 async def _rescue(connection: ConnectionOptions, call: Call) -> str:

@@ -44,8 +44,8 @@ _ADVICE = {
     CheckName.PEER_LATENCY: (
         "slow network. ",
         (
-            "Check the links between the members. If they are far apart, set --heartbeat-interval to the round "
-            "trip and --election-timeout to ten times that."
+            "Check the links between the members, and their CPU. If they are far apart, set "
+            "--heartbeat-interval to the round trip and --election-timeout to ten times that."
         ),
     ),
     CheckName.LEADER_CHANGES: (
@@ -136,7 +136,7 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
     if facts.file:
         found = file_findings.with_checks(facts, facts.file, found)
     found = [*(found or [_healthy(facts)]), *gateways.in_use(facts), *gateways.in_file(facts)]
-    found += slow_disk.slow_earlier(facts)
+    found += [*slow_disk.slow_earlier(facts), *_slow_network_at_times(facts)]
     found = [file_findings.never_working(facts, finding) for finding in found]
     return reconciled(facts, found)
 
@@ -174,6 +174,8 @@ def _failed_checks(facts: Facts) -> Iterator[Finding]:
     explained: set[CheckName] = set()
     if facts.silent and facts.majority is False:
         explained |= {CheckName.LEADER, CheckName.PROPOSALS}
+    if _slow_network_at_times(facts):
+        explained.add(CheckName.PEER_LATENCY)
     for check in facts.checks:
         if check.has_failed and check.name is CheckName.SAME_QUOTA:
             finding = _finding(check, "", cures.same_quota(facts))
@@ -186,6 +188,17 @@ def _failed_checks(facts: Facts) -> Iterator[Finding]:
             if check.name is CheckName.LEADER and facts.majority:
                 finding = replace(finding, summary=f"{finding.summary} {_MAJORITY_REMAINS}")
             yield finding
+
+
+def _slow_network_at_times(facts: Facts) -> list[Finding]:
+    """The finding for peers that were slow, and are not seen to be now. It goes after all others."""
+    name = CheckName.PEER_LATENCY
+    step = Step(f"If it returns: {_ADVICE[name][1]}", role=Role.DETAIL, effect=_EFFECTS[name])
+    return [
+        _finding(check, "slow network at times. ", step)
+        for check in facts.checks
+        if check.name is name and check.has_failed and not check.urgent
+    ]
 
 
 def _uncompacted(facts: Facts) -> Iterator[Finding]:
@@ -221,6 +234,8 @@ def _coverage(facts: Facts) -> str:
     passed = {check.name for check in facts.checks if check.result is CheckResult.PASSED}
     if facts.slow_disk and facts.slow_disk.is_over:
         passed |= set(_AREAS["disks"])
+    if _slow_network_at_times(facts):
+        passed |= set(_AREAS["network"])
     covered = [area for area, checks in _AREAS.items() if passed.issuperset(checks)]
     others = [area for area in _AREAS if area not in covered]
     if not facts.kubernetes and "API server caches" in others:
@@ -233,7 +248,7 @@ def _healthy(facts: Facts) -> Finding:
     text = "nothing is wrong in what was checked."
     if facts.live is None:
         text = "nothing wrong was found, but what etcd holds could not be looked at."
-    elif facts.slow_disk:
+    elif facts.slow_disk or _slow_network_at_times(facts):
         text = "nothing is wrong now in what was checked."
     elif _unchecked(facts) or any(
         each.quota is None or each.role is None for each in facts.members

@@ -128,7 +128,7 @@ def _growing(fill: Fill) -> tuple[State, str] | None:
     if fill.left < math.inf:
         state = State.BUSY if fill.has_just_begun else State.AT_RISK
         return state, f"history may fill etcd. {told} A few seconds do not show how much is kept."
-    if facts.never_compacted and 0 < (fill.member.quota or 0) < 4 * fill.parts[OLD]:
+    if facts.never_compacted and 0 < (fill.member.quota or 0) < 4 * fill.history:
         return (
             State.AT_RISK,
             f"this etcd has never been compacted, and its history fills it. {told}",

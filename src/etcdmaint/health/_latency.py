@@ -65,9 +65,8 @@ class Latency:
             is_quick = recent.count >= _ENOUGH or recent.seconds <= self.limit * recent.count
             is_over = is_quick and 100 * recent.slower_than(self.limit) <= recent.count
         else:
-            # An idle disk shows only what is usual for it. Peers are probed only every 30 seconds.
-            is_idle = member.seconds and self.name is not CheckName.PEER_LATENCY
-            is_over = bool(is_idle) and not _mostly(total, self.limit)
+            # An idle disk, or peers between two probes, show only what is usual for them.
+            is_over = bool(member.seconds) and not _mostly(total, self.limit)
         return replace(found, urgent=False, is_over=True) if is_over else found
 
     def _slow(self, member: Readings, found: Durations, when: str) -> Slowness:

@@ -97,6 +97,7 @@ STEPS = {
     "conclusions._uncompacted": [
         Followed("test_an_etcd_that_was_never_compacted_is_compacted", "See who should")
     ],
+    "conclusions._slow_network_at_times": [NETWORK],
     "conclusions._busy": [Followed("test_a_busy_writer_is_looked_at", "etcdmaint top")],
     "file_findings._KEEP": [only_member("Keep a copy")],
     "file_findings._COMPARE": [majority("each member's directory")],
@@ -179,6 +180,9 @@ STEPS = {
     "reclaim.compaction": [AGAIN, HISTORY],
     "snapshots.ending": [backup("stop the backup"), AGAIN],
     "members.before_restart": ["It says why the step before it comes first."],
+    "across._SNAPSHOT_FIRST": [
+        Followed("test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them")
+    ],
     "across._with_caveats": [backup("cannot begin now"), "It says where a flag is set."],
     "findings.Facts": ["Its callers are listed."],
     "writers.stop_before_rescue": ["It is the next step, before the rescue."] * 2,

@@ -79,7 +79,6 @@ CASES = {
         State.AT_RISK, "m1 cannot be reached",
         [
             f"etcdmaint status {FLAGS}",
-            f"etcdmaint compact --interval=5s {FLAGS}",
             f"etcdmaint defrag --accept-down=m1 {RULE} {FLAGS}",
         ],
     ),

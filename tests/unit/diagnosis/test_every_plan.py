@@ -152,8 +152,54 @@ def a_compaction_comes_before_the_one_defragmentation(case):
     compactions, runs = case.running(Verb.COMPACT), case.running(Verb.DEFRAG)
     if compactions or runs:
         yield len(runs) <= 1 and len(compactions) <= 1 and not case.armed
-        yield all(first.number < then.number for first in compactions for then in runs)
-        yield all(each in case.shown for each in compactions if runs and runs[0] in case.shown)
+        if not (runs and runs[0] in case.own and not case.doing(Effect.COMPACTS, case.own)):
+            yield all(first.number < then.number for first in compactions for then in runs)
+            yield all(each in case.shown for each in compactions if runs and runs[0] in case.shown)
+
+
+def free_pages_suffice(case):
+    """Whether a defragmentation alone leaves room for six hours, by the true sizes."""
+    true, facts, hours = case.true, case.facts, 6 * 3600
+    in_use = later = true.live + true.old + true.leases
+    if pace := facts.pace:
+        rising = min(
+            pace.history_rate * hours, pace.history_rate * min(pace.kept.most, 1e9) - pace.history
+        )
+        later += (pace.live_rate * hours + max(rising, 0)) / MIB
+    is_all = not (facts.never_compacted or facts.flood_reported or case.is_blocked)
+    return case.nearly_full and is_all and in_use <= 0.7 * QUOTA and later <= 0.8 * QUOTA
+
+
+def copying_history_harms(case):
+    """At 50 MB/s, controllers wait for 477 MiB. The drawn volumes have 12, 600 or 9000 MiB free."""
+    true, facts = case.true, case.facts
+    in_use, disk = true.live + true.old + true.leases, facts.fullest.disk
+    blocks = facts.kubernetes and true.is_counted and true.live + true.leases / 2 < 477 <= in_use
+    return blocks or facts.copy_is_too_large or bool(disk and disk.free < 1000 * MIB)
+
+
+def what_loses_nothing_and_restarts_nothing_leads(case):
+    if free_pages_suffice(case) and not copying_history_harms(case):
+        costly = Effect.COMPACTS | Effect.DELETES | Effect.RESTARTS_MEMBERS | Effect.STOPS_WRITER
+        first = case.doing(Effect.DEFRAGMENTS | costly, case.shown)[0]
+        yield first.source.effect is Effect.DEFRAGMENTS and first.role is Role.CURE
+        yield not case.doing(Effect.COMPACTS | Effect.DELETES, case.own)
+
+
+def much_history_is_not_copied_where_that_harms(case):
+    true, disk = case.true, case.facts.fullest.disk
+    is_roomy = disk and 1.1 * (true.size - case.facts.fullest.reclaimable / MIB) < disk.free / MIB
+    is_much = true.is_counted and 10 * true.old > true.size
+    if is_much and free_pages_suffice(case) and copying_history_harms(case) and not is_roomy:
+        yield from (
+            does(each, Effect.COMPACTS) for each in case.doing(Effect.RESCUES, case.own)[:1]
+        )
+
+
+def outside_kubernetes_a_step_says_that_history_is_lost(case):
+    if not case.facts.kubernetes:
+        dropping = case.doing(Effect.COMPACTS)[:1] + case.doing(Effect.LIMITS_HISTORY)
+        yield from ("can no longer be read" in each.text for each in dropping)
 
 
 def an_alternative_stays_with_its_step(case):
@@ -319,7 +365,8 @@ def all_is_printed_only_where_the_rule_may_skip_a_member(case):
     for step in case.running(Verb.DEFRAG) if case.nearly_full else ():
         member, rule = case.facts.fullest, step.source.call.rule or Rule()
         in_use = member.db_size_in_use
-        if (case.running(Verb.COMPACT) or case.facts.growth) and case.true.is_counted:
+        compacts = any(each.number < step.number for each in case.running(Verb.COMPACT))
+        if (compacts or case.facts.growth) and case.true.is_counted:
             # At worst, it leaves each page a quarter full.
             kept = min(case.facts.live_range.most, in_use) + case.true.leases * MIB
             for each in case.doing(Effect.DELETES)[:1] if step.role is Role.FOLLOW_UP else ():
@@ -430,6 +477,9 @@ RULES = (
     the_majority_comes_before_a_restart,
     a_member_that_misses_the_rescue_shrinks_after_its_return,
     a_compaction_comes_before_the_one_defragmentation,
+    what_loses_nothing_and_restarts_nothing_leads,
+    much_history_is_not_copied_where_that_harms,
+    outside_kubernetes_a_step_says_that_history_is_lost,
     an_alternative_stays_with_its_step,
     the_plan_ends_the_finding,
     the_plan_ends_the_growth,

@@ -180,3 +180,15 @@ def test_a_slow_disk_leads_only_while_it_is_slow(before, recent, leads):
     assert found.state is (State.AT_RISK if leads else State.WORKS)
     assert ("slow disk" in found.plan.parts[0].finding.summary) is leads
     assert found.plan.also == (() if leads else ("Also found: slow disk in the past.",))
+
+
+@pytest.mark.parametrize(
+    ("before", "recent", "leads"),
+    [(FAST + SLOW, [], False), (FAST + SLOW, [1], False), (FAST, SLOW, True), (SLOW, [], True)],
+)
+def test_a_slow_network_leads_only_while_it_is_slow(before, recent, leads):
+    earlier = {"peer_round_trip": took(*before)}
+    found = of_disks(survey(before=earlier, peer_round_trip=took(*before, *recent)))
+    assert found.state is (State.AT_RISK if leads else State.WORKS)
+    assert ("slow network" in found.plan.parts[0].finding.summary) is leads
+    assert found.plan.also == (() if leads else ("Also found: slow network at times.",))

@@ -9,7 +9,7 @@ from itertools import accumulate
 from typing import Any
 
 from etcdmaint.cli import console
-from etcdmaint.diagnosis._planning.plan import Part, Plan, plan_of
+from etcdmaint.diagnosis._planning.plan import CALM, Part, Plan, plan_of
 from etcdmaint.diagnosis.conclusions import findings_of, unknown_of
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State
 from etcdmaint.diagnosis.members import not_connected
@@ -42,6 +42,8 @@ class Diagnosis(console.CommandResult):
     """What most of the live data is."""
     reported: tuple[str, ...] = ()
     """What the operator has found, where the diagnosis could not measure it."""
+    rewritten: tuple[Evidence, ...] = ()
+    """What most of the old revisions are, if they take more than live data and nothing is urgent."""
 
     @property
     def plan(self) -> Plan:
@@ -83,7 +85,10 @@ class Diagnosis(console.CommandResult):
             rows = finding.evidence
         elif finding and finding.evidence[:1] == rows:
             rows = ()
-        for text in (*(f"Live data in {each}" for each in rows), *self.reported):
+        told = [f"Live data in {each}" for each in rows]
+        if not (finding and finding.evidence == self.rewritten):
+            told += [f"Old revisions of {each}" for each in self.rewritten[:1]]
+        for text in (*told, *self.reported):
             console.print_detail(text)
 
     def _tell_end(self, *, wide: bool, has_details: bool) -> None:
@@ -166,6 +171,8 @@ def conclude(facts: Facts, seconds: float) -> Diagnosis:
         where = "Where this etcd is: add --profile, --connection or --endpoints to these commands."
         unknown = (*unknown, where)
     space = account(facts, facts.fullest) if facts.fullest else {}
+    # An urgent finding names its own cause.
+    tells_history = found[0].state in CALM and space.get(OLD, 0) > space.get(LIVE, 0)
     return Diagnosis(
         found[0].state,
         found,
@@ -176,6 +183,7 @@ def conclude(facts: Facts, seconds: float) -> Diagnosis:
         max(facts.fullest.quota or 0, 0) if facts.fullest else 0,
         facts.largest,
         facts.reported,
+        facts.rewritten if tells_history else (),
     )
 
 

@@ -26,6 +26,7 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL, has_room
 from etcdmaint.storage.account import FREE, LIVE, OLD, UNEXPLAINED, divide
 from etcdmaint.storage.footprint import ByteRange
+from etcdmaint.storage.value_faults import REQUEST_LIMIT
 
 SLACK, SURPLUS = "unused space in pages", "surplus pages"
 RECLAIMABLE = (OLD, FREE, SLACK, SURPLUS, UNEXPLAINED)
@@ -144,6 +145,21 @@ class Fill:
         """Whether a running compaction may hold what is not explained, after all the rest was counted."""
         return self.member.name in self.facts.compacting and self.facts.old is not None
 
+    @property
+    def has_uncounted_history(self) -> bool:
+        """Whether what is not explained is probably history, because nothing was ever dropped.
+
+        Deleted keys are estimated from the latest revisions, and earlier ones may have been far larger.
+        """
+        facts = self.facts
+        could_hold_it = facts.never_compacted * REQUEST_LIMIT > self.parts[UNEXPLAINED]
+        return self.is_counted and bool(facts.old) and could_hold_it and not facts.file
+
+    @property
+    def history(self) -> int:
+        """What old revisions probably take."""
+        return self.parts[OLD] + (self.parts[UNEXPLAINED] if self.has_uncounted_history else 0)
+
     @cached_property
     def blamed(self) -> str:
         """The part that is the cause: the largest, unless that is live data for which etcd has room."""
@@ -160,7 +176,7 @@ class Fill:
         """The largest part of the live data, if there is certainly too much of that."""
         if self.armed:
             # A rescue that finds no history to drop leaves etcd as full as it is.
-            helps = self.facts.held or 20 * self.parts[OLD] > self.quota
+            helps = self.facts.held or 20 * self.history > self.quota
             too_much = self.exceeds(self.live.least, HEADROOM_LIMIT if helps else NEARLY_FULL)
         else:
             lacks_room = self._largest_grows or not self.reclaiming_suffices
@@ -232,7 +248,7 @@ class Fill:
     @property
     def has_much_history(self) -> bool:
         """Whether old revisions take over a quarter of the file."""
-        return 4 * self.parts[OLD] > self.size
+        return 4 * self.history > self.size
 
     @property
     def has_just_begun(self) -> bool:

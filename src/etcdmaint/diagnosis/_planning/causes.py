@@ -12,6 +12,7 @@ from etcdmaint.diagnosis._meaning.fill import RECLAIMABLE, SURPLUS, Fill
 from etcdmaint.diagnosis._meaning.quotas import ROOMY
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis._model.pace import HOUR
+from etcdmaint.diagnosis._planning.lossless import defragmentation_suffices
 from etcdmaint.diagnosis._remedies import cures, writers
 from etcdmaint.diagnosis._remedies.deletion import refusal, room_for_live_data, why_undeletable
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
@@ -134,6 +135,13 @@ def _count(facts: Facts, what: str, role: Role) -> Step:
     return Step(text, facts.command("storage", "scan"), role=role, effect=Effect.MEASURES)
 
 
+def _free_pages(fill: Fill) -> Cause | None:
+    """Whatever else the file holds has room."""
+    if fill.blamed == SURPLUS or not defragmentation_suffices(fill):
+        return None
+    return Cause(f"{FREE}.", part=FREE) if fill.member.role != "learner" else None
+
+
 def _unknown_quota(fill: Fill) -> Cause | None:
     if not (fill.armed and fill.blamed == LIVE) or fill.quota or fill.facts.file:
         return None
@@ -152,6 +160,7 @@ _CAUSES = (
     _reported_writer,
     _present_writer,
     _not_counted,
+    _free_pages,
     _unknown_quota,
 )
 
@@ -186,6 +195,8 @@ def _unexplained(fill: Fill) -> str:
             f"probably old revisions that are being removed. {fill.member.name} has not finished a "
             "compaction, and what that has not reached yet cannot be counted. Run `diagnose` again after it."
         )
+    if fill.has_uncounted_history:
+        return "probably old revisions. Nothing has ever compacted this etcd, so it keeps even deleted keys."
     if fill.facts.just_compacted and fill.is_counted:
         return (
             "not known. These may be free pages that a defragmentation gives back: history is compacted, and "
@@ -225,8 +236,9 @@ def _against_part(fill: Fill) -> Iterator[Step]:
     if most in (LEASES, USERS):
         role = Role.FOLLOW_UP if fill.armed and fill.rescue_suffices else Role.CURE
         yield Step(_ADVICE[most], role=role, effect=Effect.DELETES, gain=fill.parts[most])
-    elif most == UNEXPLAINED and not fill.is_compacting:
-        yield Step(_ADVICE[most], role=Role.FOLLOW_UP, effect=Effect.MEASURES)
+    elif most == UNEXPLAINED and not (fill.is_compacting or fill.has_uncounted_history):
+        effect = Effect.MEASURES if facts.just_compacted else Effect.MEASURES | Effect.NEEDS_HISTORY
+        yield Step(_ADVICE[most], role=Role.FOLLOW_UP, effect=effect)
     may_not_fit = fill.armed and not fill.rescue_suffices
     if fill.excess:
         yield from (steps := _against_excess(fill, fill.excess))

@@ -10,6 +10,7 @@ from etcdmaint.diagnosis._meaning.fill import Fill
 from etcdmaint.diagnosis._meaning.quotas import amount
 from etcdmaint.diagnosis._model.calls import SPARSE, Call, Verb
 from etcdmaint.diagnosis._model.effects import Effect
+from etcdmaint.diagnosis._planning.lossless import defragmentation_suffices
 from etcdmaint.diagnosis._planning.rescue_steps import full_learners
 from etcdmaint.diagnosis._remedies.defrag_steps import (
     due_rule,
@@ -30,8 +31,9 @@ _AFTER_DELETION = "Only after a deletion: "
 def reclaim(fill: Fill, deletable: int) -> Iterator[Step]:
     """They are the cure only if they gain enough. Otherwise they follow the step that does."""
     facts, history = fill.facts, _drops_history(fill)
+    is_lossless = defragmentation_suffices(fill)
     deleted = bool(deletable) and _is_deleted(fill)
-    leads = fill.reclaiming_suffices and not (deleted or fill.has_smaller_quota)
+    leads = is_lossless or (fill.reclaiming_suffices and not (deleted or fill.has_smaller_quota))
     role = Role.CURE if leads else Role.FOLLOW_UP
     after = _AFTER_DELETION if deleted and not history else ""
     is_under_way = (
@@ -83,7 +85,9 @@ def _is_pressing(fill: Fill) -> bool:
 
 
 def _drops_history(fill: Fill) -> bool:
-    """Whether there is much history, or the room depends on it."""
+    """Whether there is much history, or the room depends on it. It stays if free pages suffice."""
+    if defragmentation_suffices(fill):
+        return False
     in_use, old = fill.member.db_size_in_use or 0, fill.parts[OLD]
     decides = in_use - old < NEARLY_FULL * amount(fill.member.quota) < in_use
     rest = fill.size - fill.stays - old
@@ -126,8 +130,10 @@ def compaction(facts: Facts, condition: str = "", role: Role = Role.CURE) -> Ste
             role=role,
             effect=Effect.WAITS,
         )
+    lost = "" if facts.kubernetes else " Older revisions can no longer be read."
     text = (
-        "Drop all history but the last 5 seconds. Watchers that are further behind must list again:"
+        f"Drop all history but the last 5 seconds.{lost} Watchers that are further behind must list "
+        "again:"
     )
     command, call = facts.command("compact", "--interval=5s"), Call(Verb.COMPACT)
     return Step(condition + text, command, call, role=role, effect=call.effect)

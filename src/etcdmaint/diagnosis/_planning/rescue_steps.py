@@ -43,7 +43,10 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     if facts.silent and not flags:
         yield Step("Make every member reachable from here first.", role=Role.WARNING)
     yield from unsafe_warning(facts)
-    yield replace(facts.step(f"{lead}. Only old revisions are lost:", call), gain=gain)
+    lost = "Only old revisions are lost"
+    if not facts.kubernetes:
+        lost = "Current values stay, but old revisions can no longer be read"
+    yield replace(facts.step(f"{lead}. {lost}:", call), gain=gain)
     yield from (Step(text, role=Role.NOTE) for text in _notes(facts))
     # For Pods, the rescue reads the probe itself.
     if (facts.silent or facts.restarted or facts.is_stopped) and not facts.statefulset:

@@ -12,6 +12,7 @@ from etcdmaint.diagnosis._meaning.fill import Fill
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis._model.pace import FAR_SECONDS, HOUR
 from etcdmaint.diagnosis._planning.causes import Cause
+from etcdmaint.diagnosis._planning.lossless import defragmentation_suffices
 from etcdmaint.diagnosis._planning.reclaim import droppable, reclaim
 from etcdmaint.diagnosis._planning.rescue_steps import rescue_steps
 from etcdmaint.diagnosis._remedies import cures, writers
@@ -44,7 +45,7 @@ def while_full(fill: Fill, cause: Cause) -> tuple[Step, ...]:
     flood = facts.largest[0] if facts.largest and too_large else None
     steps += rescue_steps(then, flood, gain=fill.size - fill.stays if fill.is_counted else None)
     # etcd compacts under NOSPACE too, and the history that has filled it is then free pages.
-    was_history = fill.is_nearly_full and 4 * (fill.parts[OLD] + fill.parts[FREE]) > fill.size
+    was_history = fill.is_nearly_full and 4 * (fill.history + fill.parts[FREE]) > fill.size
     # No retention shortens the raft log.
     if was_history and not (too_large or facts.held or fill.has_smaller_quota):
         steps += cures.of_history(facts, pressing=True)
@@ -78,19 +79,21 @@ def stop_before_rescue(facts: Facts, named: tuple[Evidence, ...]) -> Iterator[St
 def while_writable(fill: Fill, cause: Cause, *, is_urgent: bool) -> tuple[Step, ...]:
     """The steps before NOSPACE."""
     facts = fill.facts
-    if fill.has_levelled_off and not fill.has_smaller_quota:
+    is_lossless = defragmentation_suffices(fill)
+    if fill.has_levelled_off and not (fill.has_smaller_quota or is_lossless):
         condition = "If it stays this full, and its clients need this much history"
         return (cures.quota(facts, condition, Role.CURE, fill.size - fill.stays),)
     lasting = list(_lasting(fill, cause))
     stop = list(_stop(fill, cause, lasting, is_urgent=is_urgent))
-    # The writer cannot wait for a restart or a deletion.
-    is_first = any(each.role is Role.CURE for each in stop)
+    # The writer cannot wait for a restart or a deletion, and a defragmentation costs less than either.
+    is_first = is_lossless or any(each.role is Role.CURE for each in stop)
     own = (
         each.as_role(Role.FOLLOW_UP) if is_first and each.role is Role.CURE else each
         for each in grouped(cause.steps)
     )
     room = reclaim(fill, cause.deletable) if is_urgent or fill.history_fills else ()
-    steps = [*stop, *flat(own), *room, *lasting]
+    cure = [*room, *flat(own)] if is_lossless else [*flat(own), *room]
+    steps = [*stop, *cure, *lasting]
     if fill.left < math.inf:
         text, command = "See who writes what, live:", facts.command("top")
         steps.append(Step(text, command, role=Role.DETAIL, effect=Effect.MEASURES))
@@ -155,7 +158,9 @@ def _stop_history(fill: Fill, lasting: list[Step]) -> Iterator[Step]:
 
 
 def _lasting(fill: Fill, cause: Cause) -> Iterator[Step]:
-    if fill.history_fills or (fill.has_much_history and cause.part):
+    # History that has room may be kept on purpose.
+    is_too_much = fill.has_much_history and not defragmentation_suffices(fill)
+    if fill.history_fills or (is_too_much and cause.part):
         pressing = fill.history_fills and fill.left < HISTORY_SECONDS
         yield from cures.of_history(fill.facts, pressing=pressing)
     elif cause.part == FREE and fill.is_nearly_full and fill.member.role != "learner":

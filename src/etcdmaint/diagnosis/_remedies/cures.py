@@ -91,7 +91,8 @@ def compaction(facts: Facts) -> Step:
     interval, rate = format_duration(_retention(facts)), _rate(facts)
     mean = ", the mean since etcd started" if facts.pace and facts.pace.history_rate != rate else ""
     at = f" That is for {format_size(round(rate))} of history a second{mean}." if rate else ""
-    at += " Clients that are further behind must list again."
+    lost = "Clients" if facts.kubernetes else "Older revisions can no longer be read, and clients"
+    at += f" {lost} that are further behind must list again."
     # The present setting is never certain: a full or idle etcd skips compactions, and a mean outlives a change.
     guard = "have this or less already (0 means never),"
     lead = f"Keep history short. Unless they {guard}"
@@ -222,6 +223,8 @@ def _protection(facts: Facts) -> Step:
     if facts.protected is None:
         lead = "Quota protection has run here before. If it no longer runs, turn it on"
     lead += ". It compacts early when etcd nears its quota, and drops all history if it is full."
+    if not facts.kubernetes:
+        lead += " Old revisions can no longer be read after that."
     chart = "If the chart made this connection, set its value connect.mode=protect instead."
     if facts.connection:
         namespace, _, name = facts.connection.partition("/")

@@ -105,6 +105,15 @@ def sparing_leases(
     return [why, _running(facts, step, call)] if followers else [why]
 
 
+def leader_has_room(facts: Facts) -> bool:
+    """Whether the leader can be defragmented as it is, without expiring keys piling up."""
+    leader = next((each for each in facts.measured if each.role == "leader"), None)
+    if leader is None or len(facts.voters) == 1:
+        return True
+    decision = _decision(facts, leader, 0)
+    return not decision.reason or (decision.verdict is Verdict.GO and not decision.move_leader)
+
+
 def _running(facts: Facts, step: Step, call: Call) -> Step:
     return replace(step, command=facts.command(call.verb, *call.run_flags), call=call)
 

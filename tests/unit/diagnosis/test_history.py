@@ -1,0 +1,100 @@
+"""History stays where free pages suffice, and is named where it takes the space."""
+
+import re
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.reports.html_report import render
+from etcdmaint.diagnosis._model.pace import HOUR, Kept, Pace
+from etcdmaint.diagnosis.findings import Evidence, Facts, State
+from etcdmaint.health.result import CheckName
+from tests.unit.diagnosis.diagnosing import FULL, MIB, member
+from tests.unit.diagnosis.volumes import on
+from tests.unit.health.volumes import volume
+
+READINGS = Evidence("/gauges/", "", "/gauges/host-*", "", 60, 1160 * MIB, 100)
+REPORTS = Evidence("reports.example.com", "policy", "report-*", "warden", 40, 60 * MIB, 85)
+A_WEEK = Kept(168 * HOUR, 169 * HOUR, "it is compacted about every 1h", regular=True)
+
+
+def etcd(size, in_use, live, old, **facts):
+    members = tuple(replace(member(f"etcd-{n}", size, in_use), member_id=n + 1) for n in range(3))
+    return Facts(members=members, majority=True, live=live * MIB, old=old * MIB, **facts)
+
+
+def pace(rate, kept):
+    return Pace(878 * MIB, 0, rate, 1160 * MIB, kept)
+
+
+KEPT_ON_PURPOSE = etcd(1780, 1170, 10, 1160, rewritten=(READINGS,), pace=pace(2000, A_WEEK))
+
+
+def verbs(facts):
+    steps = conclude(facts, 1.0).plan.steps
+    return [each.source.call.verb for each in steps if each.source.call]
+
+
+def test_a_week_of_history_stays_if_a_defragmentation_makes_room():
+    found = conclude(KEPT_ON_PURPOSE, 1.0)
+    assert (found.state, found.findings[0].cause) == (State.AT_RISK, "free pages.")
+    assert found.plan.steps[0].command == "etcdmaint defrag"
+    assert not re.search("etcdmaint compact|retention|quota-backend|writes", str(found.plan.steps))
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"members": (on(volume(free=900), 1780, 1170),)},
+        {"copy_is_too_large": True},
+        {"kubernetes": True},
+        {"never_compacted": 900_000},
+        {"pace": pace(MIB // 8, Kept(0, 4 * HOUR, "its last compaction was 2h ago"))},
+    ],
+    ids=["a tight disk", "a tight probe", "controllers", "never compacted", "writes refill it"],
+)
+def test_history_goes_first_where_its_copy_does_harm_or_gains_no_time(change):
+    assert verbs(replace(KEPT_ON_PURPOSE, **{"pace": None} | change)) == ["compact", "defrag"]
+
+
+def test_the_compaction_of_another_finding_does_not_go_before_it():
+    stalled = CheckName.COMPACTION.failed("nothing has compacted this etcd for 2h")
+    assert verbs(replace(KEPT_ON_PURPOSE, checks=(stalled,))) == ["defrag", "compact"]
+
+
+@pytest.mark.parametrize("alarms", [FULL, frozenset()], ids=["full", "nearly full"])
+def test_what_no_key_explains_is_history_if_nothing_was_ever_dropped(alarms):
+    found = conclude(etcd(2040, 2040, 2, 90, never_compacted=9000, alarms=alarms), 1.0)
+    assert found.findings[0].cause.startswith("probably old revisions. Nothing has ever compacted")
+    assert "--auto-compaction-retention" in str(found.plan.steps)
+    assert "snapshot" not in str(found.plan.steps)
+
+
+@pytest.mark.parametrize(
+    ("old", "revisions"), [(90, 0), (0, 9000), (1, 20)], ids=["compacted", "no history", "few writes"]
+)  # fmt: skip
+@pytest.mark.parametrize("alarms", [FULL, frozenset()], ids=["full", "nearly full"])
+def test_a_snapshot_is_advised_before_the_step_that_may_remove_its_evidence(alarms, old, revisions):
+    found = conclude(etcd(2040, 2040, 2, old, never_compacted=revisions, alarms=alarms), 1.0)
+    first, *later = found.plan.steps
+    assert found.findings[0].cause == "not known."
+    assert re.match("etcdmaint (rescue|compact)", first.command)
+    assert ("snapshot save" in str(first.warnings), "snapshot" in str(later)) == (True, False)
+
+
+def test_a_snapshot_can_wait_if_history_is_gone_already():
+    steps = conclude(etcd(2040, 2040, 2, 0, just_compacted=True, alarms=FULL), 1.0).plan.steps
+    assert ["snapshot save" in each.text for each in steps] == [False, True]
+
+
+@pytest.mark.parametrize("size", [100, 900], ids=["nothing is wrong", "many free pages"])
+@pytest.mark.parametrize(("live", "old"), [(20, 70), (70, 20)])
+def test_the_writer_of_a_calm_etcd_is_named_if_history_outweighs_live_data(capsys, size, live, old):
+    facts = etcd(size, 90, live, old, rewritten=(REPORTS,))
+    found = conclude(facts, 1.0)
+    found.tell(wide=False)
+    assert found.state is State.WORKS
+    for text in (capsys.readouterr().out, render(found, facts, datetime.now(UTC), of_file=False)):
+        assert bool(re.search("Old revisions of reports.*by warden", text)) is (old > live)
