@@ -21,6 +21,7 @@ OTHER_WORDS = {
     "Disk full": "runbooks/VolumeFull/",
     "Lost quorum": "runbooks/LostMajority/",
     "Stop the operator": "how-to/pause/",
+    "k3s does not start": "runbooks/NoSpaceAlarm/#the-server-exits-at-each-start",
     "evicted Pods": "runbooks/NoSpaceAlarm/",
 }
 """What people type for a page whose title says it otherwise."""
@@ -38,9 +39,11 @@ LINES = (
         'metav1.Status: &errors.errorString{s:\\"%s\\"}'
     ),
     "2026-03-01 02:03:04.567890 W | %s (took 1.2s)",
+    'Mar 01 02:03:04 server-1 k3s[1234]: time="2026-03-01T02:03:04Z" level=error msg="%s"',
+    "ERRO[0094] Shutdown request received: %s",
     "[FIRING:1] %s (https://192.0.2.7:2379 kube-etcd critical)",
 )
-"""What etcdctl, kubectl, etcd, kube-apiserver and Alertmanager put around a message or an alert."""
+"""What etcdctl, kubectl, etcd, kube-apiserver, k3s and Alertmanager put around a message or an alert."""
 
 ORDINARY = (
     "helm context deadline exceeded",
