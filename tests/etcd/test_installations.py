@@ -87,6 +87,7 @@ def test_an_installation_is_connected_diagnosed_defragmented_and_rescued(
         if row.ports:
             check_connections(row, said)
             assert ("also defragment" in said.err) == (profile in ("k3s", "rke2"))
+            assert ("can make k3s exit" in said.err) == (profile == "k3s")
         else:
             assert (said.code, said.out) == (1, "")
             assert "open a tunnel" in said.err

@@ -28,6 +28,7 @@ _K0S = (
     "tunnel to port 2379 of each other one, and list all in --endpoints beside --profile k0s. Or set "
     "listen-client-urls and advertise-client-urls in spec.storage.etcd.extraArgs of each k0s.yaml"
 )
+_EXITS_BEHIND_SNAPSHOT = "A defragmentation during a snapshot can make k3s exit."
 
 
 @dataclass(slots=True)
@@ -109,10 +110,16 @@ async def _record_metrics(
             facts.spec.update({"metricsPort": port} if port else {})
         if len(best) == len(urls):
             return best
-    setting = INSTALLERS[place.profile].metrics_setting if place else METRICS_SETTING
+    profile = INSTALLERS[place.profile] if place else None
+    setting = profile.metrics_setting if profile else METRICS_SETTING
+    remedy = f": {setting}"
+    if profile and profile.one_process:
+        remedy = (
+            f". {_EXITS_BEHIND_SNAPSHOT} To prevent that, {setting}, restart one server at a time"
+        )
     told = (
         f"/metrics of {format_part(len(urls) - len(best), len(urls), 'member')} cannot be read from a Pod, so "
-        f"disk latency and snapshots in progress are not known: {setting}, then connect again"
+        f"disk latency and snapshots in progress are not known{remedy}, then connect again"
     )
     if best or target.metrics_port:
         facts.warnings.append(told)
