@@ -10,6 +10,7 @@ import functools
 import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 from collections.abc import Callable, Iterable
@@ -359,6 +360,34 @@ def test_on_the_nodes_network_replicas_never_need_the_same_port_of_a_node(
     assert pod["hostNetwork"] is True
     assert pod["dnsPolicy"] == "ClusterFirstWithHostNet"
     assert deployment["spec"]["strategy"]["rollingUpdate"] == {"maxSurge": 0, "maxUnavailable": 1}
+
+
+def last_upgrade_under(heading, page):
+    """Return the values that the last `helm upgrade` of a section sets."""
+    text = (ROOT / "docs/how-to" / page).read_text()
+    section = text.partition(f"### {heading}\n")[2].partition("\n#")[0].replace("\\\n", "")
+    return shlex.split(re.findall(r"helm upgrade .* --reuse-values (.*)", section)[-1])
+
+
+def test_the_pages_values_fit_rke2s_servers_and_are_no_defaults(rendered):
+    def pods(*values):
+        manifests = rendered("--set=connect.profile=rke2", *values)
+        found = (*of_kind(manifests, "Deployment"), *of_kind(manifests, "Job"))
+        operator, *jobs = (each["spec"]["template"]["spec"] for each in found)
+        (job,) = (each for each in jobs if each["containers"][0]["name"] == "connect")
+        return operator, job
+
+    operator, job = pods(
+        *last_upgrade_under("etcd behind a firewall", "install.md"),
+        *last_upgrade_under("SELinux", "connect-with-the-chart.md"),
+    )
+    assert {"key": "CriticalAddonsOnly", "operator": "Exists"} in operator["tolerations"]
+    assert operator["nodeSelector"] == {"node-role.kubernetes.io/control-plane": "true"}
+    assert job["containers"][0]["securityContext"]["seLinuxOptions"] == {"type": "rke2_service_t"}
+    assert "seLinuxOptions" not in str(operator)
+    operator, job = pods()
+    assert "CriticalAddonsOnly" not in str(operator)
+    assert "seLinuxOptions" not in str(job)
 
 
 def test_two_replicas_are_there_and_a_budget_keeps_one(rendered: Rendered) -> None:

@@ -28,7 +28,7 @@ _PAUSE = 2.0
 _UNCHECKED = "Whether the operator reaches etcd is not checked"
 _REMEDY = (
     "If a firewall or a NetworkPolicy keeps Pods from etcd's client port, open that port, "
-    "or set hostNetwork=true and a nodeSelector for the control plane"
+    "or set hostNetwork=true and a nodeSelector and tolerations for the control plane"
 )
 
 

@@ -33,7 +33,7 @@ class KnownPlace:
     `databases` is a folder that has `etcd` in it where the installer runs etcd, and not another
     database. `server_name` replaces the address as the name that a member's certificate must have.
     `cluster` is what the host's configuration says of its etcd, and `others` of those for single resources.
-    `problems` names the files that could not be used.
+    `problems` names the files that could not be used. `denied`: this process may not read one of them.
     """
 
     profile: str
@@ -46,6 +46,7 @@ class KnownPlace:
     cluster: HostCluster | None = None
     others: Mapping[str, HostCluster] = field(default_factory=dict, hash=False)
     problems: tuple[str, ...] = ()
+    denied: bool = False
 
     def for_events(self) -> KnownPlace:
         """Return the same for the etcd that holds Events. Raises InvalidInput if there is none."""
@@ -101,6 +102,7 @@ def _read_place(name: str, root: Path) -> tuple[KnownPlace, bool]:
         cluster=cluster,
         others=other_clusters(host),
         problems=tuple(dict.fromkeys(host.root.problems)),
+        denied=bool(host.root.denied),
     )
     return place, exists(host.path(profile.ca))
 

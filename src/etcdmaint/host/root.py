@@ -18,6 +18,8 @@ class HostRoot:
 
     folder: Path = Path("/")
     problems: list[str] = field(default_factory=list)
+    denied: list[Path] = field(default_factory=list)
+    """The files that this process may not read."""
 
     def path(self, on_host: str | PurePath) -> Path:
         """Return where a path of the host is here. Symbolic links and `..` mean what they mean there."""
@@ -56,6 +58,8 @@ class HostRoot:
             data = read_whole(path, field=str(path)) if exists(path) else b""
         except InvalidInput as error:
             self.problems.append(f"{path} {error.fault}")
+            if isinstance(error.__cause__, PermissionError):
+                self.denied.append(path)
             return ""
         is_utf16 = data.startswith((b"\xff\xfe", b"\xfe\xff"))
         return data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")

@@ -6,10 +6,12 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
 from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.errors import InvalidInput
 from etcdmaint.host.known_places import PROFILES, known_place
 from tests.controlplane.certificates import CertificateAuthority
 
@@ -240,3 +242,57 @@ def test_whoever_may_not_read_the_key_is_told_to_be_root(
         said = etcdmaint(*arguments)
     assert said.code == 2
     assert "Permission denied: run as root" in one_sentence(said)
+
+
+IN_A_POD = {"KUBERNETES_SERVICE_HOST": "api.invalid"}
+
+
+@pytest.mark.parametrize(
+    ("profile", "advice"),
+    [
+        ("rke2", "connect.securityContext.seLinuxOptions.type=rke2_service_t. That value has not"),
+        ("k3s", "connect.securityContext.seLinuxOptions.type=spc_t. That value has not"),
+        ("talos", "outside the cluster"),
+    ],
+)
+def test_a_job_that_may_not_read_the_key_is_told_of_selinux(
+    host, etcdmaint, caught, profile, advice
+):
+    """A file's mode stands in for SELinux, which denies with the same error."""
+    host.install(profile)
+    flags = (f"--profile={profile}", f"--root={host.root}")
+    etcdmaint("status", *flags)  # everything is imported
+    with unprivileged(known_place(profile, host.root).key):
+        said = etcdmaint("status", *flags, environment=IN_A_POD)
+    assert said.code == 2
+    assert advice in one_sentence(said)
+    assert "run as root" not in said.err
+
+
+@pytest.mark.parametrize(
+    ("fault", "environment", "is_told"),
+    [(PermissionError, IN_A_POD, True), (PermissionError, {}, False), (OSError, IN_A_POD, False)],
+)
+def test_a_job_that_may_read_only_the_certificates_is_told_of_selinux(
+    host, etcdmaint, monkeypatch, fault, environment, is_told
+):
+    """RKE2's policy gives the certificates another type than etcd's configuration."""
+    host.install("rke2")
+    config = host.root / "var/lib/rancher/rke2/server/db/etcd/config"
+    config.parent.mkdir(parents=True, exist_ok=True)
+    config.touch()
+    open_file = Path.open
+
+    def refuse(path, *arguments, **options):
+        if path == config:
+            raise fault(0, "refused")
+        return open_file(path, *arguments, **options)
+
+    monkeypatch.setattr(Path, "open", refuse)
+    stop = AsyncMock(side_effect=InvalidInput("test", "stops here"))
+    monkeypatch.setattr(ConnectionOptions, "connect", stop)
+    flags = ("--profile=rke2", f"--root={host.root}", "--output=yaml")
+    said = etcdmaint("connect", *flags, environment=environment)
+    assert f"{config} cannot be read" in said.err
+    assert "stops here" in said.err
+    assert ("type=rke2_service_t" in said.err) == is_told

@@ -25,6 +25,7 @@ from etcdmaint.cli.options import KEYSPACE, SIZE, TEXT, output_option
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
+from etcdmaint.host._selinux import advice_in_pod
 
 if TYPE_CHECKING:
     from etcdmaint._chart.model import ChartValues
@@ -159,6 +160,9 @@ def connect(
         raise InvalidInput(
             "--user", "is not written into Kubernetes: make the EtcdConnection yourself"
         )
+    place = connection.place
+    if place and place.denied and (advice := advice_in_pod(place.profile)):
+        console.print_note(f"warning: this Pod may not read the host's configuration. {advice}")
     values = None
     if settings is not None:
         from etcdmaint._chart.model import ChartValues

@@ -19,13 +19,14 @@ def require_pair(cert: str | None, key: str | None) -> None:
         raise InvalidInput(missing, f"is missing: {given} needs it")
 
 
-def read_file(option: str, path: str) -> bytes:
-    """Read the file of an option."""
+def read_file(option: str, path: str, if_denied: str = "") -> bytes:
+    """Read the file of an option. `if_denied` replaces the advice to be root."""
     try:
         return read_whole(Path(path), field=option, name=path)
     except InvalidInput as error:
         if isinstance(error.__cause__, PermissionError):
-            raise InvalidInput(option, f"{error.fault}: run as root") from error
+            advice = f". {if_denied}" if if_denied else ": run as root"
+            raise InvalidInput(option, error.fault + advice) from error
         raise
 
 

@@ -12,6 +12,7 @@ from etcdmaint.cli.source._credential_flags import read_file, read_login, requir
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.access import Access, Tls
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
+from etcdmaint.host._selinux import advice_in_pod
 from etcdmaint.host.known_places import DEFAULT_ENDPOINT, LOCAL_ENDPOINTS, KnownPlace
 from etcdmaint.target import Target
 
@@ -49,7 +50,7 @@ def target_from(
     seeds = _seeds(endpoints, asked_for_tls=asked_for_tls)
     tls = None
     if asked_for_tls or seeds[0].secure:
-        tls = _tls(cacert, cert, key)
+        tls = _tls(cacert, cert, key, advice_in_pod(place.profile) if place else "")
         if place is not None:
             tls = replace(tls, server_name=place.server_name)
     elif user and not allow_plaintext_password:
@@ -101,7 +102,7 @@ def _seeds(endpoints: tuple[str, ...], *, asked_for_tls: bool) -> tuple[Endpoint
     return seeds
 
 
-def _tls(cacert: str | None, cert: str | None, key: str | None) -> Tls:
+def _tls(cacert: str | None, cert: str | None, key: str | None, if_denied: str) -> Tls:
     require_pair(cert, key)
     # As etcdctl: where no CA is named, those that this machine trusts.
     cacert = cacert or ssl.get_default_verify_paths().cafile
@@ -110,9 +111,9 @@ def _tls(cacert: str | None, cert: str | None, key: str | None) -> Tls:
             "--cacert", "is needed for https:// endpoints: this machine has no CA bundle of its own"
         )
     tls = Tls(
-        ca=read_file("--cacert", cacert),
-        certificate=read_file("--cert", cert) if cert else None,
-        key=read_file("--key", key) if key else None,
+        ca=read_file("--cacert", cacert, if_denied),
+        certificate=read_file("--cert", cert, if_denied) if cert else None,
+        key=read_file("--key", key, if_denied) if key else None,
     )
     try:
         tls.validate()
