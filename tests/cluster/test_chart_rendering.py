@@ -370,14 +370,13 @@ def last_upgrade_under(heading, page):
 
 
 def test_the_pages_values_fit_rke2s_servers_and_are_no_defaults(rendered):
-    def pods(*values):
+    def operator_and_job(*values):
         manifests = rendered("--set=connect.profile=rke2", *values)
-        found = (*of_kind(manifests, "Deployment"), *of_kind(manifests, "Job"))
-        operator, *jobs = (each["spec"]["template"]["spec"] for each in found)
-        (job,) = (each for each in jobs if each["containers"][0]["name"] == "connect")
+        (operator,) = pods(of_kind(manifests, "Deployment"))
+        (job,) = (each for each in pods(manifests) if each["containers"][0]["name"] == "connect")
         return operator, job
 
-    operator, job = pods(
+    operator, job = operator_and_job(
         *last_upgrade_under("etcd behind a firewall", "install.md"),
         *last_upgrade_under("SELinux", "connect-with-the-chart.md"),
     )
@@ -385,7 +384,7 @@ def test_the_pages_values_fit_rke2s_servers_and_are_no_defaults(rendered):
     assert operator["nodeSelector"] == {"node-role.kubernetes.io/control-plane": "true"}
     assert job["containers"][0]["securityContext"]["seLinuxOptions"] == {"type": "rke2_service_t"}
     assert "seLinuxOptions" not in str(operator)
-    operator, job = pods()
+    operator, job = operator_and_job()
     assert "CriticalAddonsOnly" not in str(operator)
     assert "seLinuxOptions" not in str(job)
 
