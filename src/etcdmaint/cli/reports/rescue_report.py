@@ -126,18 +126,23 @@ class RescueResult(CommandResult):
                 print_line()  # The cause and the next step follow on standard error.
 
 
-def refused(refusal: RunOver, statuses: Sequence[MemberStatus] = ()) -> RescueResult:
-    """Say why the rescue does not begin. The `statuses` are of the members that have answered."""
+def refused(
+    refusal: RunOver, statuses: Sequence[MemberStatus] = (), flags: str = ""
+) -> RescueResult:
+    """Say why the rescue does not begin.
+
+    The `statuses` are of the members that have answered. The `flags` lead another command to this etcd.
+    """
     from etcdmaint.cli.reports.outcome import CODES, UNREACHABLE
 
-    step = _next_step(refusal.ending, refusal.reason)
+    step = _next_step(refusal.ending, refusal.reason, flags)
     if statuses and refusal.reason in {*UNREACHABLE, "MemberNotStarted"}:
         # A member without a leader may not know of an alarm.
         if not any(each.leader for each in statuses):
             cure = pod_advice("NoQuorum") or NEXT_STEPS["NoQuorum"]
-            step = f"no member that answers has a leader: {cure}"
+            step = f"no member that answers has a leader: {cure}. If members exit, run {_diagnose(flags)}"
         elif not any("alarm:" in text for each in statuses for text in each.errors):
-            step = "no alarm is armed, so there is nothing to rescue. Run `etcdmaint diagnose`"
+            step = f"no alarm is armed, so there is nothing to rescue. Run {_diagnose(flags)}"
     why, step = for_wrong_name(str(refusal), step)
     advice = f"nothing was touched; {step}" if step else "nothing was touched"
     # Another program may pass on the whole message of a run.
@@ -151,12 +156,13 @@ def result_of(
     *,
     with_brake: bool = False,
     profile: str = "",
+    flags: str = "",
 ) -> RescueResult:
     """Say how the rescue ended, and what to do next."""
     from etcdmaint.cli.reports.outcome import CODES, REASONS, DefragResult
     from etcdmaint.defrag.record import Ending
 
-    step = _next_step(rescued.ending, rescued.reason) or "run this again to go on"
+    step = _next_step(rescued.ending, rescued.reason, flags) or "run this again to go on"
     advice = f"what was done stands; {step}"
     blames_live_data = False
     if rescued.ending is Ending.DONE:
@@ -190,11 +196,23 @@ def result_of(
     )
 
 
-def _next_step(ending: Ending, reason: str) -> str:
+def after_silence(reason: str, flags: str) -> str:
+    """Return the next step if etcd does not answer. A full one may exit with the application that embeds it."""
+    return f"run {_diagnose(flags)} to find out why. If etcd runs, {advice_for(reason)}"
+
+
+def _diagnose(flags: str) -> str:
+    return f"`etcdmaint diagnose {flags}`" if flags else "`etcdmaint diagnose`"
+
+
+def _next_step(ending: Ending, reason: str, flags: str) -> str:
+    from etcdmaint.cli.reports.outcome import UNREACHABLE
     from etcdmaint.defrag.record import Ending
 
+    if ending is Ending.FAILED and reason in UNREACHABLE:
+        return after_silence(reason, flags)
     if ending is Ending.FAILED and (advice := advice_for(reason)):
-        return advice  # no member answers at all, or the login fails
+        return advice  # the login fails, for example
     return (pod_advice(reason) or NEXT_STEPS.get(reason)) or (
         BREAK_LOCK if ending is Ending.HELD else advice_for(reason)
     )
