@@ -16,7 +16,7 @@ from tests.etcd.commandline import patient
 from tests.etcd.compact_command import command, run
 from tests.etcd.compacting import KEY, compacted_to, compactions, read_key
 from tests.etcd.histories import QUOTA, committed_size, fill, settle
-from tests.etcd.planting import client_of
+from tests.etcd.planting import client_of, plant
 
 pytestmark = pytest.mark.etcd
 
@@ -164,10 +164,31 @@ def test_the_steps_go_on_without_the_member_that_took_them(start):
     assert all(committed_size(each) < 0.95 * QUOTA for each in others)
 
 
-def test_beside_a_snapshot_it_warns_and_compacts_at_once(start):
+def test_beside_a_snapshot_it_waits_and_then_stays_within_the_quota(start):
     cluster, member = start()
     with cluster.hold_snapshot(member):
-        done = run(cluster, "compact", "--interval", "10ms", "-o", "json")
-    assert (done.returncode, json.loads(done.stdout)["reason"]) == (0, "won")
-    assert "may fill the quota, because no page is freed while a snapshot is read" in done.stderr
-    assert len(compactions(member)) == 1
+        begun = begin(cluster, "10ms")
+        assert any("waiting until no snapshot" in line for line in begun.stderr)
+        assert compactions(member) == []
+    out, err = begun.communicate(timeout=120)
+    assert (begun.returncode, json.loads(out)["reason"], "warning" in err) == (0, "won", False), err
+    assert committed_size(member) < 0.95 * QUOTA
+
+
+@pytest.mark.parametrize("version", ["3.6.5"])
+def test_a_release_that_misses_backups_takes_one_step_once_its_open_reads_rule_one_out(
+    etcd_cluster_factory, version
+):
+    """Live values lie between the history. Beside a backup, their copies would not fit."""
+    cluster = etcd_cluster_factory(
+        size=1,
+        version=version,
+        quota_backend_bytes=2 * QUOTA,
+        unsafe_no_fsync=False,
+        extra_env={"GOMAXPROCS": "2"},
+    )
+    (member,) = cluster.members
+    plant(cluster, [(b"/app/%d" % (n if n % 2 else n % 100), b"x" * 700) for n in range(26_000)])
+    assert 0.7 < committed_size(member) / (2 * QUOTA) < 0.9
+    done = run(cluster, "compact", "--interval", "10ms")
+    assert (done.returncode, "warning" in done.stderr, len(compactions(member))) == (0, False, 1)

@@ -20,7 +20,7 @@ from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
 from tests.controlplane.processes import wait_until
 from tests.etcd.commandline import endpoints
-from tests.etcd.compacting import compacted_to, connect, read_key, rpcs
+from tests.etcd.compacting import compacted_to, compactions, connect, read_key, rpcs
 from tests.etcd.live_data import require_no_room
 from tests.etcd.planting import plant
 from tests.etcd.protecting import (
@@ -379,6 +379,7 @@ def test_a_snapshot_that_is_read_keeps_compactions_from_filling_etcd(
         with cluster.hold_snapshot(member):
             wait_until(lambda: write_until(0.87), "the held pages near the quota", 120, pause=0.05)
             assert member.status().db_size < 0.93 * 2 * QUOTA
+            assert len(compactions(member)) <= 2, "it stops once it has freed nothing"
         assert (compacted_to(member) > 1) == (metrics != "read")
 
 

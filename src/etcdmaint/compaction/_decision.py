@@ -14,6 +14,7 @@ from enum import Enum, auto
 from typing import Final
 
 from etcdmaint.compaction._step_size import ANY_BULK, Backlog
+from etcdmaint.health._backups import Backup, backup_of
 from etcdmaint.health._member_room import MemberDisk
 from etcdmaint.health.room import ValueSizes, copied_by_compaction
 from etcdmaint.quantities import format_size
@@ -105,10 +106,10 @@ def _fitting(room: Room, backlog: Backlog) -> int:
 
 
 def _shortage(known: MemberDisk, values: ValueSizes | None) -> str:
-    disk, metrics = known.disk, known.disk.metrics
+    disk = known.disk
     copied = disk.status.db_size_in_use
     if values is not None:
-        snapshot = metrics is None or metrics.may_have_snapshot
+        snapshot = backup_of(disk.metrics) is not Backup.NO
         copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
     if (need := disk.copy_of(copied)) <= disk.free:
         return ""

@@ -15,6 +15,10 @@ from etcdmaint.health.room import ValueSizes, deletable
 
 ANY_BULK: Final = 1 << 32
 """More keys than a store holds."""
+IDLE_WALK: Final = 12e-6
+"""The seconds that a compaction takes for each revision in the file. etcd pauses for 10 ms after 1,000."""
+BUSY_WALK: Final = 25e-6
+"""The same for a busy member."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ round, and every step walks all keys. So where steps are slow, that compactor st
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import Collection
 from dataclasses import replace
@@ -13,8 +14,10 @@ from functools import partial
 from typing import Final, Protocol
 
 from etcdmaint.compaction._decision import Limit, Room, Verdict, decide_room, only
+from etcdmaint.compaction._slow_steps import SlowSteps, slow_steps
 from etcdmaint.compaction._step_size import Backlog, halved_for_bulk, keys_lost, keys_per_revision
 from etcdmaint.compaction.election import (
+    ALWAYS_COMPACTED,
     PHYSICAL_TIMEOUT,
     State,
     ask_until_sent,
@@ -24,8 +27,8 @@ from etcdmaint.compaction.manual import History, read_history
 from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
-from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
+from etcdmaint.health._backups import Backup, ask_for_backups, backup_of_any
 from etcdmaint.health.room import (
     QuotaUsage,
     ValueSizes,
@@ -38,6 +41,8 @@ _FEW_STEPS: Final = 10
 _READ_IN_A_STEP: Final = 2 << 20
 # Half of the room is left for the work that follows a step.
 _STEP_SHARE: Final = 0.5
+# A backup that takes longer may never end, and `compact` has to.
+_BACKUP_WAIT_SECONDS: Final = 300.0
 
 
 def needs_no_steps(usage: QuotaUsage) -> bool:
@@ -45,21 +50,15 @@ def needs_no_steps(usage: QuotaUsage) -> bool:
     return decide_room(Room(free=usage.spare - purge_reserve(usage), in_use=usage.in_use)).is_all
 
 
+def _first_reserve(usage: QuotaUsage) -> int:
+    """As a purge, a compaction is the way to a smaller file, so it may use a part of the usual reserve."""
+    return min(purge_reserve(usage), max(0, usage.spare) // 2)
+
+
 def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> Room:
     """`beside` has the values that lie beside the old revisions, where that is known."""
     return Room(
         free=free, in_use=usage.in_use, values=usage.values, beside=beside, step_share=_STEP_SHARE
-    )
-
-
-def _backlog(wanted: int, history: History, live: int, pages: list[MemberMetrics]) -> Backlog:
-    puts = max((page.puts or 0 for page in pages), default=0)
-    snapshots = any(page.may_have_snapshot for page in pages)
-    return Backlog(
-        wanted,
-        history.kept,
-        per_revision=keys_per_revision(live, puts, history.revision),
-        snapshot=snapshots or not pages,
     )
 
 
@@ -148,7 +147,27 @@ class SteppedCompaction:
         history = await uncompacted(self._cluster, self._timeout)
         if history.revision < self._revision or self._is_done(history):
             return Verdict(0)
-        return await self._plan(history, await self._answering_voters(), scans=False) or Verdict(0)
+        voters = await self._answering_voters()
+        return await self._plan(history, voters, is_preview=True) or Verdict(0)
+
+    async def foresee_slow_steps(self) -> SlowSteps | None:
+        """Return what the steps take, if they are slow beside a backup that stays unknown. Raises EtcdError."""
+        history = await uncompacted(self._cluster, self._timeout)
+        usage = await self._store.usage()
+        if history.revision < self._revision or self._is_done(history) or needs_no_steps(usage):
+            return None
+        voters = await self._answering_voters()
+        room = _room(usage, usage.spare - _first_reserve(usage), None)
+        backlog = await self._backlog(history, usage, voters, Backup.UNKNOWN)
+        if (slow := slow_steps(room, backlog)) is None:
+            return None
+        backups = await ask_for_backups(self._cluster, voters, self._commit)
+        if backup_of_any(backups.values()) is not Backup.UNKNOWN:
+            return None
+        member = next(m for m in self._cluster.members if backups.get(m.id) is Backup.UNKNOWN)
+        plain = await self._step(voters[member.id], room, replace(backlog, snapshot=False))
+        shows_read = await self._cluster.metrics(member.id) is not None
+        return replace(slow, member=member, shows_read=shows_read, fits_at_once=plain.is_all)
 
     async def approach(self, key_version: int) -> str:
         """Take every step but the last, which is the caller's round of the election. Raises EtcdError.
@@ -159,6 +178,7 @@ class SteppedCompaction:
         # The wait for earlier compactions holds up writes behind a long read, so only steps begin with it.
         if not self.steps and (await self.preview()).is_all:
             return ""
+        waits_for_backup = True
         while True:
             voters = await self._answering_voters()
             await wait_for_compaction(voters.values(), PHYSICAL_TIMEOUT)
@@ -169,9 +189,12 @@ class SteppedCompaction:
             with contextlib.suppress(RevisionCompacted):
                 if (verdict := await self._plan(history, voters)) is None:
                     continue
-                if verdict.is_all or not verdict.revisions:
+                if verdict.limit is Limit.SNAPSHOT and waits_for_backup:
+                    waits_for_backup = await self._backup_ends_soon(voters)
+                elif verdict.is_all or not verdict.revisions:
                     return verdict.reason
-                await self._take(voters, history, verdict.revisions)
+                else:
+                    await self._take(voters, history, verdict.revisions)
 
     async def _take(self, voters: dict[int, MemberClient], history: History, step: int) -> None:
         await self._compact(list(voters.values()), history, self.compacted + step)
@@ -186,7 +209,7 @@ class SteppedCompaction:
         raise MemberUnreachable("no etcd member answers")
 
     async def _plan(
-        self, history: History, voters: dict[int, MemberClient], *, scans: bool = True
+        self, history: History, voters: dict[int, MemberClient], *, is_preview: bool = False
     ) -> Verdict | None:
         """Return how far to compact now, or None if the store was scanned, and has to be measured again."""
         wanted = self._revision - self.compacted
@@ -195,14 +218,14 @@ class SteppedCompaction:
         usage = self._usage = await self._store.usage()
         if needs_no_steps(usage):
             return Verdict(wanted)
-        # As a purge, a compaction is the way to a smaller file, so it may use a part of the usual reserve.
-        self._reserve = self._reserve or min(purge_reserve(usage), max(0, usage.spare) // 2)
+        self._reserve = self._reserve or _first_reserve(usage)
         free = usage.spare - self._reserve
-        pages = await self._pages(voters)
-        backlog = _backlog(wanted, history, usage.values.count, pages)
+        scans = not is_preview
+        backups = await ask_for_backups(self._cluster, voters, None if is_preview else self._commit)
+        backup = backup_of_any(backups.values())
+        backlog = await self._backlog(history, usage, voters, backup)
         member = next(iter(voters.values()))
-        is_read = any(page.has_snapshot for page in pages)
-        room = replace(_room(usage, free, self._beside), snapshot_is_read=is_read)
+        room = replace(_room(usage, free, self._beside), snapshot_is_read=backup is Backup.YES)
         verdict = await self._step(member, room, backlog)
         if verdict.limit is not Limit.QUOTA:
             return verdict
@@ -215,8 +238,8 @@ class SteppedCompaction:
             cost = max(_FEW_STEPS, usage.values.bytes // _READ_IN_A_STEP)
             self._next_reading = 2 * self.steps + cost
             return None
-        if not verdict.revisions and pages and backlog.snapshot:
-            # A backup that the pages could miss makes the steps smaller, but is no reason to refuse.
+        if not verdict.revisions and backup is Backup.UNKNOWN:
+            # A backup that is not ruled out makes the steps smaller, but is no reason to refuse.
             backlog = replace(backlog, snapshot=False)
             verdict = await self._step(member, room, backlog)
         if not verdict.revisions:
@@ -233,15 +256,38 @@ class SteppedCompaction:
         _, alarms = await ask_any(self._cluster, lambda voter: voter.alarms(timeout=self._timeout))
         return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
 
-    async def _pages(self, voters: Collection[int]) -> list[MemberMetrics]:
-        return [page for each in voters if (page := await self._cluster.metrics(each))]
+    async def _backlog(
+        self, history: History, usage: QuotaUsage, voters: Collection[int], backup: Backup
+    ) -> Backlog:
+        pages = await asyncio.gather(*(self._cluster.metrics(each) for each in voters))
+        puts = max((page.puts or 0 for page in pages if page), default=0)
+        return Backlog(
+            self._revision - self.compacted,
+            history.kept,
+            per_revision=keys_per_revision(usage.values.count, puts, history.revision),
+            snapshot=backup is not Backup.NO,
+        )
+
+    async def _commit(self, member_id: int) -> None:
+        """Have a member commit. It does so before it refuses this request, and changes no key."""
+        member = self._cluster.client(member_id)
+        with contextlib.suppress(RevisionCompacted):
+            await member.compact(ALWAYS_COMPACTED, physical=True, timeout=PHYSICAL_TIMEOUT)
+
+    async def _backup_ends_soon(self, voters: Collection[int]) -> bool:
+        try:
+            async with asyncio.timeout(_BACKUP_WAIT_SECONDS):
+                await self._wait_for_snapshot(voters, self._usage.spare)
+        except TimeoutError:
+            return False
+        return True
 
     async def _wait_for_snapshot(self, voters: Collection[int], spare: int) -> None:
         """Wait without a probe until none is read, etcd is full, or another client has made room."""
         compacted = self.compacted
         while not (await self.is_done() or self.compacted != compacted or await self.is_full()):
             await self._store.wait_for_snapshot()
-            is_read = any(page.has_snapshot for page in await self._pages(voters))
+            is_read = Backup.YES in (await ask_for_backups(self._cluster, voters)).values()
             if not is_read or (await self._store.usage()).spare > spare:
                 return
 

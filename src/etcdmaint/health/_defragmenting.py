@@ -12,6 +12,7 @@ from etcdmaint.errors import EtcdError, RPCTimeout
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health._backups import Backup, backup_of
 
 DEFRAGMENTING = "DefragmentationInFlight"
 BEHIND_BACKUP = (
@@ -48,4 +49,6 @@ def with_backup(sentence: str, metrics: MemberMetrics | None) -> str:
     """Add to a sentence on a defragmentation that a backup may hold it up."""
     if metrics and metrics.snapshot_streams:
         return f"{sentence}. {BEHIND_BACKUP}"
-    return f"{sentence}. {MAYBE_BEHIND_BACKUP}" if metrics and metrics.misses_calls else sentence
+    if metrics and backup_of(metrics) is Backup.UNKNOWN:
+        return f"{sentence}. {MAYBE_BEHIND_BACKUP}"
+    return sentence

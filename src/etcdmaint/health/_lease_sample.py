@@ -16,6 +16,7 @@ from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.clock import Clock
 from etcdmaint.errors import EtcdError, MessageTooLarge, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.health._backups import Backup, backup_of
 from etcdmaint.health._leases import Lease, LeasedKey, Leases
 from etcdmaint.health._pages import Packer
 from etcdmaint.health._stored_log import LOG_KEY
@@ -110,12 +111,11 @@ class LeaseSampler:
             self._size_unlisted(status.db_size_in_use)
         pages = [seen.metrics.get(each.id) for each in seen.voters]
         checkpoints = all(each and each.lease_checkpoints for each in pages)
-        of_leader = seen.metrics.get(seen.leader)
         self._whole = Leases(
             count=len(ids),
             checkpoints=checkpoints,
             interrupted=bool(seen.alarms),
-            snapshots_seen=of_leader is not None and not of_leader.misses_calls,
+            snapshots_seen=backup_of(seen.metrics.get(seen.leader)) is Backup.NO,
         )
         self._sampled_at = self._clock.monotonic()
         return self._leases()

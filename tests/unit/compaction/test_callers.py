@@ -89,7 +89,7 @@ TABLE = {
         "room": ("all", 1, "0 won"),
         "tight quota": ("steps", 1, "0 won", "steps, to stay within the quota"),
         "no step fits": ("all", 1, "0 won", "warning:", FILLS, "because no step has room"),
-        "snapshot": ("all", 1, "0 won", "warning:", FILLS, "while a snapshot is read"),
+        "snapshot": ("all", 1, "0 won", WAITS, "warning:", FILLS, "while a snapshot is read"),
         "NOSPACE": ("all", 0, "0 raw"),
         "tight disk": ("all", 0, "0 raw", "warning:", DISK),
         "unknown quota": ("all", 1, "0 won", "warning:", UNCHECKED),

@@ -15,6 +15,7 @@ from etcdmaint.cli.runs._disk_warning import disk_warning
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
 from etcdmaint.clock import SystemClock
+from etcdmaint.compaction._slow_steps import SlowSteps
 from etcdmaint.compaction._steps import SteppedCompaction, needs_no_steps, uncompacted
 from etcdmaint.compaction.election import State
 from etcdmaint.compression.resources import Keyspace
@@ -82,6 +83,25 @@ def may_fill(reason: str) -> str:
     )
 
 
+def _warn_of_slow_steps(slow: SlowSteps, revision: int) -> None:
+    duration = format_duration(60 * round(slow.seconds / 60))
+    doubt = (
+        f"member {slow.member} shows an open read, which may be a backup"
+        if slow.shows_read
+        else f"the /metrics of member {slow.member} cannot be read, so a backup is not ruled out"
+    )
+    quicker = (
+        f"If you know that no backup runs, let etcdctl compact to revision {revision} after the wait. "
+        "That takes one step, and fits."
+        if slow.fits_at_once
+        else "With a larger quota, it takes fewer steps."
+    )
+    print_note(
+        f"warning: this may take {duration}, in {format_count(slow.steps, 'step', 'steps')}. "
+        f"They are small because {doubt}. {quicker}"
+    )
+
+
 async def why_steps_cannot_help(
     connection: ConnectionOptions, cluster: ClusterClient, state: State
 ) -> str:
@@ -108,10 +128,12 @@ class StepsBeforeRound:
         return self._compaction.stepped_to
 
     async def sample(self) -> None:
-        """Measure at the start of the wait: values that are deleted during it still get copied."""
+        """Warn of slow steps, and measure: values that are deleted during the wait still get copied."""
         with suppress(EtcdmaintError):
-            if not await self._compaction.is_full():
-                await self._store.usage()
+            if await self._compaction.is_full():
+                return
+            if slow := await self._compaction.foresee_slow_steps():
+                _warn_of_slow_steps(slow, self._state.revision)
 
     async def take(self) -> None:
         """Return when the rest fits, or warn that it may not. Raises MembersDiffer."""

@@ -18,6 +18,7 @@ from etcdmaint.defrag.members import judge_member, member_sizes, why_leadership_
 from etcdmaint.defrag.record import Outcome, Role
 from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.health._backups import Backup, backup_of
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
@@ -171,7 +172,7 @@ async def _observe(it: Candidate, inputs: Inputs, *, no_backup: bool) -> Transfe
 async def _transfer(it: Candidate, inputs: Inputs, page: MemberMetrics | None) -> Result:
     """`page` has the leader's open reads. It is a fresh one before a turn, and any for a forecast."""
     deps = it.deps
-    no_backup = _looks_for_backups(it, inputs) and page is not None and page.open_reads == 1
+    no_backup = backup_of(page, after_commit=_looks_for_backups(it, inputs)) is Backup.NO
     stays = why_leadership_stays(
         deps.request.leader_transfer, it.seen, inputs.expected, no_backup=no_backup
     )

@@ -1,18 +1,15 @@
-"""Looks for a backup where /metrics may not count it (docs/decisions/0106).
+"""Has a run wait where a backup is not ruled out (docs/decisions/0106).
 
-A defragmentation blocks its member until every earlier read has ended, and a backup is one long read. A member
-with only etcd's own read transaction has none. More may also be large range requests, so the wait is bounded.
+A defragmentation blocks its member until every earlier read has ended, and a backup is one long read. An open
+read may also be a large range request, so the wait is bounded.
 """
 
 from __future__ import annotations
 
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.health._backups import Backup, backup_of
 from etcdmaint.health.observation import Observation
-
-
-def _may_send_backup(page: MemberMetrics | None) -> bool:
-    return page is None or (page.misses_calls and (page.open_reads or 0) > 1)
 
 
 class Backups:
@@ -46,7 +43,7 @@ class Backups:
         self._waited = {
             each: self._waited[each] + passed if each in self._waited else 0.0
             for each in pages
-            if _may_send_backup(pages[each])
+            if backup_of(pages[each], after_commit=True) is not Backup.NO
         }
         if member_id not in self._waited or (status := seen.status(member_id)) is None:
             return None

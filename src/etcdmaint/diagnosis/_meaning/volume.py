@@ -11,6 +11,7 @@ from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd._local_disk import SEGMENT
+from etcdmaint.health._backups import Backup, backup_of
 from etcdmaint.health._disk import OVERRUN, Disk, with_sizes
 from etcdmaint.health.room import copied_beside
 from etcdmaint.quantities import format_size
@@ -215,9 +216,7 @@ def _most_copied(facts: Facts, disk: Disk) -> int:
     """The most that a compaction writes, or the defragmentation after it."""
     most = disk.status.db_size_in_use
     # A sample can miss large values. While a snapshot is read, no copy takes the place of an earlier one.
-    if facts.live_range and not (
-        facts.estimated or (disk.metrics and disk.metrics.may_have_snapshot)
-    ):
+    if facts.live_range and not facts.estimated and backup_of(disk.metrics) is Backup.NO:
         # The page at which a batch of deletions ends is copied with the old values that are still on it.
         live = facts.live_range.most + sum(facts.other.values())
         most = min(most, live + copied_beside(REQUEST_LIMIT))

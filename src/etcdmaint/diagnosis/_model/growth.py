@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health._backups import Backup, backup_of
 from etcdmaint.health._filling import seconds_until_full
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_size, rough_duration
@@ -49,11 +50,11 @@ def growth_since(
                 seconds_until_full(quota - now.db_size, live_rate=file / seconds),
                 seconds_until_full(quota - now.db_size_in_use, live_rate=in_use / seconds),
             )
-        snapshot = None
-        if page := survey.latest.members.get(member_id):
+        page = survey.latest.members.get(member_id)
+        if page and now.leader != member_id:
             # A raft snapshot holds pages only on the leader, which sends it.
-            snapshot = page.has_snapshot if now.leader == member_id else bool(page.snapshot_streams)
-            if page.misses_calls and not snapshot:
-                snapshot = None
+            page = replace(page, raft_snapshots_in_flight=0)
+        backup = backup_of(page)
+        snapshot = None if backup is Backup.UNKNOWN else backup is Backup.YES
         found[name] = MemberGrowth(seconds, file, in_use, full_in, snapshot)
     return found

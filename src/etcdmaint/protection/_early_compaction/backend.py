@@ -11,9 +11,11 @@ from collections import Counter, deque
 from collections.abc import Iterable
 
 from etcdmaint.clock import Clock
+from etcdmaint.compaction._step_size import BUSY_WALK, IDLE_WALK
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.health._backups import Backup, backup_of
 from etcdmaint.storage.usage import file_bytes
 
 # Seconds.
@@ -21,9 +23,8 @@ _TIMEOUT = 1.0
 _INTERVAL = 1.0
 _RETRY = 10.0
 _LONGEST_RATE_SPAN = 60.0
-# Seconds that a compaction takes for each revision. etcd pauses for 10 ms after 1,000, and a busy member
-# takes twice as long.
-_IDLE_WALK, _BUSY_WALK = 12e-6, 25e-6
+# While steps follow each other, a page is read at least twice in this time.
+_JUST_WRITTEN = 5.0
 # The last compaction counts however old it is.
 _REMEMBERED_COMPACTIONS, _REMEMBERED_SECONDS = 6, 900.0
 _SMALLEST_REVISION = 100  # bytes of the file
@@ -42,16 +43,13 @@ class Backends:
         self._copying = Counter[int]()
         self._latest_at = 0.0
         self._timed = False
+        # The latest time after which a put is known to have come.
+        self._written_after = -math.inf
 
     @property
     def visible(self) -> bool:
         """Whether the /metrics of any member were read at the last attempt."""
         return bool(self._readings)
-
-    @property
-    def sees_snapshots(self) -> bool:
-        """Whether the pages that were read would show every snapshot."""
-        return self.visible and not any(page.misses_calls for _, page in self._readings.values())
 
     @property
     def keys(self) -> int:
@@ -67,10 +65,10 @@ class Backends:
         """Return the latest reading of a member."""
         return self._readings[member_id][1] if member_id in self._readings else None
 
-    def reads_snapshot(self, member_id: int) -> bool:
-        """Whether a client or another member was reading a snapshot from this one."""
-        metrics = self.metrics(member_id)
-        return bool(metrics and metrics.has_snapshot)
+    def backup(self, member_id: int) -> Backup:
+        """Return whether a backup is read from a member. All members commit what clients write."""
+        is_written = self._clock.monotonic() - self._written_after <= _JUST_WRITTEN
+        return backup_of(self.metrics(member_id), after_commit=is_written)
 
     def is_copying(self, member_id: int) -> bool:
         """Whether a compaction of any client runs on a member, or has just ended."""
@@ -82,7 +80,7 @@ class Backends:
         if metrics and metrics.compacted_revision is not None:
             revisions = status.header.revision - metrics.compacted_revision
             history = min(revisions, status.db_size_in_use // _SMALLEST_REVISION)
-        each = _IDLE_WALK if self._timed else _BUSY_WALK
+        each = IDLE_WALK if self._timed else BUSY_WALK
         since = min(self._clock.monotonic() - _REMEMBERED_SECONDS, self._latest_at)
         return max(
             [(keys + history) * each, *(took for at, took in self._durations if at >= since)]
@@ -113,6 +111,8 @@ class Backends:
             if before.process_start != metrics.process_start:
                 then, before = -math.inf, MemberMetrics()
             self._compare(before, metrics, now - then)
+            if metrics.puts != before.puts:
+                self._written_after = max(self._written_after, then)
             self._copying[member_id] -= 1
             if metrics.is_compacting or before.compactions not in (None, metrics.compactions):
                 self._copying[member_id] = 2  # etcd counts a compaction before its last commit

@@ -29,6 +29,7 @@ from etcdmaint.errors import EtcdError, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
+from etcdmaint.health._backups import Backup, backup_of_any
 from etcdmaint.health._next_fill import Fill, copy_of
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.backend import Backends
@@ -162,7 +163,8 @@ class Prevention:
             seen = await self._with_election(member, seen)
         if isinstance(decide(growth, seen), Step):
             wait = await self._snapshot_wait(cluster)
-            seen = replace(seen, snapshot_wait=wait, snapshots_seen=self._backends.sees_snapshots)
+            backup = backup_of_any(map(self._backends.backup, self._sampler.sizes))
+            seen = replace(seen, snapshot_wait=wait, snapshots_seen=backup is Backup.NO)
         if isinstance(decide(growth, seen), Step):
             values = await self._values_if_time(cluster, target)
             keys = keys_per_revision(values.count, self._backends.puts, self._head)
@@ -319,11 +321,12 @@ class Prevention:
     def _holds_pages(self, member_id: int) -> bool:
         """Whether a snapshot keeps a member from freeing pages.
 
-        Without /metrics, that shows only when our last compaction has left more in use than was written.
+        Where that is unknown, it shows only when our last compaction has left more in use than was written.
         """
         sizes, age = self._sampler.sizes.get(member_id), self._clock.monotonic() - self._began_at
-        if self._backends.visible or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
-            return self._backends.reads_snapshot(member_id)
+        backup = self._backends.backup(member_id)
+        if backup is not Backup.UNKNOWN or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
+            return backup is Backup.YES
         unexplained = sizes.db_size_in_use - self.growth.written - self._baseline
         return unexplained > _HELD_SHARE * (sizes.quota or math.inf)
 

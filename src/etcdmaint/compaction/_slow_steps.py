@@ -1,0 +1,41 @@
+"""Foresees steps that are slow because each leaves room for a backup that is not ruled out. Pure."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from typing import Final
+
+from etcdmaint.compaction._decision import Room, decide_room
+from etcdmaint.compaction._step_size import BUSY_WALK, Backlog
+from etcdmaint.etcd.types import Member
+
+# Steps are slow if they take longer than the interval of kube-apiserver, which then compacts the rest itself.
+_SLOW_SECONDS: Final = 300.0
+# Before each step, the members commit and are measured.
+_PLANNING_SECONDS: Final = 0.5
+
+
+@dataclass(frozen=True, slots=True)
+class SlowSteps:
+    """A compaction may take so many `steps` and `seconds`, because a backup of `member` is not ruled out.
+
+    That member `shows_read`, or else has no /metrics. `fits_at_once` holds if no backup runs.
+    """
+
+    steps: int
+    seconds: float
+    member: Member | None = None
+    shows_read: bool = False
+    fits_at_once: bool = False
+
+
+def slow_steps(room: Room, backlog: Backlog) -> SlowSteps | None:
+    """Return what the steps take, if all are as small as the first. None if they are quick, or none fits."""
+    size = decide_room(room, backlog).revisions
+    if room.values is None or size in (0, backlog.wanted):
+        return None
+    steps = math.ceil(backlog.wanted / size)
+    # Every step walks the live values, however few revisions it takes.
+    seconds = steps * (_PLANNING_SECONDS + room.values.count * BUSY_WALK)
+    return SlowSteps(steps, seconds) if seconds > _SLOW_SECONDS else None

@@ -1,0 +1,79 @@
+"""The one answer to "is a backup being read?": yes, no or unknown (docs/decisions/0106).
+
+A backup is one long read of a member's file. Until it ends, a compaction frees no page, and a defragmentation
+blocks the member. A snapshot on its way between two members counts too. Each caller chooses what it does on
+each answer.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Iterable
+from enum import Enum, auto
+from typing import Final
+
+from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.metrics import MemberMetrics
+
+# A range request can be open at a commit by chance. Where fsync is instant, etcd's previous read often is.
+_COMMITS_TO_TRY: Final = 10
+# Commits that take longer than this may be holding up writes.
+_TRYING_SECONDS: Final = 1.0
+
+Commit = Callable[[int], Awaitable[None]]
+"""Returns once the member with this ID has committed to its file."""
+
+
+class Backup(Enum):
+    """Whether a backup is being read."""
+
+    YES = auto()
+    NO = auto()
+    UNKNOWN = auto()
+
+
+def backup_of(page: MemberMetrics | None, *, after_commit: bool = False) -> Backup:
+    """Return what a member's /metrics tell. `after_commit`: the member has just committed to its file.
+
+    A release that misses calls still shows the reads that were open at its last commit. If that was only
+    etcd's own, no backup ran then. A backup begins after a commit of its own, so an older one proves nothing.
+    """
+    if page is None:
+        return Backup.UNKNOWN
+    if page.has_snapshot:
+        return Backup.YES
+    if not page.misses_calls or (after_commit and page.open_reads in (0, 1)):
+        return Backup.NO
+    return Backup.UNKNOWN
+
+
+def backup_of_any(answers: Iterable[Backup]) -> Backup:
+    """Return the answer for a cluster. It is no only if every member's is, and there is a member."""
+    distinct = set(answers)
+    if Backup.YES in distinct:
+        return Backup.YES
+    return Backup.NO if distinct == {Backup.NO} else Backup.UNKNOWN
+
+
+async def ask_for_backups(
+    cluster: ClusterClient, member_ids: Collection[int], commit: Commit | None = None
+) -> dict[int, Backup]:
+    """Return each member's answer. `commit` is called only where it can settle one. Raises as that does."""
+    pages = await asyncio.gather(*(cluster.metrics(each) for each in member_ids))
+    answers = {}
+    for member_id, page in zip(member_ids, pages, strict=True):
+        answers[member_id] = backup_of(page)
+        if commit and page and answers[member_id] is Backup.UNKNOWN:
+            answers[member_id] = await _ask_after_commits(cluster, member_id, commit)
+    return answers
+
+
+async def _ask_after_commits(cluster: ClusterClient, member_id: int, commit: Commit) -> Backup:
+    loop = asyncio.get_running_loop()
+    deadline = loop.time() + _TRYING_SECONDS
+    for _ in range(_COMMITS_TO_TRY):
+        await commit(member_id)
+        answer = backup_of(await cluster.metrics(member_id), after_commit=True)
+        if answer is not Backup.UNKNOWN or loop.time() > deadline:
+            return answer
+    return Backup.UNKNOWN

@@ -1,0 +1,250 @@
+"""What each caller does on each answer to "is a backup being read?". etcd is a fake, and so are its values."""
+
+import asyncio
+from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.cli.runs._stepping import why_steps_cannot_help
+from etcdmaint.cli.runs.compacting import compact_until_now, hold_round
+from etcdmaint.compaction.election import State
+from etcdmaint.etcd.metrics import MemberMetrics
+from etcdmaint.health._backups import Backup, ask_for_backups, backup_of, backup_of_any
+from etcdmaint.health.room import ValueSizes
+from etcdmaint.protection._early_compaction.growth import Retention
+from etcdmaint.protection.protector import Protection
+from tests.unit.compaction.situations import INTERVAL, Situation, Stage
+from tests.unit.defrag.interference import SceneCluster
+from tests.unit.defrag.pretended import MIB, now, timeless
+
+# One compaction fits, unless a backup keeps its copies from taking each other's place.
+VALUES = ValueSizes.of([(MIB // 16, 20_000)])
+BACKUP_SECONDS = 80.0
+COMMITS = {"txn", "probe", "compact", "election"}
+
+
+class Backed(Stage):
+    """The page of member 2 is as `release` shows it. With `is_read`, a backup reads from that member."""
+
+    def __init__(self, monkeypatch, release, is_read, **situation):
+        self.is_read = is_read
+        self.open_reads = 1
+        self.puts = 0
+        self.beside_backup = []
+        self.began = None
+        super().__init__(monkeypatch, Situation(VALUES, **situation))
+        self.beside_backup.clear()
+        metrics = SceneCluster.metrics
+
+        async def page_of(cluster, member_id, timeout):
+            page = await metrics(cluster, member_id, timeout)
+            page = replace(page, puts=self.puts, put_bytes=self.puts * 4 * MIB)
+            if member_id != 2:
+                return page
+            return {
+                "counts": replace(page, snapshot_streams=int(self.is_read)),
+                "misses": replace(page, misses_calls=True, open_reads=self.open_reads),
+                "no page": None,
+            }[release]
+
+        monkeypatch.setattr(SceneCluster, "metrics", page_of)
+
+    async def at(self, what, effect, *, sent=False):
+        if what in COMMITS:
+            self.open_reads = 1 + self.is_read
+        if what in ("compact", "defragment") and self.is_read:
+            self.beside_backup.append(what)
+        if what == "defragment" and self.began is None:
+            self.began = now()
+        return await super().at(what, effect, sent=sent)
+
+    def write(self, share):
+        self.use(share)
+        self.puts += 1
+        self.open_reads = 1 + self.is_read
+
+    def end_backup_soon(self):
+        asyncio.get_running_loop().call_later(BACKUP_SECONDS, setattr, self, "is_read", False)
+
+    def how(self):
+        return ("beside it, " if self.beside_backup else "") + self.sent[0]
+
+
+async def command(stage):
+    await stage.grow()
+    stage.end_backup_soon()
+    await hold_round(stage.connection, 1.0)
+    return stage.how()
+
+
+async def purge(stage):
+    await stage.grow()
+    stage.end_backup_soon()
+    await compact_until_now(stage.connection, 1.0)
+    return stage.how()
+
+
+async def advice(stage):
+    await stage.grow()
+    why = await why_steps_cannot_help(stage.connection, await stage.connect(), State(0, stage.goal))
+    assert not COMMITS & set(stage.world.awaited)
+    return "warns" if why else "silent"
+
+
+async def early_compaction(stage):
+    """Each compaction leaves more in use, as copies do that are not freed."""
+    share, steps = 0.77, 0
+    for _ in range(30):
+        share += 0.002 + 0.02 * (len(stage.compactions) - steps)
+        steps = len(stage.compactions)
+        stage.write(share)
+        await stage.step(Protection(Retention(2, 1, regular=300)))
+        await stage.sleep(2)
+        if steps > 2:
+            return "goes on"
+    return {0: "waits", 1: "one step"}[steps]
+
+
+async def defragmentation(stage):
+    stage.end_backup_soon()
+    await stage.sweep(patience=None).run(stage.state)
+    return "beside it" if stage.beside_backup else "waits" if stage.began > 60 else "at once"
+
+
+async def rescue(stage):
+    stage.end_backup_soon()
+    stage.use(1)
+    await stage.step(Protection(rescue=True))
+    return "waits" if stage.began is None or stage.began > 60 else "at once"
+
+
+# The release at member 2, and whether a backup reads from it.
+SCENES = {
+    "yes": ("counts", True),
+    "no": ("counts", False),
+    "no, after a commit": ("misses", False),
+    "unknown, with an open read": ("misses", True),
+    "unknown, without a page": ("no page", False),
+}
+TABLE = {
+    command: ("all", "all", "all", "beside it, steps", "steps"),
+    purge: ("all", "all", "all", "beside it, steps", "steps"),
+    advice: ("warns", "silent", "silent", "silent", "silent"),
+    early_compaction: ("waits", "goes on", "goes on", "one step", "one step"),
+    defragmentation: ("waits", "at once", "at once", "waits", "at once"),
+    rescue: ("waits", "at once", "at once", "at once", "at once"),
+}
+
+
+@pytest.mark.parametrize("answer", SCENES)
+@pytest.mark.parametrize("caller", TABLE)
+def test_what_a_caller_does_on_an_answer(monkeypatch, caller, answer):
+    stage = Backed(monkeypatch, *SCENES[answer], nospace=caller is rescue)
+    assert timeless(caller(stage)) == dict(zip(SCENES, TABLE[caller], strict=True))[answer]
+
+
+@pytest.mark.parametrize(
+    ("page", "stale", "after_commit"),
+    [
+        (None, Backup.UNKNOWN, Backup.UNKNOWN),
+        (MemberMetrics(snapshot_streams=0, open_reads=3), Backup.NO, Backup.NO),
+        (MemberMetrics(snapshot_streams=1, open_reads=1), Backup.YES, Backup.YES),
+        (MemberMetrics(raft_snapshots_in_flight=1, misses_calls=True), Backup.YES, Backup.YES),
+        (MemberMetrics(misses_calls=True, open_reads=1), Backup.UNKNOWN, Backup.NO),
+        (MemberMetrics(misses_calls=True, open_reads=2), Backup.UNKNOWN, Backup.UNKNOWN),
+        (MemberMetrics(misses_calls=True), Backup.UNKNOWN, Backup.UNKNOWN),
+    ],
+)
+def test_only_a_fresh_commit_lets_open_reads_rule_out_a_backup(page, stale, after_commit):
+    assert (backup_of(page), backup_of(page, after_commit=True)) == (stale, after_commit)
+
+
+def test_a_cluster_has_no_backup_only_if_no_member_may_have_one():
+    assert backup_of_any([Backup.NO, Backup.NO]) is Backup.NO
+    assert backup_of_any([Backup.NO, Backup.UNKNOWN]) is backup_of_any([]) is Backup.UNKNOWN
+    assert backup_of_any([Backup.UNKNOWN, Backup.YES]) is Backup.YES
+
+
+def test_a_backup_that_begins_between_two_steps_is_found_before_the_next(monkeypatch):
+    stage = Backed(monkeypatch, "misses", False)
+    stage.values = ValueSizes.of([(MIB // 8, 10_000)])
+    stage.before("compact", lambda: setattr(stage, "is_read", True))
+    timeless(command(stage))
+    assert stage.compactions[1] - stage.compactions[0] <= stage.compactions[0]
+    assert len(stage.compactions) > 2
+
+
+@pytest.mark.parametrize(
+    ("seconds", "open_reads", "commits", "answer"),
+    [
+        (0.01, [2, 2, 2, 2, 1], 4, Backup.NO),
+        (0.01, [2] * 20, 10, Backup.UNKNOWN),
+        (3, [2, 2, 1], 1, Backup.UNKNOWN),
+    ],
+)
+def test_commits_are_repeated_only_while_they_are_quick(seconds, open_reads, commits, answer):
+    pages = [MemberMetrics(misses_calls=True, open_reads=each) for each in open_reads]
+    committed = []
+
+    async def commit(member_id):
+        committed.append(member_id)
+        await asyncio.sleep(seconds)
+
+    cluster = Mock(metrics=AsyncMock(side_effect=pages))
+    assert timeless(ask_for_backups(cluster, [7], commit)) == {7: answer}
+    assert committed == [7] * commits
+
+
+def warning_of(stage, capsys, values):
+    """Return what `compact` has said before its wait is over."""
+
+    async def main():
+        stage.values = values
+        stage.world.revision = 100_000
+        await stage.grow()
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(hold_round(stage.connection, INTERVAL), 5)
+
+    timeless(main())
+    assert stage.compactions == []
+    return " ".join(capsys.readouterr().err.split()).partition("warning: ")[2]
+
+
+MANY = ValueSizes.of([(MIB, 20), (2000, 600_000)])
+
+
+@pytest.mark.parametrize(
+    ("answer", "why"),
+    [
+        ("unknown, with an open read", "member m2 shows an open read"),
+        ("unknown, without a page", "/metrics of member m2 cannot be read"),
+    ],
+)
+def test_compact_says_at_once_that_an_unknown_answer_makes_it_slow(
+    monkeypatch, capsys, answer, why
+):
+    stage = Backed(monkeypatch, *SCENES[answer])
+    said = warning_of(stage, capsys, MANY)
+    assert said.startswith("this may take ")
+    assert why in said
+    assert f"etcdctl compact to revision {stage.goal} after the wait" in said
+
+
+def test_one_step_is_offered_only_if_it_fits(monkeypatch, capsys):
+    stage = Backed(monkeypatch, "no page", False)
+    said = warning_of(stage, capsys, ValueSizes.of([(MIB, 600), (1000, 600_000)]))
+    assert ("larger quota" in said, "etcdctl" in said) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("answer", "values"),
+    [
+        ("no", MANY),
+        ("no, after a commit", MANY),
+        ("yes", MANY),
+        ("unknown, without a page", VALUES),
+    ],
+)
+def test_a_known_answer_or_quick_steps_get_no_such_warning(monkeypatch, capsys, answer, values):
+    assert warning_of(Backed(monkeypatch, *SCENES[answer]), capsys, values) == ""
