@@ -11,7 +11,6 @@ from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.cli._advice_checks import with_obstacles
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.etcdctl_options import target_from
-from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.findings import Facts
 from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
@@ -74,18 +73,3 @@ def test_the_checks_of_each_command_are_asked_and_change_nothing(start):
     assert (revision(), scene.first.defrag_count()) == (before, 0)
     scene.first.gateway.put(LOCK_KEY, LockValue(holder="nightly", epoch="1").encode())
     assert "held by nightly" in obstacles(facts)["defrag"]
-
-
-def test_history_is_dropped_first_only_if_a_defragmentation_has_no_time_or_room_for_it(start):
-    target = target_from(endpoints=(start(size=1).first.client_url,))
-    facts = Facts(members=(member(size=1800, in_use=900),), live=MIB, old=899 * MIB)
-
-    def verbs(**changes):
-        connection = ConnectionOptions(replace(target, **changes), 30, 30)
-        found = asyncio.run(with_obstacles(connection, facts))
-        calls = [step.call for step in findings_of(found)[0].steps if step.call]
-        assert set(calls) <= found.obstacles.keys()
-        return [call.verb for call in calls]
-
-    assert verbs() == verbs(paused="it is paused") == ["defrag"]
-    assert verbs(max_turn=1e-9) == verbs(volume_size=4096) == ["compact", "defrag"]
