@@ -23,6 +23,7 @@ from etcdmaint.api.names import Resource
 from etcdmaint.clock import wait_for_event
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.handlers.runtime._failing import NAMESPACE_FORBIDDEN, Failing
+from etcdmaint.handlers.runtime._object_cache import shared_copy
 from etcdmaint.handlers.runtime._summary import with_summary
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import (
@@ -81,6 +82,7 @@ class Tracked:
 
     ref: ObjectRef
     obj: Json
+    """Other controllers hold it too: replace it, and never change it."""
     changed: asyncio.Event = field(default_factory=asyncio.Event)
     """Set to have it reconciled at once."""
     generation: int = 0
@@ -179,6 +181,7 @@ class Controller(ABC, Generic[T]):
         it = self._tracked.get(metadata["uid"])
         if it is not None and it.obj == obj:
             return it  # what a list has read anew is let go of as a whole
+        obj = shared_copy(obj)
         if it is None:
             ref = ObjectRef(self.resource, metadata["namespace"], metadata["name"], metadata["uid"])
             it = self._tracked[ref.uid] = self.track(ref, obj)
