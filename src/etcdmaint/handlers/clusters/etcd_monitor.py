@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import math
 import zlib
-from collections import deque
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import partial
@@ -23,15 +22,14 @@ from etcdmaint.errors import (
     PermissionDenied,
 )
 from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
-from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
+from etcdmaint.handlers.clusters._scrape_history import ScrapeHistory
 from etcdmaint.handlers.runtime.connection_pool import SharedConnection
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health._history import RestoreDetector, answers_in
 from etcdmaint.health.measurement import Measurement, measurement_of, unreachable
-from etcdmaint.health.performance import RECENT_SECONDS
 from etcdmaint.health.result import Check
-from etcdmaint.health.survey import Scrape, Survey, take_survey
+from etcdmaint.health.survey import Survey, take_survey
 from etcdmaint.kube.client import KubeError
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.target import Target
@@ -79,7 +77,7 @@ class EtcdMonitor:
         self._probe_error: EtcdError | None = None
         self._survey: Survey | None = None
         self._checks: tuple[Check, ...] = ()
-        self._scrapes: deque[Scrape] = deque()
+        self._scrapes = ScrapeHistory()
         self._detector = RestoreDetector()
 
     async def open(self, generation: int, *, urgent: bool = False) -> ClusterClient | None:
@@ -191,7 +189,7 @@ class EtcdMonitor:
     def _forget(self) -> None:
         """Drop the earlier readings, with which the checks compare the next."""
         self._survey = None
-        self._scrapes.clear()
+        self._scrapes = ScrapeHistory()
 
     async def _measure(self, client: ClusterClient, target: Target) -> tuple[Survey, Measurement]:
         now = self._deps.clock.monotonic()
@@ -214,7 +212,8 @@ class EtcdMonitor:
         )
         if whole:
             self._scraped_at = now
-            survey = self._with_earlier(survey)
+            earlier, latest = self._scrapes.add(survey.latest)
+            survey = replace(survey, latest=latest, earlier=earlier)
         survey = survey.with_disks(target)
         if survey.silent:
             self.distrust()
@@ -230,19 +229,6 @@ class EtcdMonitor:
             self._probed_at = now
             self._probe_error = await probe(client, prefix)
         return self._probe_error
-
-    def _with_earlier(self, survey: Survey) -> Survey:
-        """Remember the scrape, and add that of 15 minutes ago. A page that fails keeps its last quota."""
-        scrapes, members = self._scrapes, dict(survey.latest.members)
-        for member_id, last in scrapes[-1].members.items() if scrapes else ():
-            if last and member_id in members and members[member_id] is None:
-                members[member_id] = MemberMetrics(quota=last.quota)
-        latest = Scrape(survey.latest.at, members)
-        while len(scrapes) > 1 and latest.at - scrapes[1].at >= RECENT_SECONDS:
-            scrapes.popleft()
-        earlier = scrapes[0] if scrapes else Scrape()
-        scrapes.append(latest)
-        return replace(survey, latest=latest, earlier=earlier)
 
 
 async def probe(client: ClusterClient, prefix: str) -> EtcdError | None:
