@@ -45,6 +45,7 @@ from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime._failing import show_failing
 from etcdmaint.handlers.runtime._kopf_loop import keep_kopf_running
+from etcdmaint.handlers.runtime._memory import limit_buffers, release_free_memory
 from etcdmaint.handlers.runtime._watch_guard import WatchGuard
 from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.controller import Controller, watch_kind
@@ -116,6 +117,7 @@ async def run_operator(options: OperatorOptions) -> int:
     level = logging.getLevelNamesMapping()[options.log_level.upper()]
     configure(LogFormat(options.log_format), level=level)
     raise_file_limit()
+    limit_buffers()
     # Each full collection would visit all imported code. A batch of RPCs should end before it counts as old.
     gc.freeze()
     gc.set_threshold(_YOUNG_OBJECTS)
@@ -283,6 +285,7 @@ class Operator:
         self._handle_signals()
         parts = [
             self._start("heartbeat", self._heartbeat.run()),
+            self._start("memory", release_free_memory(self._clock)),
             self._start("events", self._events.run()),
             self._start("vacancy", self._follow_vacancy()),
         ]

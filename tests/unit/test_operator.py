@@ -7,6 +7,7 @@ import os
 import resource
 import signal
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -110,6 +111,17 @@ async def test_the_operator_works_for_a_user_without_a_name_or_a_home(tmp_path: 
         if process.returncode is None:
             process.kill()
         await runner.cleanup()
+
+
+def test_the_operator_loads_no_synchronous_http_client(tmp_path: Path) -> None:
+    """The Kubernetes client would bring them, for 7 MiB."""
+    command = [sys.executable, "-Ximporttime", "-m", "etcdmaint", "operator"]
+    ended = subprocess.run(
+        [*command, f"--kubeconfig={tmp_path}/missing"], capture_output=True, text=True, check=False
+    )
+    loaded = {line.rpartition("|")[2].strip() for line in ended.stderr.splitlines()}
+    assert "etcdmaint.operator" in loaded
+    assert not loaded & {"requests", "oauthlib", "websocket"}
 
 
 def test_a_user_without_a_name_has_a_home_all_the_same(monkeypatch: pytest.MonkeyPatch) -> None:

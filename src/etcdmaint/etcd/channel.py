@@ -169,6 +169,10 @@ class MemberConnection:
             ("grpc.http2.ping_timeout_ms", self._keepalive),
             ("grpc.keepalive_permit_without_calls", 0),
             ("grpc.http2.max_pings_without_data", 0),
+            # The operator has hundreds of channels. Each keeps a buffer for the TLS record that it sends,
+            # 16 KiB by default, and statistics that nothing reads.
+            ("grpc.tsi.max_frame_size", 4096),
+            ("grpc.enable_channelz", 0),
         ]
         # With a scheme, no name can be taken for another kind of address.
         target = f"dns:///{self._dialled.target}"

@@ -18,6 +18,7 @@ from etcdmaint.cli.options import (
     Parsed,
     option,
 )
+from etcdmaint.kube._lean_import import skip_kubernetes_init
 
 _OPTIONS = (
     *KUBERNETES_OPTIONS,
@@ -119,6 +120,7 @@ def _operate(**options: Any) -> int:
     quota where that is enabled, and rolls out StorageCompressionConfigurations. On SIGTERM it finishes
     running defragmentations, within --drain, and releases its Lease.
     """
+    skip_kubernetes_init()
     from etcdmaint.operator import OperatorOptions, run_operator
 
     given = {name: value for name, value in options.items() if value is not None}

@@ -1,0 +1,15 @@
+"""Spares the operator the synchronous half of the Kubernetes client, with requests, oauthlib and websocket."""
+
+from __future__ import annotations
+
+import sys
+from importlib.util import find_spec, module_from_spec
+
+
+def skip_kubernetes_init() -> None:
+    """Register the package `kubernetes` without running its `__init__`, which imports all its subpackages.
+
+    Each of them can still be imported. Call this before kopf is imported.
+    """
+    if "kubernetes" not in sys.modules and (spec := find_spec("kubernetes")):
+        sys.modules["kubernetes"] = module_from_spec(spec)
