@@ -234,8 +234,6 @@ def _coverage(facts: Facts) -> str:
     passed = {check.name for check in facts.checks if check.result is CheckResult.PASSED}
     if facts.slow_disk and facts.slow_disk.is_over:
         passed |= set(_AREAS["disks"])
-    if _slow_network_at_times(facts):
-        passed |= set(_AREAS["network"])
     covered = [area for area, checks in _AREAS.items() if passed.issuperset(checks)]
     others = [area for area in _AREAS if area not in covered]
     if not facts.kubernetes and "API server caches" in others:

@@ -129,9 +129,10 @@ def _growing(fill: Fill) -> tuple[State, str] | None:
         state = State.BUSY if fill.has_just_begun else State.AT_RISK
         return state, f"history may fill etcd. {told} A few seconds do not show how much is kept."
     if facts.never_compacted and 0 < (fill.member.quota or 0) < 4 * fill.history:
+        fills = "fills" if (fill.member.quota or 0) < 4 * fill.parts[OLD] else "probably fills"
         return (
             State.AT_RISK,
-            f"this etcd has never been compacted, and its history fills it. {told}",
+            f"this etcd has never been compacted, and its history {fills} it. {told}",
         )
     return None
 

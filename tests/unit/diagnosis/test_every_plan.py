@@ -174,7 +174,10 @@ def copying_history_harms(case):
     """At 50 MB/s, controllers wait for 477 MiB. The drawn volumes have 12, 600 or 9000 MiB free."""
     true, facts = case.true, case.facts
     in_use, disk = true.live + true.old + true.leases, facts.fullest.disk
-    blocks = facts.kubernetes and true.is_counted and true.live + true.leases / 2 < 477 <= in_use
+    stays = true.live + true.leases / 2
+    blocks = (
+        facts.kubernetes and true.is_counted and (stays < 477 <= in_use or in_use - stays >= 477)
+    )
     return blocks or facts.copy_is_too_large or bool(disk and disk.free < 1000 * MIB)
 
 

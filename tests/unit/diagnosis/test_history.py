@@ -59,6 +59,11 @@ def test_history_goes_first_where_its_copy_does_harm_or_gains_no_time(change):
     assert verbs(replace(KEPT_ON_PURPOSE, **{"pace": None} | change)) == ["compact", "defrag"]
 
 
+@pytest.mark.parametrize(("live", "first"), [(500, "compact"), (1300, "defrag")])
+def test_much_history_goes_first_in_kubernetes_also_if_live_data_alone_blocks_long(live, first):
+    assert verbs(etcd(1850, 1400, live, 1400 - live, kubernetes=True))[0] == first
+
+
 def test_the_compaction_of_another_finding_does_not_go_before_it():
     stalled = CheckName.COMPACTION.failed("nothing has compacted this etcd for 2h")
     assert verbs(replace(KEPT_ON_PURPOSE, checks=(stalled,))) == ["defrag", "compact"]
@@ -72,6 +77,12 @@ def test_what_no_key_explains_is_history_if_nothing_was_ever_dropped(alarms):
     assert "snapshot" not in str(found.plan.steps)
 
 
+@pytest.mark.parametrize(("old", "is_sure"), [(1, False), (590, True)])
+def test_a_headline_says_probably_of_history_that_was_not_counted(old, is_sure):
+    summary = conclude(etcd(900, 900, 300, old, never_compacted=90_000), 1.0).findings[0].summary
+    assert ("history fills it" in summary, "probably" in summary) == (is_sure, not is_sure)
+
+
 @pytest.mark.parametrize(
     ("old", "revisions"), [(90, 0), (0, 9000), (1, 20)], ids=["compacted", "no history", "few writes"]
 )  # fmt: skip
@@ -82,6 +93,7 @@ def test_a_snapshot_is_advised_before_the_step_that_may_remove_its_evidence(alar
     assert found.findings[0].cause == "not known."
     assert re.match("etcdmaint (rescue|compact)", first.command)
     assert ("snapshot save" in str(first.warnings), "snapshot" in str(later)) == (True, False)
+    assert "not on etcd's disk" in str(first.warnings)
 
 
 def test_a_snapshot_can_wait_if_history_is_gone_already():

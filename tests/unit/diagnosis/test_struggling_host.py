@@ -192,3 +192,9 @@ def test_a_slow_network_leads_only_while_it_is_slow(before, recent, leads):
     assert found.state is (State.AT_RISK if leads else State.WORKS)
     assert ("slow network" in found.plan.parts[0].finding.summary) is leads
     assert found.plan.also == (() if leads else ("Also found: slow network at times.",))
+
+
+def test_a_network_that_was_often_slow_is_not_called_well_between_two_probes():
+    probes = {"peer_round_trip": took(*[1] * 600, *[400] * 400)}
+    summary = of_disks(survey(before=probes, **probes)).findings[0].summary
+    assert "network" in summary.partition("Not checked:")[2]

@@ -19,7 +19,7 @@ _Lists = list[list[Advice]]
 _OLD_REVISIONS = "First check how long the application needs old revisions."
 _SNAPSHOT_FIRST = Step(
     "This may remove what is not explained. To learn what that is, first save a snapshot with `etcdctl "
-    "snapshot save`. `diagnose --file` reads it later.",
+    "snapshot save`, but not on etcd's disk. `diagnose --file` reads it later.",
     role=Role.WARNING,
 )
 

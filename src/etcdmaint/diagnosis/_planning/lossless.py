@@ -45,7 +45,7 @@ def _room_lasts(fill: Fill) -> bool:
 
 def _is_harmless(fill: Fill) -> bool:
     facts = fill.facts
-    if facts.copy_is_too_large or volume.nearly_full(facts) or _restarts_controllers(fill):
+    if facts.copy_is_too_large or volume.nearly_full(facts) or _stalls_controllers(fill):
         return False
     return all(map(_copy_fits, facts.measured)) and leader_has_room(facts)
 
@@ -57,8 +57,9 @@ def _copy_fits(member: MemberReport) -> bool:
     return need.total <= disk.size
 
 
-def _restarts_controllers(fill: Fill) -> bool:
-    """Whether only the history makes a member block for longer than Kubernetes' controllers wait."""
+def _stalls_controllers(fill: Fill) -> bool:
+    """Whether history makes a member block for longer than Kubernetes' controllers wait, or adds as much."""
     with_history = predict(0, fill.member.db_size_in_use or 0, (), ()).seconds
     without_history = predict(0, fill.stays, (), ()).seconds
-    return fill.facts.kubernetes and without_history < RENEW_DEADLINE <= with_history
+    decides = without_history < RENEW_DEADLINE <= with_history
+    return fill.facts.kubernetes and (decides or with_history - without_history >= RENEW_DEADLINE)
