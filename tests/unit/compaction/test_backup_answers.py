@@ -166,6 +166,19 @@ def test_a_cluster_has_no_backup_only_if_no_member_may_have_one():
     assert backup_of_any([Backup.UNKNOWN, Backup.YES]) is Backup.YES
 
 
+def test_writes_do_not_hurry_compact_into_a_backup_that_it_waits_for(monkeypatch):
+    stage = Backed(monkeypatch, *SCENES["yes"])
+
+    async def main():
+        await stage.grow()
+        stage.end_backup_soon()
+        asyncio.get_running_loop().call_later(BACKUP_SECONDS / 2, stage.write, 0.88)
+        await hold_round(stage.connection, 1.0)
+
+    timeless(main())
+    assert (stage.beside_backup, stage.compacted) == ([], stage.goal)
+
+
 def test_a_backup_that_begins_between_two_steps_is_found_before_the_next(monkeypatch):
     stage = Backed(monkeypatch, "misses", False)
     stage.values = ValueSizes.of([(MIB // 8, 10_000)])
@@ -196,15 +209,15 @@ def test_commits_are_repeated_only_while_they_are_quick(seconds, open_reads, com
     assert committed == [7] * commits
 
 
-def warning_of(stage, capsys, values):
-    """Return what `compact` has said before its wait is over."""
+def warning_of(stage, capsys, values, caller=hold_round):
+    """Return what a caller has said before its wait is over."""
 
     async def main():
         stage.values = values
         stage.world.revision = 100_000
         await stage.grow()
         with pytest.raises(TimeoutError):
-            await asyncio.wait_for(hold_round(stage.connection, INTERVAL), 5)
+            await asyncio.wait_for(caller(stage.connection, INTERVAL), 5)
 
     timeless(main())
     assert stage.compactions == []
@@ -221,11 +234,12 @@ MANY = ValueSizes.of([(MIB, 20), (2000, 600_000)])
         ("unknown, without a page", "/metrics of member m2 cannot be read"),
     ],
 )
-def test_compact_says_at_once_that_an_unknown_answer_makes_it_slow(
-    monkeypatch, capsys, answer, why
+@pytest.mark.parametrize("caller", [hold_round, compact_until_now])
+def test_a_command_says_at_once_that_an_unknown_answer_makes_it_slow(
+    monkeypatch, capsys, caller, answer, why
 ):
     stage = Backed(monkeypatch, *SCENES[answer])
-    said = warning_of(stage, capsys, MANY)
+    said = warning_of(stage, capsys, MANY, caller)
     assert said.startswith("this may take ")
     assert why in said
     assert f"etcdctl compact to revision {stage.goal} after the wait" in said

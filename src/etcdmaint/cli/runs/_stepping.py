@@ -15,7 +15,6 @@ from etcdmaint.cli.runs._disk_warning import disk_warning
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction._slow_steps import SlowSteps
 from etcdmaint.compaction._steps import SteppedCompaction, needs_no_steps, uncompacted
 from etcdmaint.compaction.election import State
 from etcdmaint.compression.resources import Keyspace
@@ -57,6 +56,8 @@ async def compact_after(
     # The values that stay are those of now, also if they are deleted during the wait.
     await store.usage()
     compaction, failures = SteppedCompaction(cluster, revision, store, timeout), 0
+    with suppress(EtcdmaintError):
+        await _warn_of_slow_steps(compaction, revision)
     with working(lambda: f"compacting to revision {revision}: at {compaction.compacted}"):
         while True:
             before = compaction.compacted
@@ -83,7 +84,9 @@ def may_fill(reason: str) -> str:
     )
 
 
-def _warn_of_slow_steps(slow: SlowSteps, revision: int) -> None:
+async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> None:
+    if await compaction.is_full() or (slow := await compaction.foresee_slow_steps()) is None:
+        return
     duration = format_duration(60 * round(slow.seconds / 60))
     doubt = (
         f"member {slow.member} shows an open read, which may be a backup"
@@ -130,10 +133,7 @@ class StepsBeforeRound:
     async def sample(self) -> None:
         """Warn of slow steps, and measure: values that are deleted during the wait still get copied."""
         with suppress(EtcdmaintError):
-            if await self._compaction.is_full():
-                return
-            if slow := await self._compaction.foresee_slow_steps():
-                _warn_of_slow_steps(slow, self._state.revision)
+            await _warn_of_slow_steps(self._compaction, self._state.revision)
 
     async def take(self) -> None:
         """Return when the rest fits, or warn that it may not. Raises MembersDiffer."""
@@ -250,6 +250,11 @@ class _HurriedStore(_Store):
         elif usage.in_use > self._most_in_use and not needs_no_steps(usage):
             raise _Outrun
         return usage
+
+    async def wait_for_snapshot(self) -> None:
+        """What is written meanwhile is no reason to hurry: a compaction would take room, and free none."""
+        await super().wait_for_snapshot()
+        self.watch_writes()
 
     async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
         """The sample has to do if the scan fails, or waits for the cluster's lock. Steps are then smaller."""
