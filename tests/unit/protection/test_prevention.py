@@ -85,7 +85,9 @@ def test_without_metrics_pages_that_a_compaction_has_not_freed_count_as_held(lef
         (MemberMetrics(misses_calls=True, snapshot_streams=1), 0.0, True),
     ],
 )
-async def test_pages_that_were_not_freed_count_only_where_metrics_leave_a_snapshot_unknown(page, left, holds):
+async def test_pages_that_were_not_freed_count_only_where_metrics_leave_a_snapshot_unknown(
+    page, left, holds
+):
     in_use = int((0.5 + left) * QUOTA)
     prevention = Prevention(dependencies(), Mock(sizes={1: MemberSizes(QUOTA, in_use, QUOTA)}))
     prevention._began_at, prevention._baseline = -60, 0.5 * QUOTA
