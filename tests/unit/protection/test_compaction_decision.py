@@ -12,6 +12,9 @@ SLOW, FAST = 1e-5, 0.0006
 HUGE = {"values": ValueSizes.of([(QUOTA // 10, 8)])}
 KEY = {"key_version": 1, "key_revision": 1002}
 BULK = {"values": ValueSizes.of([(10**6, 500)]), "bulk_after": 1}
+# One compaction copies little of these, and all of them beside a snapshot.
+BETWEEN = {"values": ValueSizes.of([(1000, 400_000)]), "per_revision": 10_000}
+UNKNOWN = BETWEEN | {"snapshots_seen": False, "has_freed": False}
 GOAL, PART = "to the goal", "a part of the way"
 
 CASES = {
@@ -26,6 +29,10 @@ CASES = {
     "that winner has died": (0.85, FAST, KEY | {"announced": 500, "key_revision": 900}, GOAL),
     "a snapshot, with time": (0.85, FAST, {"snapshot_wait": 250}, Hold.SNAPSHOT),
     "a snapshot, without": (0.85, FAST, {"snapshot_wait": 4}, GOAL),
+    "no snapshot is read": (0.9, FAST, BETWEEN, GOAL),
+    "that is not known": (0.9, FAST, UNKNOWN, PART),
+    "a step has just shown it": (0.9, FAST, UNKNOWN | {"has_freed": True}, GOAL),
+    "there is no time to find out": (0.995, FAST, UNKNOWN, GOAL),
     "large values": (0.85, FAST, {"values": ValueSizes.of([(10**6, 500)])}, PART),
     "a bulk deletion is next": (0.85, SLOW / 2, BULK, Hold.NO_ROOM),
     "history piles up behind it": (0.85, 2 * SLOW, BULK, GOAL),

@@ -41,6 +41,8 @@ class Observation:
     is_stepping: bool = False
     """Whether the last early compaction was one step of several."""
     snapshots_seen: bool = True
+    has_freed: bool = True
+    """Whether the last early compaction has just freed pages, which it could not beside a snapshot."""
     snapshot_wait: float = 0.0
     """While a snapshot is read: the seconds until the writes fill etcd."""
     values: ValueSizes = ValueSizes()  # noqa: RUF009  # frozen
@@ -88,11 +90,14 @@ def step_size(growth: Growth, seen: Observation, free: float, wanted: int, bulk:
     backlog = Backlog(wanted, wanted, seen.per_revision, bulk)
     # A snapshot can begin at any moment, so a step that fits beside one comes first.
     careful = _fitting(seen, 0.5 * free, replace(backlog, snapshot=True))
-    if seen.gains_little:
+    is_urgent = growth.time_left < 3 * growth.lead
+    # Where a snapshot is not ruled out, a step that fits beside one shows whether pages are freed.
+    is_trial = careful and not (seen.snapshots_seen or seen.has_freed or is_urgent)
+    if seen.gains_little or is_trial:
         return careful
     plain, pressing = _fitting(seen, 0.9 * free, backlog), growth.is_pressing(seen.retention)
     enough = min(wanted, max(1, math.ceil(2 * growth.revision_rate * growth.lead)))
-    if pressing and (growth.time_left < 3 * growth.lead or plain < enough):
+    if pressing and (is_urgent or plain < enough):
         return wanted  # No step keeps up with the writes, so the whole is the safer choice.
     return careful if careful >= enough or not (seen.snapshots_seen or pressing) else plain
 

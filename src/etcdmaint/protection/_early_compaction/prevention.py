@@ -24,6 +24,7 @@ from etcdmaint.compaction.election import (
 )
 from etcdmaint.compaction.manual import read_compacted, read_history
 from etcdmaint.compression.resources import Keyspace
+from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import EtcdError, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
@@ -164,7 +165,12 @@ class Prevention:
         if isinstance(decide(growth, seen), Step):
             wait = await self._snapshot_wait(cluster)
             backup = backup_of_any(map(self._backends.backup, self._sampler.sizes))
-            seen = replace(seen, snapshot_wait=wait, snapshots_seen=backup is Backup.NO)
+            seen = replace(
+                seen,
+                snapshot_wait=wait,
+                snapshots_seen=backup is Backup.NO,
+                has_freed=self._has_just_freed_pages(),
+            )
         if isinstance(decide(growth, seen), Step):
             values = await self._values_if_time(cluster, target)
             keys = keys_per_revision(values.count, self._backends.puts, self._head)
@@ -327,8 +333,16 @@ class Prevention:
         backup = self._backends.backup(member_id)
         if backup is not Backup.UNKNOWN or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
             return backup is Backup.YES
-        unexplained = sizes.db_size_in_use - self.growth.written - self._baseline
-        return unexplained > _HELD_SHARE * (sizes.quota or math.inf)
+        return self._added_by_compaction(sizes) > _HELD_SHARE * (sizes.quota or math.inf)
+
+    def _has_just_freed_pages(self) -> bool:
+        is_recent = self._clock.monotonic() - self._began_at < 2 * self.growth.lead
+        added = map(self._added_by_compaction, self._sampler.sizes.values())
+        return is_recent and all(each < 0 for each in added)
+
+    def _added_by_compaction(self, sizes: MemberSizes) -> float:
+        """Return by how much the bytes in use have outgrown the writes since our last compaction began."""
+        return sizes.db_size_in_use - self.growth.written - self._baseline
 
     async def _wait_until_finished(
         self, cluster: ClusterClient, target: Target, revision: int
