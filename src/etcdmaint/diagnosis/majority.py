@@ -29,10 +29,10 @@ WAYS_OUT = (
     ),
     Step(
         "Either start the member with the newest data once with --force-new-cluster (k3s and RKE2: "
-        "--cluster-reset). The latest writes may be lost, also some that clients saw succeed. The others must "
-        "never start with their old data.",
+        "--cluster-reset). Give that on a command line, and never in a configuration file or a manifest: each "
+        "restart would repeat it. The latest writes may be lost, also some that clients saw succeed. The "
+        "others must never start with their old data.",
         role=Role.SEQUEL,
-        effect=Effect.SETS_FLAG,
     ),
     Step(
         "Or restore a snapshot with `etcdutl snapshot restore --bump-revision=1000000000 --mark-compacted`. "

@@ -13,7 +13,7 @@ from etcdmaint.diagnosis._meaning.fill import Fill
 from etcdmaint.diagnosis._meaning.fill import account as account
 from etcdmaint.diagnosis._meaning.quotas import amount
 from etcdmaint.diagnosis._model.pace import FAR_SECONDS, HOUR, rough_deadline
-from etcdmaint.diagnosis._planning import reclaim, space_steps
+from etcdmaint.diagnosis._planning import host_steps, reclaim, space_steps
 from etcdmaint.diagnosis._planning.causes import cause_of
 from etcdmaint.diagnosis._planning.rescue_steps import rescue_steps
 from etcdmaint.diagnosis._remedies import cures, writers
@@ -56,7 +56,12 @@ def _refuses_writes(fill: Fill) -> str:
     """An alarm can outlive its cause."""
     facts = fill.facts
     is_full = not fill.all_have_room and all(each.quota for each in facts.measured)
-    refuses = f"etcd {'is full, and ' * is_full}takes no writes: {facts.armed(AlarmKind.NOSPACE)}."
+    why = facts.armed(AlarmKind.NOSPACE)
+    if facts.is_stopped and AlarmKind.NOSPACE not in fill.member.alarms:
+        why = "its file is at its quota, where a write arms NOSPACE"
+    refuses = f"etcd {'is full, and ' * is_full}takes no writes: {why}."
+    if installer := host_steps.exiting_server(fill):
+        refuses += f" {installer.name} does not start on a full etcd."
     return f"{refuses} {_sizes(fill)}{_HELD * facts.held}"
 
 
@@ -93,7 +98,9 @@ def _by_contents(fill: Fill) -> Finding | None:
     else:
         return None
     cause = cause_of(fill)
-    if fill.armed:
+    if fill.armed and fill.facts.is_stopped and fill.facts.profile:
+        steps = host_steps.while_down(fill)
+    elif fill.armed:
         steps = space_steps.while_full(fill, cause)
     else:
         steps = space_steps.while_writable(fill, cause, is_urgent=state is State.AT_RISK)

@@ -12,6 +12,11 @@ NEARLY_FULL = Fraction(4, 5)
 _LARGEST_REQUEST = 3 << 19
 
 
+def is_full(size: int | None, quota: int | None) -> bool:
+    """Whether a file is known to be within one request of its quota. A negative quota is none."""
+    return size is not None and 0 < (quota or 0) <= size + _LARGEST_REQUEST
+
+
 def has_room(size: int | None, quota: int | None) -> bool:
     """Whether a file is known to be well below its quota. A negative quota is none."""
     if size is None or not quota:

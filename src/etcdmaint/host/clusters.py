@@ -7,7 +7,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 
 from etcdmaint._control_plane.probes import Probes, host_probes
+from etcdmaint.diagnosis._model.installer import Installer
 from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.host._installers import installer_on
 from etcdmaint.host.configuration import HostConfiguration
 from etcdmaint.host.root import exists
 from etcdmaint.host.settings import Settings
@@ -17,13 +19,15 @@ EVENTS = "/events"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostCluster:
-    """One etcd, as far as this host's files tell. Quota, metrics and probes are those of its own member."""
+    """One etcd, as far as this host's files tell. All but endpoints and prefix is of its own member."""
 
     endpoints: tuple[Endpoint, ...] = ()
     prefix: str | None = None
     quota: int | None = None
     metrics: tuple[Endpoint, ...] = ()
     probes: Probes = field(default_factory=Probes)
+    data_dir: Path | None = None
+    installer: Installer | None = None
 
     @property
     def plaintext(self) -> bool:
@@ -47,6 +51,10 @@ def main_cluster(host: HostConfiguration) -> HostCluster:
     """Describe the etcd that has most objects."""
     member = main_member(host)
     found = _cluster(host, member, host.api_server.urls("--etcd-servers"))
+    if host.members or not found.endpoints:  # An external etcd is not the installer's.
+        usual = host.path(host.profile.etcd_data) if host.profile.etcd_data else None
+        installer = installer_on(host, member)
+        found = replace(found, data_dir=found.data_dir or usual, installer=installer)
     return replace(
         found,
         metrics=found.metrics or tuple(map(Endpoint.parse, host.profile.metrics_urls)),
@@ -102,11 +110,14 @@ def _client_pairs(
 def _cluster(host: HostConfiguration, member: Settings, servers: list[Endpoint]) -> HostCluster:
     endpoints = servers if member.serves(servers) else _own_urls(member) or servers
     prefix = host.api_server.flags.get("--etcd-prefix")
+    directory = member.file("--data-dir")
     return HostCluster(
         endpoints=tuple([each for each in endpoints if each.secure] or endpoints),
         prefix=None if prefix is None else "/" + prefix.strip("/"),
         quota=member.quota,
         metrics=tuple(member.urls("--listen-metrics-urls", "--listen-client-http-urls")),
+        # A relative path depends on where etcd was started.
+        data_dir=host.path(directory) if directory and directory.is_absolute() else None,
     )
 
 

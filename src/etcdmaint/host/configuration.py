@@ -80,6 +80,11 @@ class HostConfiguration:
         return replace(found, flags={**found.flags, **direct})
 
     @property
+    def etcd_arguments(self) -> dict[str, str]:
+        """The flags that config.yaml of k3s or RKE2 gives etcd at its next start."""
+        return _arguments(self._server, "etcd")
+
+    @property
     def renew_deadline(self) -> float:
         """Seconds without an API server after which kube-controller-manager's process exits."""
         if not self.profile.one_process:
@@ -95,11 +100,7 @@ class HostConfiguration:
     def _add_member(self, member: Settings) -> None:
         if file := member.file("--config-file"):
             # With this file, etcd ignores all flags and variables.
-            content = self.root.mapping(file)
-            content |= part_of(content, "client-transport-security")
-            flags = {
-                f"--{k}": _text(v) for k, v in content.items() if isinstance(v, str | int | float)
-            }
+            flags = config_file_flags(self.root, file)
             member = Settings(str(file), flags, member.mounts, complete=True)
         if member.flags and member.source not in (each.source for each in self.members):
             self.members.append(member)
@@ -157,6 +158,13 @@ class HostConfiguration:
         return merged
 
 
+def config_file_flags(root: HostRoot, file: PurePath) -> dict[str, str]:
+    """Read the file of etcd's --config-file as flags; empty if that fails."""
+    content = root.mapping(file)
+    content |= part_of(content, "client-transport-security")
+    return {f"--{k}": _text(v) for k, v in content.items() if isinstance(v, str | int | float)}
+
+
 def _server_flags(server: Mapping[str, Any], program: str) -> dict[str, str]:
     flags = {}
     # Any other datastore is an SQL database, whose address has a password in it.
@@ -164,8 +172,12 @@ def _server_flags(server: Mapping[str, Any], program: str) -> dict[str, str]:
         flags["--etcd-servers"] = servers
         for name in ("cafile", "certfile", "keyfile"):
             flags[f"--etcd-{name}"] = str(server.get(f"datastore-{name}") or "")
+    return flags | _arguments(server, program)
+
+
+def _arguments(server: Mapping[str, Any], program: str) -> dict[str, str]:
     given = _list(server.get(f"{program}-arg"))
-    return flags | parse_flags([f"--{str(each).lstrip('-')}" for each in given])
+    return parse_flags([f"--{str(each).lstrip('-')}" for each in given])
 
 
 def _variable_flags(variables: Mapping[str, str]) -> dict[str, str]:

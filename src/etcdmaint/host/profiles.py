@@ -18,6 +18,8 @@ class Profile:
     kubeconfig: str = "/etc/kubernetes/admin.conf"
     manifests: str = ""
     etcd_config: str = ""
+    etcd_data: str = ""
+    """etcd's data directory, where no configuration names it."""
     etcd_environments: tuple[str, ...] = ()
     pid_files: str = ""
     """The folder in which a supervisor names the processes that it has started."""
@@ -47,6 +49,7 @@ def _rancher(name: str, *, manifests: str = "") -> Profile:
         kubeconfig=f"/etc/rancher/{name}/{name}.yaml",
         manifests=manifests,
         etcd_config="server/db/etcd/config",
+        etcd_data="server/db/etcd",
         server_config=config,
         # k3s makes the certificates also where it runs on SQLite.
         databases="server/db",
@@ -67,6 +70,7 @@ INSTALLERS = {
         ca="pki/etcd/ca.crt",
         client=("pki/apiserver-etcd-client.crt", "pki/apiserver-etcd-client.key"),
         kubeconfig="pki/admin.conf",
+        etcd_data="etcd",
         pid_files="/run/k0s",
         labels_pods=False,
         # Its members' certificates name nothing but the host itself.
@@ -82,6 +86,7 @@ INSTALLERS = {
         data_dir="/system/secrets/etcd",
         ca="ca.crt",
         client=("admin.crt", "admin.key"),
+        etcd_data="/var/lib/etcd",
         metrics_urls=("https://0.0.0.0:2383",),
         metrics_setting="set listen-metrics-urls in cluster.etcd.extraArgs and give --metrics-port",
     ),

@@ -53,6 +53,8 @@ UNCOUNTED = Followed("test_what_was_not_counted_is_measured_first", "storage sca
 STOPPED = Followed("test_endpoints_of_two_clusters_and_of_none")
 NO_READER = Followed("test_an_unreadable_frame_is_reported_until_the_advice_is_followed")
 FRAMES = Followed("test_compressed_values_without_a_gateway_are_written_back")
+LARGER = Followed("test_a_full_k3s_without_a_stored_alarm_gets_a_larger_quota")
+KEPT = Followed("test_a_full_k3s_keeps_its_quota_by_the_printed_purge")
 
 LOOK = "It asks a person to look at a log, a host, a network or a file, and names no change."
 CLIENT = (
@@ -60,6 +62,7 @@ CLIENT = (
 )
 WARNING = "It says what not to do, so there is nothing to carry out."
 AGAIN = "It asks for the same command again, with which every scene ends."
+SERVICE = "It needs k3s or RKE2, whose files the tests only imitate."
 NETWORK = "It needs members that are far apart."
 MACHINE = "It needs a disk, a CPU or a clock that a test could exchange."
 MOMENT = (
@@ -165,6 +168,12 @@ STEPS = {
         plain("--data-dir=DIR"),
         plain("Add --endpoints"),
     ],
+    "host_steps._LOST_HOSTS": ["It links the runbook whose steps are majority.WAYS_OUT."],
+    "host_steps._start": [Followed("test_a_full_member_of_kubeadm_is_started_and_rescued")],
+    "host_steps._raise_quota": [MACHINE, LARGER, LARGER, "It is the two steps before it.", LARGER],
+    "host_steps._remove_cause": [AGAIN],
+    "host_steps._keep_quota": [SERVICE, KEPT, SERVICE, SERVICE],
+    "host_steps._make_room": [KEPT, AGAIN],
     "stopped_pods.crash_looping": [
         Followed("test_a_rescue_waits_for_pods_that_all_back_off_at_its_start_and_in_its_middle"),
         LOOK,

@@ -6,7 +6,7 @@ import asyncio
 import os
 import shlex
 import time
-from contextlib import suppress
+from contextlib import AsyncExitStack, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -31,13 +31,13 @@ from etcdmaint.cli.source.scanning import (
     storage_prefix,
 )
 from etcdmaint.clock import SystemClock
-from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, InvalidInput
 from etcdmaint.moved import moved_names
 
 if TYPE_CHECKING:
     from etcdmaint.api.connection import EtcdConnectionStatus
     from etcdmaint.cli.reports.conclusions import Diagnosis
-    from etcdmaint.diagnosis.findings import Facts
+    from etcdmaint.diagnosis.findings import Facts, State
 
 __getattr__ = moved_names(__name__)
 
@@ -48,13 +48,13 @@ _OF_API = ("--kubeconfig=", "--context=")
 
 
 @click.command("diagnose")
-@partial(with_connection, files=True, kubernetes=True, pods=True)
+@partial(with_connection, files=True, kubernetes=True, pods=True, file_of_profile=True)
 @grouped("scope", Scope, storage_prefix, encryption_config)
 @click.option(
     "--quota-backend-bytes",
     "quota",
     type=SIZE,
-    help="The members' own --quota-backend-bytes, if etcd does not report it. A file never does.",
+    help="The members' own --quota-backend-bytes, if neither etcd nor the installer's configuration tells it.",
 )
 @click.option(
     "--metrics-port",
@@ -90,7 +90,7 @@ def diagnose(
     Checks every member, measures what is stored, and watches for five seconds who writes. No data is changed.
     It also works while etcd is full or has no majority, and says what it could not find out. -o wide and
     -o json list every finding, step and check. With --kubeconfig or KUBECONFIG, it compares the API server's
-    cache with etcd.
+    cache with etcd. With a profile, it reads this host's data directory if no member stays up.
     """
     if deep and connection.file is not None:
         raise InvalidInput("--deep", "compares running members, and cannot be given with --file")
@@ -121,29 +121,55 @@ def diagnose(
         if report:
             from etcdmaint.cli.reports.html_report import render, write_report
 
-            page = render(
-                diagnosis, facts, SystemClock().now(), of_file=connection.file is not None
-            )
+            page = render(diagnosis, facts, SystemClock().now(), of_file=facts.file is not None)
             if report == _STANDARD_OUTPUT:
                 console.print_bytes(f"{page}\n".encode())
             else:
                 write_report(report, page)
                 console.print_note(f"wrote {report}")
 
+    def with_options(facts: Facts) -> Facts:
+        given = {"--quota-backend-bytes": quota, "--metrics-port": metrics_port}
+        keys = click.get_current_context().meta.get("etcdmaint.encryption_config")
+        return replace(
+            facts,
+            etcdctl_variables=frozenset(name for name in os.environ if name.startswith("ETCDCTL_")),
+            key_flags=(f"--encryption-config={keys}",) if keys else (),
+            run_flags=tuple(f"{flag}={n}" for flag, n in given.items() if n),
+        )
+
+    async def show_with_file(found: Diagnosis, facts: Facts, why: str) -> State:
+        """Show what the members and the file of this host's member tell, and return the worst state."""
+        from etcdmaint.cli.reports._with_file import with_file
+
+        try:
+            of_file = await _examine_own_file(connection, scope, why, by_namespace=bool(report))
+        except EtcdmaintError as error:
+            fault = error.fault if isinstance(error, InvalidInput) else str(error)
+            console.print_note(f"warning: {fault}")
+            found = replace(found, unknown=(*found.unknown, f"Whether etcd is full: {fault}."))
+        else:
+            if of_file is not None:
+                found, facts = with_file(found, facts, with_options(of_file))
+        show(replace(found, seconds=round(time.monotonic() - began, 1)), facts)
+        return found.state
+
     async def work() -> int:
         from etcdmaint.cli.reports.conclusions import conclude, without_connection
+        from etcdmaint.cli.source._member_file import does_not_stay_up, none_answers
         from etcdmaint.diagnosis._meaning.no_etcd import none_found
         from etcdmaint.diagnosis._meaning.stopped_pods import crash_looping
         from etcdmaint.diagnosis.file_findings import cannot_start
         from etcdmaint.diagnosis.findings import Facts
         from etcdmaint.diagnosis.majority import has_no_leader
 
+        exited = set[int]()
         try:
             if connection.file is None:
                 from etcdmaint.cli._advice_checks import with_obstacles
 
                 with working("checking the members, what they store, and who writes"):
-                    facts = await examine_cluster(connection, scope, deep=deep)
+                    facts = await examine_cluster(connection, scope, deep=deep, exited=exited)
                     # --max-turn is for --deep. No advised command has it.
                     connection.target = replace(connection.target, max_turn=target.max_turn)
                     facts = await with_obstacles(connection, facts)
@@ -167,36 +193,51 @@ def diagnose(
                 )
                 show(replace(found, state=finding.state, findings=(finding,)), Facts(members=()))
                 raise click.ClickException("no member could be asked") from error
-            show(found, Facts(members=()))
+            nothing = Facts(members=())
+            if not none_answers(error):
+                show(found, nothing)
+            elif await show_with_file(found, nothing, "no member answers") is not found.state:
+                # The error's own advice is about the network.
+                raise click.ClickException("no member could be asked") from error
             raise
-        given = {"--quota-backend-bytes": quota, "--metrics-port": metrics_port}
-        exported = frozenset(name for name in os.environ if name.startswith("ETCDCTL_"))
-        keys = click.get_current_context().meta.get("etcdmaint.encryption_config")
-        key_flags = (f"--encryption-config={keys}",) if keys else ()
-        facts = replace(facts, etcdctl_variables=exported, key_flags=key_flags)
-        facts = replace(facts, run_flags=tuple(f"{flag}={n}" for flag, n in given.items() if n))
-        show(conclude(facts, round(time.monotonic() - began, 1)), facts)
+        facts = with_options(facts)
+        found = conclude(facts, round(time.monotonic() - began, 1))
+        if not facts.file and does_not_stay_up(connection, facts, has_exited=bool(exited)):
+            why = "members come and go" if exited else "too few members answer"
+            await show_with_file(found, facts, why)
+        else:
+            show(found, facts)
         return ExitCode.CORRUPT if any(cannot_start(facts)) else ExitCode.DONE
 
     return run(work())
 
 
 async def examine_cluster(
-    connection: ConnectionOptions, scope: Scope, *, deep: bool = False
+    connection: ConnectionOptions,
+    scope: Scope,
+    *,
+    deep: bool = False,
+    exited: set[int] | None = None,
 ) -> Facts:
-    """Ask the members, and see what they store and who writes. Raises EtcdError if none can be asked."""
+    """Ask the members, and see what they store and who writes. Raises EtcdError if none can be asked.
+
+    On a host with a member, the ID of each member that exits meanwhile is added to `exited`.
+    """
     from etcdmaint.cli.reports.cluster_report import read_forecast
     from etcdmaint.cli.runs.terminal import compare_hashes_at
     from etcdmaint.cli.source._failed_copies import read_failed_copies
     from etcdmaint.cli.source._frame_readers import with_readers
     from etcdmaint.cli.source._identity import pinning_flags, with_identity
+    from etcdmaint.cli.source._member_file import database_of, noting_exits
     from etcdmaint.cli.source.api_server_cache import compare_cache_at
     from etcdmaint.diagnosis._measuring.reported import with_reported
     from etcdmaint.diagnosis.examination import Examination
     from etcdmaint.diagnosis.summary import read_summary
 
     target, timeout = connection.target, connection.command_timeout
-    async with reading_cluster(connection, scope) as etcd:
+    async with reading_cluster(connection, scope) as etcd, AsyncExitStack() as stack:
+        if exited is not None and database_of(connection):
+            await stack.enter_async_context(noting_exits(etcd.cluster, exited))
         for is_last in (False, True):
             (survey, report), forecast, (protected, policy), failed, status = await asyncio.gather(
                 read_summary(
@@ -248,6 +289,7 @@ async def examine_cluster(
 
 def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Facts:
     """Add what leads the advised commands to the same etcd, and to the same API server."""
+    from etcdmaint.cli.source._member_file import host_cluster
     from etcdmaint.compression.resources import Keyspace
     from etcdmaint.health._identity import ClusterIdentity
 
@@ -280,6 +322,7 @@ def _with_flags(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Fa
         host_kubeconfig="" if api.kubeconfig or os.environ.get("KUBECONFIG") else api.otherwise,
         connection=f"{ref.namespace}/{ref.name}" if (ref := connection.object_name) else "",
         profile=connection.place.profile if connection.place else "",
+        installer=cluster.installer if (cluster := host_cluster(connection)) else None,
     )
 
 
@@ -320,16 +363,52 @@ async def _read_cures(connection: ConnectionOptions) -> tuple[bool | None, str]:
 async def examine_file(
     connection: ConnectionOptions, scope: Scope, quota: int | None, *, by_namespace: bool = True
 ) -> Facts:
-    """Read a file whole, as `facts_of_file` does. Raises InvalidInput."""
+    """Read a file whole, as `facts_of_file` does. Raises InvalidInput.
+
+    Without a `quota`, the installer's configuration tells it.
+    """
+    from etcdmaint.cli.source._member_file import with_host_of
     from etcdmaint.diagnosis.file_examination import facts_of_file
+    from etcdmaint.host._member_file import is_own_file
 
     async with reading(connection, scope) as found:
         assert isinstance(found, FileReading)
-        return await asyncio.to_thread(
+        path = found.file.path
+        connection = with_host_of(connection, path)
+        facts = await asyncio.to_thread(
             facts_of_file,
             found.file,
             scope.keyspace,
             scope.decrypt_for,
-            quota,
+            quota or connection.target.quota_bytes,
             by_namespace=by_namespace,
         )
+    if connection.place is None:
+        return facts
+    # The volume of a copy tells nothing of the room for a larger quota.
+    disk = facts.directory_disk if is_own_file(connection.place, path) else None
+    return _of_host(replace(facts, directory_disk=disk), connection, scope)
+
+
+async def _examine_own_file(
+    connection: ConnectionOptions, scope: Scope, why: str, *, by_namespace: bool
+) -> Facts | None:
+    """Read the file of this host's member, and say `why`; None without one. Raises as `examine_member` does."""
+    from etcdmaint.cli.source._member_file import database_of, examine_member
+    from etcdmaint.cli.source.file_input import collecting_less
+
+    if (database := database_of(connection)) is None:
+        return None
+    console.print_note(f"{why}: reading {database}, without locking or changing it")
+    with working("reading the member's file"), collecting_less():
+        quota = connection.target.quota_bytes
+        facts = await examine_member(database, scope, quota, by_namespace=by_namespace)
+    return _of_host(facts, connection, scope)
+
+
+def _of_host(facts: Facts, connection: ConnectionOptions, scope: Scope) -> Facts:
+    """Add to the facts of a file what leads the advised commands to its etcd, once that runs."""
+    from etcdmaint.diagnosis._measuring.in_etcd import deletable_by_kind
+
+    facts = replace(facts, deletable_in_etcd=deletable_by_kind(facts, scope.keyspace))
+    return _with_flags(facts, connection, scope)

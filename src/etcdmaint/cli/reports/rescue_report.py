@@ -23,6 +23,7 @@ from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
 from etcdmaint.diagnosis._meaning.quotas import Files, raised_quota, shared_has_room, shared_quota
 from etcdmaint.diagnosis._remedies.cures import where_flags_are
 from etcdmaint.health.quota import HEADROOM_LIMIT
+from etcdmaint.host._installers import TABLE
 from etcdmaint.quantities import format_count, format_duration, format_size
 
 if TYPE_CHECKING:
@@ -272,7 +273,7 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
         f"live data fills the quota: raise --quota-backend-bytes{larger}, or delete what is not needed, "
         "then run this again. `etcdmaint diagnose` has the steps"
     )
-    if where := where_flags_are(profile):
+    if where := where_flags_are(TABLE.get(profile)):
         advice += f". {where[:-1]}"
     if (left := min((quota - size for size, quota in full), default=0)) > 0:
         advice += ". `etcdctl alarm disarm --endpoints=URL` lets etcd use the last "

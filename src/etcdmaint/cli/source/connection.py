@@ -283,12 +283,14 @@ def with_connection(
     without: str = "",
     pods: bool = False,
     no_pods: str = "",
+    file_of_profile: bool = False,
 ) -> Command:
     """Give a click command the connection options, after its own, as one argument `connection`.
 
     A command that `changes` etcd has to be told which one. `kubernetes`: it asks the Kubernetes API too.
     `files`: it can read a file instead. `without` names the options that mean nothing there.
     With `kubernetes`, it refuses --statefulset unless it says `pods`. `no_pods` is another reason to refuse it.
+    `file_of_profile`: --profile may say whose file it is.
     """
     no_pods = no_pods or (_HOSTING if kubernetes and not pods else "")
 
@@ -307,6 +309,8 @@ def with_connection(
             return _in_pods(statefulset, client_secret, values, typed)
         if client_secret:
             raise InvalidInput("--client-secret", "requires --statefulset")
+        if values.get("file") and not file_of_profile:
+            _refuse(typed & {"profile", "root"}, beside="--file")
         found = _chosen(values, typed, changes=changes or bool(in_etcd), kubernetes=kubernetes)
         found.target = replace(found.target, measure_disk=LocalDisks().measure)
         found.flags = f"{found.flags} {_flags(typed)}".strip()
@@ -391,10 +395,14 @@ def _chosen(
     if (stray := typed & {"kubeconfig", "context"}) and not (ref or kubernetes):
         raise InvalidInput(f"--{min(stray)}", "requires --connection or --statefulset")
     if file:
-        _refuse(typed & (_ETCDCTL | {"profile", "root", "connection"}), beside="--file")
+        _refuse(typed & (_ETCDCTL | {"connection"}), beside="--file")
+        if root and not profile:
+            raise InvalidInput("--root", "applies only to the files of --profile")
         from etcdmaint.target import Target
 
-        return ConnectionOptions(Target(seeds=()), *timeouts, kube, file=file)
+        named = known_place(profile, Path(root or "/")) if profile else None
+        named = named.for_events() if named and events else named
+        return ConnectionOptions(Target(seeds=()), *timeouts, kube, file=file, place=named)
     if ref:
         _refuse(
             typed & (_ETCDCTL | {"profile", "root", "allow_plaintext_password"}),

@@ -122,7 +122,7 @@ def _majority_first(facts: Facts, advice: list[Advice]) -> Iterator[Step]:
 
 def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
     """Add once what a command's checks have against it, and where etcd's flags are set."""
-    told, route, where = {""}, facts.route, cures.where_flags_are(facts.profile)
+    told, route, where = {""}, facts.route, cures.where_flags_are(facts.installer)
     if facts.statefulset:
         where = (
             f"Set etcd's flags in the chart or operator that makes StatefulSet {facts.statefulset}."
@@ -138,8 +138,9 @@ def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
                 told.add(warning)
                 yield Step(warning, role=Role.WARNING)
         yield step
-        # A step that raises the quota links a page that says it.
-        is_linked = not facts.profile and Effect.RAISES_QUOTA in step.effect
-        if Effect.SETS_FLAG in step.effect and not is_linked and where not in told:
-            told.add(where)
-            yield Step(where, role=Role.NOTE)
+        note = (
+            cures.how_to_restart(facts.installer) if Effect.RAISES_QUOTA in step.effect else where
+        )
+        if Effect.SETS_FLAG in step.effect and note not in told:
+            told.add(note)
+            yield Step(note, role=Role.NOTE)

@@ -20,6 +20,7 @@ from etcdmaint.diagnosis._meaning.quotas import (
     shared_quota,
 )
 from etcdmaint.diagnosis._model.effects import Effect
+from etcdmaint.diagnosis._model.installer import Installer
 from etcdmaint.diagnosis._model.pace import USUAL_INTERVAL
 from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.etcd.types import AlarmKind
@@ -31,8 +32,6 @@ _CONFIG_FILE = (
     "With --config-file, etcd ignores flags: change that file instead. If an ETCD_ variable has the setting, "
     "change the variable: with both, etcd does not start."
 )
-_ETCD_ARG = "Give etcd's flags as etcd-arg in config.yaml, without their dashes."
-_WHERE_FLAGS_ARE = {"kubeadm": "", "k3s": _ETCD_ARG, "rke2": _ETCD_ARG}
 _RETENTIONS = (MIN_HISTORY_WHEN_CRITICAL, 15, 20, 30, 45, 60, 120, 180, USUAL_INTERVAL)
 # History peaks at two intervals. The third is for the compaction itself, and for a rate that varies.
 _INTERVALS = 3
@@ -41,9 +40,16 @@ _HOW_TO_RAISE = "(docs/how-to/raise-the-quota.md)"
 _PATCH = '{"spec":{"quotaProtection":{"earlyCompaction":true,"rescue":true}}}'
 
 
-def where_flags_are(profile: str) -> str:
+def where_flags_are(installer: Installer | None) -> str:
     """Say what may keep a flag of etcd from taking effect; "" if nothing does."""
-    return _WHERE_FLAGS_ARE.get(profile, _CONFIG_FILE)
+    return installer.flags if installer else _CONFIG_FILE
+
+
+def how_to_restart(installer: Installer | None) -> str:
+    """Say how a larger quota takes effect; "" if the page that its step links says enough."""
+    if not (installer and installer.restart):
+        return ""
+    return f"Then run `{installer.restart}`. Do both for each member, and wait until it is back."
 
 
 def _prevention(text: str, effect: Effect = Effect.LIMITS_HISTORY) -> Step:
@@ -150,7 +156,8 @@ def larger_quota(facts: Facts) -> int:
     # Without the real quota, any size could be below it: the file may have shrunk.
     if not all(each.quota for each in facts.measured):
         return 0
-    return raised_quota(files_of(facts), _smallest_quota(facts), _needed(facts))
+    pending = facts.installer.pending_quota if facts.installer else 0
+    return max(raised_quota(files_of(facts), _smallest_quota(facts), _needed(facts)), pending)
 
 
 def quota(facts: Facts, condition: str, role: Role, history: int = 0) -> Step:
@@ -210,7 +217,12 @@ def _setting_quota(facts: Facts, text: str, size: int, role: Role) -> Step:
         text += f" First enlarge the volume of {names}: it is too small for that quota."
         effect |= Effect.FREES_VOLUME
     gain = size - _smallest_quota(facts) if size > 0 else None
-    return Step(text, raises_quota=True, role=role, effect=effect, gain=gain)
+    command = ""
+    # Where a member restarts by itself, the step's own words suffice.
+    if (installer := facts.installer) and installer.restart:
+        command = installer.command_for(size)
+        text += f" For {installer.name}, {installer.words_for(size)}{':' if command else '.'}"
+    return Step(text, command, raises_quota=True, role=role, effect=effect, gain=gain)
 
 
 def _protection(facts: Facts) -> Step:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd.snapshot.database_file import DatabaseFile
 from etcdmaint.etcd.snapshot.wal import WriteAheadLog, read_wal
 from etcdmaint.etcd.types import Member
@@ -37,6 +38,8 @@ class MemberFiles:
     replacement: str = ""
     wal: WriteAheadLog | None = None
     error: str = ""
+    release: str = ""
+    """The minor release that the cluster runs, such as 3.6; "" if the database does not say."""
 
     @property
     def is_behind(self) -> bool:
@@ -50,21 +53,46 @@ def read_member_files(file: DatabaseFile) -> MemberFiles:
     members = (_member(value) for value in bucket(b"members").values())
     removed = (re.fullmatch(rb"[0-9a-f]{1,16}", key) for key in bucket(b"members_removed"))
     index = bucket(b"meta").get(b"consistent_index")
+    release = re.match(rb"\d+\.\d+", bucket(b"cluster").get(b"clusterVersion", b""))
     files = MemberFiles(
         has_checksum=file.is_snapshot,
         revision=file.newest,
         members=tuple(sorted(filter(None, members), key=lambda member: member.name)),
         removed=frozenset(int(key[0], 16) for key in removed if key),
         applied=int.from_bytes(index or b""),
+        release=release[0].decode() if release else "",
     )
     # A database from an archive has the archive's path, and another name.
     path = file.path.absolute()
     if path.parts[-2:] != ("snap", "db") or file.name != str(file.path):
         return files
     try:
-        return _with_raft_files(files, path.parent)
+        before = _times_written(path.parent)
+        found = _with_raft_files(files, path.parent)
+        is_torn = found.wal and found.wal.fault and _times_written(path.parent) != before
     except OSError as error:
         return replace(files, error=f"{error.filename or path.parent}: {error.strerror}")
+    if is_torn or (found.is_behind and _has_applied_more(file, files)):
+        return replace(files, error="etcd wrote to them while they were read")
+    return found
+
+
+def _times_written(snap: Path) -> dict[Path, int]:
+    """When each segment of the log was last written. Raises OSError."""
+    segments = snap.parent.glob("wal/*.wal")
+    return {path: path.stat().st_mtime_ns for path in segments if path.exists()}
+
+
+def _has_applied_more(file: DatabaseFile, files: MemberFiles) -> bool:
+    """Whether the database has gone on since its index was read, so that a raft snapshot may be newer."""
+    if not (file.has_changed() or file.is_replaced()):
+        return False
+    try:
+        with DatabaseFile.open(file.path, may_change=True) as now:
+            index = now.small_bucket(b"meta").get(b"consistent_index")
+    except InvalidInput:
+        return True
+    return int.from_bytes(index or b"") != files.applied
 
 
 def _with_raft_files(files: MemberFiles, snap: Path) -> MemberFiles:

@@ -1,6 +1,9 @@
 """Reads etcd's file without an etcd: a snapshot, or the `db` of a member that is stopped.
 
 Nothing is written, and no lock is kept. `bolt_tree` finds the pages, and `mvcc` decodes their records.
+
+A file that `may_change` is read beside its etcd. bbolt writes no page in place, so the tree stays whole until a
+later transaction uses its freed pages again. Those then look damaged, and the reader has to ask `has_changed`.
 """
 
 from __future__ import annotations
@@ -63,19 +66,23 @@ class DatabaseFile:
     _damage: str | None = None
     _free_list: int = NO_FREE_LIST
     _checksum: Checksum | None = None
+    may_change: bool = field(default=False, kw_only=True)
+    _opened_at: int = field(default=0, init=False)
 
     @classmethod
-    def open(cls, path: Path) -> Self:
+    def open(cls, path: Path, *, may_change: bool = False) -> Self:
         """Open a file. Raises InvalidInput where it cannot be read, is none of etcd's, or is in use."""
         try:
             descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
         except (OSError, ValueError) as error:
             why = error.strerror if isinstance(error, OSError) else "it is no name of a file"
             raise InvalidInput(FIELD, f"{path} cannot be read: {why}") from None
-        return cls.of_descriptor(descriptor, path, str(path))
+        return cls.of_descriptor(descriptor, path, str(path), may_change=may_change)
 
     @classmethod
-    def of_descriptor(cls, descriptor: int, path: Path, name: str) -> Self:
+    def of_descriptor(
+        cls, descriptor: int, path: Path, name: str, *, may_change: bool = False
+    ) -> Self:
         """Take over an open file. Raises InvalidInput as `open` does."""
         found = os.fstat(descriptor)
         if not stat.S_ISREG(found.st_mode):
@@ -84,9 +91,11 @@ class DatabaseFile:
         size = found.st_size
         digest = DIGEST_BYTES if size % _SECTOR == DIGEST_BYTES else 0
         file = cls(path, size - digest, bool(digest), _descriptor=descriptor, name=name)
+        file.may_change = may_change
         try:
             file._refuse_if_used()
             file._read_meta()
+            file._opened_at = file._transaction
         except BaseException:
             file.close()
             raise
@@ -118,6 +127,10 @@ class DatabaseFile:
             self.newest, self.bytes_read = newest, tree.in_use
             yield found
         self._refuse_if_changed()
+        if self.may_change and self.has_changed():
+            # The small buckets are read next, and each transaction moves their pages.
+            self._read_meta()
+            self.size = os.fstat(self._descriptor).st_size
         self.in_use, self._read_whole = tree.in_use, True
 
     def damage(self) -> str:
@@ -130,6 +143,8 @@ class DatabaseFile:
             self.other_buckets()
             pages = self.fault() or self._free_list_fault()
             faults = (self.archive_fault, pages, self.checksum_fault())
+            if pages:
+                self._refuse_if_changed()
             self._damage = "; ".join(filter(None, faults))
         return self._damage
 
@@ -144,6 +159,22 @@ class DatabaseFile:
             return ""
         more = ", and deleted ones may be shown" if self.salvaged else ""
         return f"{text}: keys may be missing, or shown as they were before{more}"
+
+    def has_changed(self) -> bool:
+        """Whether a transaction has ended since the file was opened."""
+        return max(meta_pages(self._read), default=(0,))[0] != self._opened_at
+
+    def is_replaced(self) -> bool:
+        """Whether its path leads to another file by now, as after a defragmentation."""
+        try:
+            return not os.path.samestat(self.path.stat(), os.fstat(self._descriptor))
+        except OSError:
+            return True
+
+    @property
+    def allocated(self) -> int:
+        """The bytes that etcd counts against its quota. bbolt enlarges the file ahead of that."""
+        return min(self._end * self._page_size, self.size)
 
     @property
     def alarms(self) -> tuple[Alarm, ...]:
@@ -246,6 +277,8 @@ class DatabaseFile:
 
     def _refuse_if_used(self) -> None:
         """Look whether an etcd has locked the file. The lock is not kept: it would stop an etcd that starts."""
+        if self.may_change:
+            return
         try:
             fcntl.flock(self._descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -261,7 +294,7 @@ class DatabaseFile:
 
     def _refuse_if_changed(self) -> None:
         self._refuse_if_used()
-        if max(meta_pages(self._read), default=(0,))[0] != self._transaction:
+        if self.has_changed() and not self.may_change:
             raise InvalidInput(
                 FIELD, f"{self.name} was written to while it was read: read a snapshot instead"
             )

@@ -1,0 +1,46 @@
+"""What a plan needs to know of the installer that runs etcd. The values are in `host/_installers.py`. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+BYTES = "BYTES"
+"""It stands for the quota in an installer's words and commands."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Server:
+    """A service that starts etcd, and exits while that is full. `stop` and `start` are commands."""
+
+    stop: str
+    start: str
+    etcd_config: str
+    """The file that it starts etcd with; "" if no other etcd may be started with that."""
+    leaves_etcd: bool = False
+    """Whether etcd goes on running when the service has stopped."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Installer:
+    """Where one installer keeps etcd's settings, and how they take effect."""
+
+    name: str
+    flags: str = ""
+    """A sentence on how any flag of etcd is set; "" if that needs none."""
+    quota: str
+    """How the quota is set, as an order without its full stop."""
+    set_quota: str = ""
+    """The command for that, if one is safe."""
+    restart: str = ""
+    """The command after which a member has the new quota; "" if it restarts by itself."""
+    server: Server | None = None
+    pending_quota: int = 0
+    """The quota that its settings give etcd at the next start; 0 if they have none."""
+
+    def words_for(self, size: int) -> str:
+        """Say how a quota of so many bytes is set."""
+        return self.quota.replace(BYTES, str(size))
+
+    def command_for(self, size: int) -> str:
+        """Return the command that sets a quota of so many bytes, or ""."""
+        return self.set_quota.replace(BYTES, str(size))

@@ -1,0 +1,201 @@
+"""The steps for a full member that does not answer, on a host whose installer is known. Pure.
+
+etcd starts while it is full, so its plan is that of a running one. The server of k3s or RKE2 does not start:
+it gets a larger quota first, which needs no other program.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from etcdmaint.diagnosis._advice import flat, grouped
+from etcdmaint.diagnosis._meaning.fill import Fill
+from etcdmaint.diagnosis._model.calls import Verb
+from etcdmaint.diagnosis._model.effects import Effect
+from etcdmaint.diagnosis._model.installer import Installer, Server
+from etcdmaint.diagnosis._planning import reclaim, space_steps
+from etcdmaint.diagnosis._planning.causes import Cause, cause_of
+from etcdmaint.diagnosis._remedies import cures, writers
+from etcdmaint.diagnosis._remedies.defrag_steps import run_of
+from etcdmaint.diagnosis._remedies.deletion import refusal
+from etcdmaint.diagnosis._remedies.purge_steps import deletion, is_disposable, prefix_in_etcd
+from etcdmaint.diagnosis.findings import Facts, Role, Step
+from etcdmaint.etcd._local_disk import SEGMENT
+from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.quantities import format_size
+from etcdmaint.storage.account import OLD
+
+_LOST_HOSTS = Step(
+    "If most of their hosts are gone for good, see docs/runbooks/LostMajority.md.", role=Role.NOTE
+)
+
+
+def exiting_server(fill: Fill) -> Installer | None:
+    """Return the installer if this file is what keeps its server from starting."""
+    installer = fill.facts.installer
+    is_full = fill.facts.is_stopped and fill.member.usage > NEARLY_FULL
+    return installer if installer and installer.server and is_full else None
+
+
+def while_down(fill: Fill) -> tuple[Step, ...]:
+    """The steps from the file of the host's member, which is under NOSPACE or will be at its next write."""
+    facts = fill.facts
+    assert facts.file is not None
+    # Once the member runs, its file tells as much as a snapshot does.
+    started = Fill(replace(facts, file=replace(facts.file, has_checksum=True)), fill.member)
+    cause = cause_of(started)
+    usual = space_steps.while_full(started, cause)
+    if not ((installer := exiting_server(fill)) and installer.server):
+        return (*_start(facts), *usual)
+    size = max(_quota_that_fits(fill), installer.pending_quota)
+    raised = replace(started.facts, alarms=frozenset(), raised_quota=size)
+    one_way = (
+        *_raise_quota(fill, installer, size),
+        *_remove_cause(started, raised, cause),
+    )
+    other_way = _keep_quota(started, cause, installer, installer.server)
+    lasting = (each for each in grouped(usual) if each.role is Role.PREVENTION)
+    return (*_in_a_row(one_way, Role.CURE), *_in_a_row(other_way, Role.ALTERNATIVE), *flat(lasting))
+
+
+def _in_a_row(steps: Iterable[Step], role: Role) -> Iterator[Step]:
+    """Each of these needs the one before it, so no rule may part them."""
+    for step in steps:
+        is_numbered = step.role not in (Role.NOTE, Role.WARNING)
+        yield replace(step, role=role) if is_numbered else step
+        role = Role.SEQUEL if is_numbered else role
+
+
+def _others(facts: Facts) -> int:
+    return max(len(facts.file.members) - 1, 0) if facts.file else 0
+
+
+def _start(facts: Facts) -> Iterator[Step]:
+    who = "this member, and each other that is down" if _others(facts) else "the member"
+    yield Step(
+        f"Start {who}. A full etcd still starts. If it does not stay up, read its log, and check its liveness "
+        "probe: /health fails under NOSPACE, and /health?exclude=NOSPACE&serializable=true does not.",
+        role=Role.PREPARATION,
+        effect=Effect.RESTORES_MEMBER,
+    )
+    yield from [_LOST_HOSTS] if _others(facts) else ()
+
+
+def _missing_room(fill: Fill, quota: int) -> int:
+    """The bytes that the volume lacks for a file at this quota and one copy; 0 if that is not known.
+
+    A defragmentation copies the file. At each start, the server also copies the write-ahead log.
+    """
+    if (disk := fill.facts.directory_disk) is None:
+        return 0
+    # etcd deletes these when it starts.
+    free = disk.free + sum(size for _, size in disk.leftovers)
+    return max(2 * quota - fill.size + disk.wal + SEGMENT - free, 0)
+
+
+def _quota_that_fits(fill: Fill) -> int:
+    """The usual larger quota, or on a tight disk the least in which the file has room."""
+    usual = cures.larger_quota(fill.facts)
+    least = -int(-max(fill.size, fill.quota) / NEARLY_FULL // (1 << 20)) << 20
+    return min(usual, least) if _missing_room(fill, usual) else usual
+
+
+def _raise_quota(fill: Fill, installer: Installer, size: int) -> Iterator[Step]:
+    facts = fill.facts
+    if missing := _missing_room(fill, size):
+        yield Step(
+            f"Free {format_size(missing)} on the volume of etcd's data directory, or enlarge it. With a larger "
+            "quota, it could fill up. Delete nothing in that directory (docs/runbooks/VolumeFull.md).",
+            effect=Effect.FREES_VOLUME,
+        )
+    command = installer.command_for(size)
+    yield Step(
+        f"Raise the quota to {format_size(size)}, which loses nothing. For {installer.name}, "
+        f"{installer.words_for(size)}{':' if command else '.'}",
+        command,
+        raises_quota=True,
+        effect=Effect.RAISES_QUOTA,
+        gain=size - int(fill.quota),
+    )
+    yield Step(f"Restart {installer.name}:", installer.restart, effect=Effect.RESTARTS_MEMBERS)
+    if _others(facts):
+        yield Step(
+            "Take the last two steps on each other server, without waiting for this one. Each needs "
+            f"{format_size(2 * size)} for etcd's file and a copy. Keep a quota that is larger already. Restart "
+            "servers that still work one at a time.",
+            effect=Effect.RAISES_QUOTA | Effect.RESTARTS_MEMBERS,
+        )
+        yield _LOST_HOSTS
+    facts = replace(facts, raised_quota=size)
+    yield facts.step(
+        f"Wait until `{facts.command('status')}` shows {'every' if _others(facts) else 'the'} member. Only if "
+        "it still shows NOSPACE, rescue etcd. Only old revisions are lost:",
+        run_of(facts, Verb.RESCUE),
+    )
+
+
+def _needed(fill: Fill) -> float:
+    """The bytes that a deletion has to free for the present quota to suffice."""
+    return fill.stays - NEARLY_FULL * fill.quota
+
+
+def _stop_writer(facts: Facts, cause: Cause) -> Iterator[Step]:
+    if cause.part and cause.evidence:
+        yield writers.stop(facts, cause.evidence, Role.FOLLOW_UP, "or etcd fills again.")
+
+
+def _remove_cause(fill: Fill, raised: Facts, cause: Cause) -> Iterator[Step]:
+    """`raised` are the facts once etcd takes writes, and the API server runs."""
+    yield from _stop_writer(raised, cause)
+    if fill.excess and not raised.undeletable:
+        yield from deletion(raised, fill.excess, Role.FOLLOW_UP, _needed(fill))
+    elif cause.part == OLD:
+        yield reclaim.compaction(raised)
+    text = "See what is left to do, and how to give the space back:"
+    yield Step(text, raised.command("diagnose"), effect=Effect.MEASURES)
+
+
+def _keep_quota(fill: Fill, cause: Cause, installer: Installer, server: Server) -> Iterator[Step]:
+    """Without the server, its etcd stays up and can be rescued."""
+    facts = fill.facts
+    if not server.etcd_config:
+        return
+    where = " on every server" if _others(facts) else ""
+    release = facts.file.release if facts.file else ""
+    program = f"etcd {release}" if release else "an etcd of the same minor release"
+    yield Step(
+        f"To keep the quota, take the next steps instead of all those above. You need {program}, which "
+        f"etcdmaint does not ship. Stop {installer.name}{where}:",
+        server.stop,
+    )
+    yield Step(
+        f"As the owner of etcd's data directory, run that etcd{where} in a second terminal:",
+        shlex.join(("etcd", f"--config-file={server.etcd_config}")),
+        effect=Effect.RESTORES_MEMBER,
+    )
+    if server.leaves_etcd:
+        yield Step("Skip this where etcd's Pod still runs: it outlives the server.", role=Role.NOTE)
+    yield from _make_room(fill)
+    yield Step(f"End that etcd with Ctrl-C, and start {installer.name}{where}:", server.start)
+    yield from _stop_writer(facts, cause)
+
+
+def _make_room(fill: Fill) -> Iterator[Step]:
+    """No API server runs, so objects can only be deleted in etcd."""
+    facts, excess = fill.facts, fill.excess
+    is_purged = bool(
+        excess
+        and prefix_in_etcd(facts, excess)
+        and is_disposable(facts, excess, _needed(fill))
+        and not (refusal(facts, excess) or facts.undeletable)
+    )
+    if excess and is_purged:
+        yield from deletion(facts, excess, Role.CURE, _needed(fill))
+    if is_purged or fill.rescue_suffices:
+        text = "Make etcd accept writes again. Only old revisions are lost:"
+        yield facts.step(text, run_of(facts, Verb.RESCUE))
+    else:
+        text = "See what can be deleted, and follow that plan up to its rescue:"
+        yield Step(text, facts.command("diagnose"), effect=Effect.MEASURES)

@@ -1,0 +1,209 @@
+"""`diagnose` on a host whose member does not stay up. etcd is real, and k3s' files are imitated."""
+
+import json
+import shlex
+import shutil
+import subprocess
+import threading
+from contextlib import suppress
+
+import pytest
+import yaml
+
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis.file_examination import facts_of_member
+from etcdmaint.errors import InvalidInput
+from etcdmaint.host.known_places import known_place
+from tests.controlplane.gateway import GatewayError
+from tests.controlplane.processes import wait_until
+
+from . import installations
+from .hosts import QUOTA, Host, overfill
+
+pytestmark = pytest.mark.etcd
+
+DIRECTORY = "/var/lib/rancher/k3s/server/db/etcd"
+
+
+class Scene:
+    def __init__(self, host, etcdmaint, profile, directory):
+        self.host, self.etcdmaint = host, etcdmaint
+        self.flags = (f"--profile={profile}", f"--root={host.root}")
+        self.cluster = host.clusters[0]
+        self.member = self.cluster.members[0]
+        host.path(directory).mkdir(parents=True, exist_ok=True)
+        host.path(f"{directory}/member").symlink_to(self.member.data_dir / "member")
+        self.database = host.path(f"{directory}/member/snap/db")
+
+    def diagnose(self, *flags):
+        self.said = self.etcdmaint("diagnose", "-ojson", *(flags or self.flags))
+        self.found = json.loads(self.said.out)
+        self.commands = [step["command"] for step in self.found["plan"] if step["command"]]
+        return self.found["state"]
+
+    def command(self, words):
+        return next(each for each in self.commands if words in each)
+
+    def run(self, words):
+        said = self.etcdmaint(*shlex.split(self.command(words))[1:], "--yes")
+        assert said.code == 0, said.everything
+
+    def fill_with_events(self):
+        with suppress(GatewayError):
+            for number in range(10_000):
+                event = {
+                    "apiVersion": "v1",
+                    "kind": "Event",
+                    "metadata": {"name": f"work-{number}", "namespace": "batch"},
+                    "source": {"component": "node-maker"},
+                    "message": "x" * 30_000,
+                }
+                key = b"/registry/events/batch/work-%d" % number
+                self.member.gateway.put(key, json.dumps(event).encode())
+
+    def assert_takes_writes(self):
+        self.member.gateway.put(b"/bootstrap/other", b"x" * 12_000)
+        assert self.member.gateway.get_value(b"/bootstrap/0123456789ab") == b"sealed"
+
+
+@pytest.fixture
+def host(tmp_path, monkeypatch):
+    with Host(tmp_path, monkeypatch, version="3.7") as made:
+        yield made
+
+
+@pytest.fixture
+def k3s(host, etcdmaint):
+    installations.k3s(host)
+    return Scene(host, etcdmaint, "k3s", DIRECTORY)
+
+
+def test_a_full_k3s_without_a_stored_alarm_gets_a_larger_quota(k3s):
+    k3s.host.write("/etc/rancher/k3s/config.yaml", {"etcd-arg": "snapshot-count=7"})
+    overfill(k3s.cluster)
+    k3s.cluster.etcdctl("alarm", "disarm")
+    k3s.member.stop()
+    before = k3s.database.stat().st_mtime_ns
+    assert (k3s.diagnose(), k3s.said.code) == ("READ-ONLY", 1)
+    assert f"no member answers: reading {k3s.database}" in k3s.said.err
+    assert k3s.database.stat().st_mtime_ns == before
+    assert "old revisions of configmaps/a/b" in k3s.found["findings"][0]["cause"]
+
+    drop_in = k3s.command("etcd-arg+").replace("/etc/", f"{k3s.host.root}/etc/")
+    subprocess.run(["sh", "-c", drop_in], check=True)
+    quota = known_place("k3s", k3s.host.root).cluster.installer.pending_quota
+    assert quota == 2 * QUOTA
+    k3s.member.server.arguments.append(f"--quota-backend-bytes={quota}")
+    k3s.member.start()
+    k3s.assert_takes_writes()
+    k3s.run("rescue")
+
+
+def test_a_full_k3s_keeps_its_quota_by_the_printed_purge(k3s):
+    k3s.fill_with_events()
+    k3s.member.stop()
+    assert k3s.diagnose(f"--file={k3s.database}", *k3s.flags) == "READ-ONLY"
+    assert k3s.command("--config-file") == f"etcd --config-file={DIRECTORY}/config"
+    assert "You need etcd 3.7," in k3s.said.out
+    k3s.member.start()
+    k3s.run("--in-etcd")
+    k3s.run("rescue")
+    k3s.assert_takes_writes()
+
+
+def test_a_copy_of_the_directory_tells_its_quota_and_no_hosts_commands(k3s, tmp_path):
+    overfill(k3s.cluster)
+    k3s.cluster.etcdctl("alarm", "disarm")
+    k3s.member.stop()
+    copy = tmp_path / "copy"
+    shutil.copytree(k3s.database.parent, copy / "member/snap")
+    shutil.copytree(k3s.member.data_dir / "member/wal", copy / "member/wal")
+    for config, state, is_known in (
+        ({"data-dir": DIRECTORY, "quota-backend-bytes": QUOTA}, "READ-ONLY", True),
+        ({"data-dir": DIRECTORY}, "CHECKED", True),
+        (None, "CHECKED", False),
+    ):
+        (copy / "config").write_text(yaml.safe_dump(config) if config else "")
+        assert k3s.diagnose(f"--file={copy}") == state
+        assert ("No configuration of etcd could be read" not in k3s.said.out) == is_known
+        assert ("quota of 2Gi" in k3s.said.out) == (config == {"data-dir": DIRECTORY})
+        assert "systemctl" not in k3s.said.out
+
+
+def test_a_file_with_room_does_not_explain_the_outage(k3s):
+    k3s.member.stop()
+    assert k3s.diagnose() == "UNKNOWN"
+    assert "no fault was found" in k3s.found["findings"][1]["summary"]
+    assert not k3s.commands
+
+
+def test_a_member_that_exits_during_the_diagnosis_is_read_from_its_file(k3s):
+    overfill(k3s.cluster)
+
+    def exit_when_watched():
+        wait_until(lambda: k3s.member.metric("etcd_debugging_mvcc_watcher_total"), "a watch", 60)
+        k3s.member.kill()
+
+    exiting = threading.Thread(target=exit_when_watched)
+    exiting.start()
+    assert k3s.diagnose() == "READ-ONLY"
+    exiting.join()
+    assert "etcd-arg+" in k3s.commands[0]
+
+
+def test_a_full_member_of_kubeadm_is_started_and_rescued(host, etcdmaint):
+    installations.kubeadm(host)
+    scene = Scene(host, etcdmaint, "kubeadm", "/var/lib/etcd")
+    overfill(scene.cluster)
+    scene.member.stop()
+    assert scene.diagnose() == "READ-ONLY"
+    assert scene.found["plan"][0]["text"].startswith("Start the member")
+    scene.member.start()
+    scene.run("rescue")
+    scene.member.gateway.put(b"/probe", b"")
+
+
+class Meddler:
+    """Stands for `decrypt_for`, which each reading asks once about Secrets, when it has opened the file."""
+
+    def __init__(self, act, times):
+        self.act, self.times, self.readings = act, times, 0
+
+    def __call__(self, _, resource):
+        if resource == "secrets":
+            self.readings += 1
+            if self.readings <= self.times:
+                self.act()
+
+
+@pytest.fixture
+def running(etcd_cluster_factory):
+    cluster = etcd_cluster_factory(size=1)
+    rewrite(cluster)
+    return cluster
+
+
+def rewrite(cluster):
+    """Free every page of the file, and use it again."""
+    door = cluster.members[0].gateway
+    for _ in range(3):
+        for number in range(20):
+            revision = door.put(b"/registry/configmaps/a/%d" % number, b"x" * 100_000)
+        cluster.etcdctl("compact", "--physical", str(revision))
+
+
+def test_a_file_is_read_beside_its_etcd_and_again_if_that_has_rewritten_it(running, monkeypatch):
+    monkeypatch.delattr("etcdmaint.etcd.snapshot.database_file.fcntl")  # It takes no lock.
+    meddler = Meddler(lambda: rewrite(running), 1)
+    facts = facts_of_member(running.members[0].db_file, Keyspace(), meddler, None)
+    assert (meddler.readings, facts.file_fault, facts.largest[0].objects) == (2, "", 20)
+
+
+def test_a_replaced_file_is_read_again_and_then_refused(running):
+    path = running.members[0].db_file
+    meddler = Meddler(lambda: running.etcdctl("defrag"), 1)
+    facts = facts_of_member(path, Keyspace(), meddler, None)
+    assert (meddler.readings, facts.members[0].db_size < 2_500_000) == (2, True)
+    meddler.times = 100
+    with pytest.raises(InvalidInput, match="changed each time that it was read"):
+        facts_of_member(path, Keyspace(), meddler, None)

@@ -1,0 +1,144 @@
+"""The plan from the file of a host's member, in its installer's words."""
+
+import os
+import re
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdmaint.cli import console
+from etcdmaint.cli.reports._with_file import with_file
+from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.diagnosis._model.effects import Effect
+from etcdmaint.diagnosis.findings import Evidence, Facts, State
+from etcdmaint.etcd._local_disk import MeasuredDisk
+from etcdmaint.etcd.reachability import Unreachable
+from etcdmaint.etcd.snapshot.data_directory import MemberFiles
+from etcdmaint.etcd.types import Member
+from etcdmaint.health.quota import is_full
+from etcdmaint.host._installers import TABLE
+from tests.unit.diagnosis.diagnosing import FULL, MIB, down, member
+
+GIB = 1 << 30
+EVENTS = Evidence(
+    "events", "batch", "", "node-maker", 9000, 1900 * MIB, 95, may_have_finalizers=False
+)
+REPORTS = Evidence("reports.example.com", "shop", "", "scanner", 9000, 1900 * MIB, 95)
+PRICES = Evidence("configmaps", "shop", "prices", "price-syncer", 1, 1500 * MIB, 99)
+CONTENTS = {
+    "events": {"live": 2030 * MIB, "old": 0, "largest": (EVENTS,)},
+    "reports": {"live": 2030 * MIB, "old": 0, "largest": (REPORTS,)},
+    "history": {"live": 500 * MIB, "old": 1530 * MIB, "rewritten": (PRICES,)},
+}  # fmt: skip
+
+
+def file_of(profile="k3s", contents="events", servers=1, free=100 * GIB, size=2048):
+    members = tuple(Member(n, f"server-{n}") for n in range(1, servers + 1))
+    return Facts(
+        members=(member("db", size, size - 8),),
+        alarms=FULL,
+        file=MemberFiles(has_checksum=False, revision=9, members=members, release="3.6"),
+        directory_disk=MeasuredDisk(free, wal=400 * MIB),
+        flags=f"--profile={profile}",
+        profile=profile,
+        installer=TABLE.get(profile),
+        kubernetes=True,
+        deletable_in_etcd={"events": "/registry"},
+        **CONTENTS[contents],
+    )
+
+
+def steps(facts):
+    return conclude(facts, 1.0).plan.steps
+
+
+def commands(facts):
+    return "\n".join(each.command for each in steps(facts) if each.command)
+
+
+SCREENS = {
+    "k3s-full-of-events": file_of(),
+    "three-k3s-servers-full-of-history": file_of(contents="history", servers=3),
+    "rke2-on-a-tight-disk": file_of("rke2", "reports", free=GIB),
+    "talos-full-and-running": replace(file_of("talos", "reports"), file=None, directory_disk=None),
+    "kubeadm-full-and-down": file_of("kubeadm", servers=3),
+}
+
+
+@pytest.mark.parametrize("name", SCREENS)
+def test_the_output_is_the_one_that_was_reviewed(capsys, monkeypatch, name):
+    monkeypatch.setattr(console, "terminal_width", lambda _: 100)
+    conclude(SCREENS[name], 1.0).tell(wide=False)
+    text, file = capsys.readouterr().out, Path(__file__).with_name("screens") / f"{name}.txt"
+    if os.environ.get("ETCDMAINT_REWRITE"):
+        file.write_text(text)
+    assert text == file.read_text()
+
+
+@pytest.mark.parametrize(
+    ("size", "quota", "expected"),
+    [(GIB - 1536 * 1024, GIB, True), (GIB - 1537 * 1024, GIB, False), (GIB, -1, False), (GIB, None, False)],
+)  # fmt: skip
+def test_a_file_is_full_within_etcds_largest_request(size, quota, expected):
+    assert is_full(size, quota) is expected
+
+
+@pytest.mark.parametrize(
+    ("free", "quota", "lacks_room"), [(7, 4096, False), (6, 2560, False), (3, 2560, True)]
+)
+def test_a_quota_is_raised_only_as_far_as_the_disk_holds_the_file_twice(free, quota, lacks_room):
+    facts = file_of(free=free * GIB)
+    assert f"quota-backend-bytes={quota * MIB}]" in commands(facts)
+    assert (steps(facts)[0].source.effect is Effect.FREES_VOLUME) is lacks_room
+
+
+def test_a_larger_quota_that_waits_for_a_restart_is_not_lowered():
+    facts = replace(file_of(), installer=replace(TABLE["k3s"], pending_quota=8 * GIB))
+    assert f"quota-backend-bytes={8 * GIB}]" in commands(facts)
+
+
+def test_a_quota_that_was_raised_is_not_raised_again():
+    facts = replace(file_of(), members=(member("db", 2048, 2040, quota=4096),))
+    assert commands(facts) == "etcdmaint rescue --profile=k3s"
+
+
+def test_no_etcd_is_run_without_a_safe_configuration():
+    row = TABLE["k3s"]
+    facts = replace(file_of(), installer=replace(row, server=replace(row.server, etcd_config="")))
+    assert not re.search("--config-file|systemctl stop", commands(facts))
+
+
+def test_what_is_not_disposable_is_only_shown():
+    purges = re.findall("etcdmaint storage purge.*", commands(file_of(contents="reports")))
+    assert ["--dry-run" in each for each in purges] == [True]
+
+
+@pytest.mark.parametrize("profile", ["k3s", "rke2", "talos"])
+def test_a_running_etcd_gets_its_installers_words_too(profile):
+    first = steps(replace(file_of(profile, "reports"), file=None, directory_disk=None))[0]
+    row = TABLE[profile]
+    assert row.words_for(4 * GIB) in first.text
+    assert (row.restart in first.notes[0], first.command) == (True, row.command_for(4 * GIB))
+
+
+def without_majority(profile):
+    gone = (replace(down(name), unreachable=Unreachable.REFUSED) for name in ("m1", "m2"))
+    return Facts(
+        members=(member(), *gone), majority=False, profile=profile, installer=TABLE.get(profile)
+    )
+
+
+@pytest.mark.parametrize("profile", [*TABLE, "k0s"])
+@pytest.mark.parametrize(("size", "state"), [(2048, State.READ_ONLY), (500, State.NO_MAJORITY)])
+def test_a_reset_is_offered_only_if_the_file_has_room(profile, size, state):
+    asked = without_majority(profile)
+    found, _ = with_file(conclude(asked, 1.0), asked, file_of(profile, servers=3, size=size))
+    offered = re.search("cluster-reset|force-new-cluster|snapshot restore", str(found.plan.steps))
+    assert (found.state, bool(offered)) == (state, state is State.NO_MAJORITY)
+
+
+@pytest.mark.parametrize("profile", [*TABLE, ""])
+def test_a_new_cluster_is_never_forced_from_a_file(profile):
+    (step,) = (each for each in steps(without_majority(profile)) if "--force-new" in each.text)
+    assert ("never in a configuration file" in step.text, step.notes) == (True, ())

@@ -1,0 +1,114 @@
+"""The commands that set a quota, on hosts as users have them, and the page that shows them."""
+
+import json
+import shlex
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcdmaint.host._installers import TABLE
+from etcdmaint.host._member_file import place_of
+from etcdmaint.host.clusters import main_cluster
+from etcdmaint.host.configuration import HostConfiguration
+from etcdmaint.host.profiles import INSTALLERS
+from etcdmaint.host.root import HostRoot
+
+SIZE = 4 << 30
+DIRECTORY = "var/lib/rancher/k3s/server/db/etcd"
+CONFIG = "etc/rancher/k3s/config.yaml"
+UNIT = "etc/systemd/system/k3s.service"
+# As the installation script writes it.
+EXEC = "[Service]\nExecStart=/usr/local/bin/k3s \\\n    server \\\n\t'{}' \\\n\t'{}' \\\n\n"
+
+
+def host_with(root, files, profile="k3s"):
+    for name, content in ({f"{DIRECTORY}/config": {"data-dir": f"/{DIRECTORY}"}} | files).items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(content if isinstance(content, str) else yaml.safe_dump(content))
+    return HostConfiguration(INSTALLERS[profile], HostRoot(root))
+
+
+def installer(root, files):
+    return main_cluster(host_with(root, files)).installer
+
+
+@pytest.mark.parametrize(
+    ("files", "kept"),
+    [
+        ({}, {}),
+        ({CONFIG: "etcd-arg: a=1"}, {"--a": "1"}),
+        ({CONFIG: {"etcd-arg": ["a=1", "quota-backend-bytes=5"]}}, {"--a": "1"}),
+        ({f"{CONFIG}.d/50-rancher.yaml": '{"etcd-arg": ["--b=2"]}'}, {"--b": "2"}),
+        ({CONFIG: "etcd-arg: [a=1]", f"{CONFIG}.d/tuning.yml": "etcd-arg+: b=2"}, {"--a": "1", "--b": "2"}),
+        ({UNIT: EXEC.format("--etcd-arg", "a=1") + "# quota-backend-bytes=5\n"}, {}),
+    ],
+)  # fmt: skip
+def test_the_printed_command_sets_the_quota_and_keeps_other_arguments(tmp_path, files, kept):
+    for size in (SIZE, 3 * SIZE):
+        command = installer(tmp_path, files).command_for(size)
+        subprocess.run(["sh", "-c", command.replace("/etc/", f"{tmp_path}/etc/")], check=True)
+        after = host_with(tmp_path, {})
+        assert after.etcd_arguments == kept | {"--quota-backend-bytes": str(size)}
+        assert main_cluster(after).installer.pending_quota == size
+
+
+@pytest.mark.parametrize("file", [UNIT, f"{UNIT}.d/override.conf"])
+def test_a_quota_on_the_command_line_is_changed_there(tmp_path, file):
+    found = installer(tmp_path, {file: EXEC.format("--etcd-arg", "quota-backend-bytes=5")})
+    assert not found.command_for(SIZE)
+    assert f"to {SIZE} in /{file}," in found.words_for(SIZE)
+    assert found.restart.startswith("systemctl daemon-reload && ")
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {UNIT: EXEC.format("--config", "/opt/k3s.yaml")},
+        {UNIT: "ExecStartPre=/bin/sh -c '/usr/bin/true'\nExecStart=k3s server -c /opt/k3s.yaml"},
+        {f"{UNIT}.env": "K3S_CONFIG_FILE='/opt/k3s.yaml'"},
+    ],
+)
+def test_the_file_goes_beside_the_configuration_that_the_service_names(tmp_path, files):
+    assert installer(tmp_path, files).set_quota.startswith("mkdir -p /opt/k3s.yaml.d &&")
+
+
+def test_no_etcd_is_run_on_a_file_that_forces_a_new_cluster(tmp_path):
+    assert installer(tmp_path, {}).server.etcd_config == f"/{DIRECTORY}/config"
+    after_reset = {f"{DIRECTORY}/config": {"force-new-cluster": True}}
+    assert not installer(tmp_path, after_reset).server.etcd_config
+
+
+def test_a_configuration_without_a_quota_has_the_default(tmp_path):
+    cluster = main_cluster(host_with(tmp_path, {}))
+    assert (cluster.quota, cluster.data_dir) == (2 << 30, tmp_path / DIRECTORY)
+
+
+def test_an_external_etcd_has_no_file_here_and_is_not_the_installers(tmp_path):
+    files = {f"{DIRECTORY}/config": "", CONFIG: {"datastore-endpoint": "https://192.0.2.1:2379"}}
+    cluster = main_cluster(host_with(tmp_path, files))
+    assert (cluster.data_dir, cluster.installer) == (None, None)
+
+
+def test_only_the_members_own_file_leads_to_its_installer(tmp_path):
+    own, copy = f"{DIRECTORY}/member/snap/db", "backup/member/snap/db"
+    names = ("server-ca.crt", "client.crt", "client.key")
+    certificates = (f"var/lib/rancher/k3s/server/tls/etcd/{each}" for each in names)
+    host_with(tmp_path, dict.fromkeys((own, copy, *certificates), "x"))
+    assert place_of(tmp_path / own, tmp_path).profile == "k3s"
+    assert place_of(tmp_path / copy, tmp_path) is None
+
+
+def test_the_patch_for_talos_has_only_the_quota_and_as_a_string():
+    patch = json.loads(shlex.split(TABLE["talos"].command_for(SIZE))[-1])
+    assert patch == {"cluster": {"etcd": {"extraArgs": {"quota-backend-bytes": str(SIZE)}}}}
+
+
+@pytest.mark.parametrize("row", TABLE.values(), ids=TABLE)
+def test_the_manual_has_each_row_of_the_table(row):
+    page = (Path(__file__).parents[3] / "docs/how-to/raise-the-quota.md").read_text()
+    section = page.partition(f"\n### {row.name}\n")[2].partition("\n##")[0]
+    assert row.words_for(SIZE).lower() in " ".join(section.replace("`", "").lower().split())
+    commands = [line[2:] for line in section.splitlines() if line.startswith(("# ", "$ "))]
+    assert commands == [each for each in (row.command_for(SIZE), row.restart) if each]
