@@ -43,6 +43,8 @@ _READ_IN_A_STEP: Final = 2 << 20
 _STEP_SHARE: Final = 0.5
 # A backup that takes longer may never end, and `compact` has to.
 _BACKUP_WAIT_SECONDS: Final = 300.0
+# Steps that leave this share of the quota more in use have freed nothing.
+_HELD_SHARE: Final = 0.01
 
 
 def needs_no_steps(usage: QuotaUsage) -> bool:
@@ -103,6 +105,8 @@ class SteppedCompaction:
         self._beside: ValueSizes | None = None
         self._usage = QuotaUsage()
         self._reserve = self._next_reading = 0
+        self._in_use_before_steps = 0
+        self._read_awaited_until: float | None = None
         self.compacted = self.steps = self.stepped_to = 0
 
     async def is_done(self) -> bool:
@@ -142,13 +146,16 @@ class SteppedCompaction:
                 else:
                     raise _no_room(self._usage)
 
-    async def preview(self) -> Verdict:
-        """Return how far the first step would go, by a sample. It only reads. Raises EtcdError."""
+    async def preview(self, *, is_sure: bool = False) -> Verdict:
+        """Return how far the first step would go, by a sample. It only reads. Raises EtcdError.
+
+        With `is_sure`, a step counts only if it fits beside any backup that is not ruled out.
+        """
         history = await uncompacted(self._cluster, self._timeout)
         if history.revision < self._revision or self._is_done(history):
             return Verdict(0)
         voters = await self._answering_voters()
-        return await self._plan(history, voters, is_preview=True) or Verdict(0)
+        return await self._plan(history, voters, is_preview=True, is_sure=is_sure) or Verdict(0)
 
     async def foresee_slow_steps(self) -> SlowSteps | None:
         """Return what the steps take, if they are slow beside a backup that stays unknown. Raises EtcdError."""
@@ -164,10 +171,10 @@ class SteppedCompaction:
         backups = await ask_for_backups(self._cluster, voters, self._commit)
         if backup_of_any(backups.values()) is not Backup.UNKNOWN:
             return None
-        member = next(m for m in self._cluster.members if backups.get(m.id) is Backup.UNKNOWN)
+        doubted = [each for each in backups if backups[each] is Backup.UNKNOWN] or voters
+        member = next(each for each in self._cluster.members if each.id in doubted)
         plain = await self._step(voters[member.id], room, replace(backlog, snapshot=False))
-        shows_read = await self._cluster.metrics(member.id) is not None
-        return replace(slow, member=member, shows_read=shows_read, fits_at_once=plain.is_all)
+        return replace(slow, member=member, shows_read=bool(backups), fits_at_once=plain.is_all)
 
     async def approach(self, key_version: int) -> str:
         """Take every step but the last, which is the caller's round of the election. Raises EtcdError.
@@ -176,7 +183,7 @@ class SteppedCompaction:
         compact_rev_key no longer has this version, or etcd was restored or compacted that far.
         """
         # The wait for earlier compactions holds up writes behind a long read, so only steps begin with it.
-        if not self.steps and (await self.preview()).is_all:
+        if not self.steps and (await self.preview(is_sure=True)).is_all:
             return ""
         waits_for_backup = True
         while True:
@@ -197,6 +204,8 @@ class SteppedCompaction:
                     await self._take(voters, history, verdict.revisions)
 
     async def _take(self, voters: dict[int, MemberClient], history: History, step: int) -> None:
+        if not self.steps:
+            self._in_use_before_steps = self._usage.in_use
         await self._compact(list(voters.values()), history, self.compacted + step)
         self.compacted = self.stepped_to = self.compacted + step
         self.steps += 1
@@ -209,7 +218,12 @@ class SteppedCompaction:
         raise MemberUnreachable("no etcd member answers")
 
     async def _plan(
-        self, history: History, voters: dict[int, MemberClient], *, is_preview: bool = False
+        self,
+        history: History,
+        voters: dict[int, MemberClient],
+        *,
+        is_preview: bool = False,
+        is_sure: bool = False,
     ) -> Verdict | None:
         """Return how far to compact now, or None if the store was scanned, and has to be measured again."""
         wanted = self._revision - self.compacted
@@ -221,6 +235,7 @@ class SteppedCompaction:
         self._reserve = self._reserve or _first_reserve(usage)
         free = usage.spare - self._reserve
         scans = not is_preview
+        # The pages that can be read decide for all members, since k3s shows each only on its own host.
         backups = await ask_for_backups(self._cluster, voters, None if is_preview else self._commit)
         backup = backup_of_any(backups.values())
         backlog = await self._backlog(history, usage, voters, backup)
@@ -229,6 +244,9 @@ class SteppedCompaction:
         verdict = await self._step(member, room, backlog)
         if verdict.limit is not Limit.QUOTA:
             return verdict
+        shows_read = Backup.UNKNOWN in backups.values() and not is_preview
+        if shows_read and self._waits_for_read(usage, verdict):
+            return only(0, replace(room, snapshot_is_read=True))
         is_small = verdict.revisions * _FEW_STEPS < wanted
         if scans and self.steps >= self._next_reading and is_small and free > 0:
             deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
@@ -238,7 +256,7 @@ class SteppedCompaction:
             cost = max(_FEW_STEPS, usage.values.bytes // _READ_IN_A_STEP)
             self._next_reading = 2 * self.steps + cost
             return None
-        if not verdict.revisions and backup is Backup.UNKNOWN:
+        if not verdict.revisions and backup is Backup.UNKNOWN and not is_sure:
             # A backup that is not ruled out makes the steps smaller, but is no reason to refuse.
             backlog = replace(backlog, snapshot=False)
             verdict = await self._step(member, room, backlog)
@@ -250,6 +268,22 @@ class SteppedCompaction:
             if scans and await self._passes_bulk(member, free, backlog):
                 return Verdict(wanted) if wanted == 1 else only(1, room)
         return verdict
+
+    def _waits_for_read(self, usage: QuotaUsage, verdict: Verdict) -> bool:
+        """Whether to take an open read for a backup, because steps beside it free nothing or do not fit.
+
+        It may also be range requests that overlap without end, so that lasts only for a while.
+        """
+        added = usage.in_use - self._in_use_before_steps if self.steps else 0
+        if verdict.revisions and added <= _HELD_SHARE * usage.quota:
+            return False
+        if self._read_awaited_until is None:
+            self._read_awaited_until = asyncio.get_running_loop().time() + _BACKUP_WAIT_SECONDS
+        return self._is_read_awaited
+
+    @property
+    def _is_read_awaited(self) -> bool:
+        return asyncio.get_running_loop().time() < (self._read_awaited_until or 0)
 
     async def is_full(self) -> bool:
         """Whether NOSPACE is armed. Raises EtcdError."""
@@ -283,11 +317,13 @@ class SteppedCompaction:
         return True
 
     async def _wait_for_snapshot(self, voters: Collection[int], spare: int) -> None:
-        """Wait without a probe until none is read, etcd is full, or another client has made room."""
+        """Wait until none is read, etcd is full, or there is room. Only an open read needs probes."""
         compacted = self.compacted
         while not (await self.is_done() or self.compacted != compacted or await self.is_full()):
             await self._store.wait_for_snapshot()
-            is_read = Backup.YES in (await ask_for_backups(self._cluster, voters)).values()
+            commit = self._commit if self._is_read_awaited else None
+            answers = (await ask_for_backups(self._cluster, voters, commit)).values()
+            is_read = Backup.YES in answers or (self._is_read_awaited and Backup.UNKNOWN in answers)
             if not is_read or (await self._store.usage()).spare > spare:
                 return
 

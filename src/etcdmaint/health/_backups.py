@@ -48,7 +48,7 @@ def backup_of(page: MemberMetrics | None, *, after_commit: bool = False) -> Back
 
 
 def backup_of_any(answers: Iterable[Backup]) -> Backup:
-    """Return the answer for a cluster. It is no only if every member's is, and there is a member."""
+    """Return the answer for several members. It is no only if every one's is, and there is one."""
     distinct = set(answers)
     if Backup.YES in distinct:
         return Backup.YES
@@ -58,12 +58,17 @@ def backup_of_any(answers: Iterable[Backup]) -> Backup:
 async def ask_for_backups(
     cluster: ClusterClient, member_ids: Collection[int], commit: Commit | None = None
 ) -> dict[int, Backup]:
-    """Return each member's answer. `commit` is called only where it can settle one. Raises as that does."""
+    """Return the answer of each member whose /metrics can be read.
+
+    `commit` is called only where it can settle one. Raises as that does.
+    """
     pages = await asyncio.gather(*(cluster.metrics(each) for each in member_ids))
     answers = {}
     for member_id, page in zip(member_ids, pages, strict=True):
+        if page is None:
+            continue
         answers[member_id] = backup_of(page)
-        if commit and page and answers[member_id] is Backup.UNKNOWN:
+        if commit and answers[member_id] is Backup.UNKNOWN:
             answers[member_id] = await _ask_after_commits(cluster, member_id, commit)
     return answers
 

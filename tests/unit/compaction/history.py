@@ -85,7 +85,7 @@ class _Client(PretendedClient):
         if not scene.root:
             raise PermissionDenied("no role")
         if physical:
-            await scene.sleep(scene.compacts_until - now())
+            await scene.sleep(max(0, scene.compacts_until - now()))
         if revision <= scene.compacted:
             raise RevisionCompacted("compacted")
         if revision > self._world.revision:

@@ -16,7 +16,7 @@ from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection
 from tests.unit.compaction.situations import INTERVAL, Situation, Stage
 from tests.unit.defrag.interference import SceneCluster
-from tests.unit.defrag.pretended import MIB, now, timeless
+from tests.unit.defrag.pretended import MIB, QUOTA, now, timeless
 
 # One compaction fits, unless a backup keeps its copies from taking each other's place.
 VALUES = ValueSizes.of([(MIB // 16, 20_000)])
@@ -25,7 +25,7 @@ COMMITS = {"txn", "probe", "compact", "election"}
 
 
 class Backed(Stage):
-    """The page of member 2 is as `release` shows it. With `is_read`, a backup reads from that member."""
+    """The page of member 2 is as `release` shows it, or no member has one. With `is_read`, it has a backup."""
 
     def __init__(self, monkeypatch, release, is_read, **situation):
         self.is_read = is_read
@@ -33,19 +33,21 @@ class Backed(Stage):
         self.puts = 0
         self.beside_backup = []
         self.began = None
+        self.share = self.copies = 0.0
         super().__init__(monkeypatch, Situation(VALUES, **situation))
         self.beside_backup.clear()
+        self.world.tells = release != "no page"
         metrics = SceneCluster.metrics
 
         async def page_of(cluster, member_id, timeout):
             page = await metrics(cluster, member_id, timeout)
-            page = replace(page, puts=self.puts, put_bytes=self.puts * 4 * MIB)
-            if member_id != 2:
+            page = page and replace(page, puts=self.puts, put_bytes=self.puts * 4 * MIB)
+            if member_id != 2 or page is None:
                 return page
             return {
                 "counts": replace(page, snapshot_streams=int(self.is_read)),
                 "misses": replace(page, misses_calls=True, open_reads=self.open_reads),
-                "no page": None,
+                "hidden": None,
             }[release]
 
         monkeypatch.setattr(SceneCluster, "metrics", page_of)
@@ -55,6 +57,9 @@ class Backed(Stage):
             self.open_reads = 1 + self.is_read
         if what in ("compact", "defragment") and self.is_read:
             self.beside_backup.append(what)
+        if what == "compact" and self.copies:
+            self.share += self.copies
+            self.world.resize(int(self.share * QUOTA), int(self.share * QUOTA))
         if what == "defragment" and self.began is None:
             self.began = now()
         return await super().at(what, effect, sent=sent)
@@ -92,18 +97,18 @@ async def advice(stage):
     return "warns" if why else "silent"
 
 
-async def early_compaction(stage):
-    """Each compaction leaves more in use, as copies do that are not freed."""
-    share, steps = 0.77, 0
+async def early_compaction(stage, copies=0.02):
+    """Each compaction leaves this share of the quota more in use, as copies do that are not freed."""
+    stage.share = 0.77
+    stage.copies = copies
     for _ in range(30):
-        share += 0.002 + 0.02 * (len(stage.compactions) - steps)
-        steps = len(stage.compactions)
-        stage.write(share)
+        stage.share += 0.002
+        stage.write(stage.share)
         await stage.step(Protection(Retention(2, 1, regular=300)))
         await stage.sleep(2)
-        if steps > 2:
+        if len(stage.compactions) > 2:
             return "goes on"
-    return {0: "waits", 1: "one step"}[steps]
+    return {0: "waits", 1: "one step", 2: "two steps"}[len(stage.compactions)]
 
 
 async def defragmentation(stage):
@@ -126,14 +131,15 @@ SCENES = {
     "no, after a commit": ("misses", False),
     "unknown, with an open read": ("misses", True),
     "unknown, without a page": ("no page", False),
+    "unknown, at one member": ("hidden", False),
 }
 TABLE = {
-    command: ("all", "all", "all", "beside it, steps", "steps"),
-    purge: ("all", "all", "all", "beside it, steps", "steps"),
-    advice: ("warns", "silent", "silent", "silent", "silent"),
-    early_compaction: ("waits", "goes on", "goes on", "one step", "one step"),
-    defragmentation: ("waits", "at once", "at once", "waits", "at once"),
-    rescue: ("waits", "at once", "at once", "at once", "at once"),
+    command: ("all", "all", "all", "beside it, steps", "steps", "all"),
+    purge: ("all", "all", "all", "beside it, steps", "steps", "all"),
+    advice: ("warns", "silent", "silent", "silent", "silent", "silent"),
+    early_compaction: ("waits", "goes on", "goes on", "one step", "one step", "one step"),
+    defragmentation: ("waits", "at once", "at once", "waits", "at once", "at once"),
+    rescue: ("waits", "at once", "at once", "at once", "at once", "at once"),
 }
 
 
@@ -177,6 +183,37 @@ def test_writes_do_not_hurry_compact_into_a_backup_that_it_waits_for(monkeypatch
 
     timeless(main())
     assert (stage.beside_backup, stage.compacted) == ([], stage.goal)
+
+
+@pytest.mark.parametrize("caller", [command, purge])
+def test_steps_that_free_nothing_beside_an_open_read_wait_for_its_end(monkeypatch, caller):
+    stage = Backed(monkeypatch, *SCENES["unknown, with an open read"])
+    stage.share, stage.copies = 0.82, 0.015
+    timeless(caller(stage))
+    assert (stage.beside_backup, len(stage.compactions)) == (["compact"], 2)
+    assert stage.compacted >= stage.goal
+
+
+@pytest.mark.parametrize("caller", [command, purge])
+def test_no_backup_is_assumed_away_because_no_step_fits_beside_it(monkeypatch, caller):
+    stage = Backed(monkeypatch, *SCENES["unknown, with an open read"])
+    stage.compacted, stage.bulk_at = 10, 11
+    timeless(caller(stage))
+    assert (stage.beside_backup, stage.compacted) == ([], stage.goal)
+
+
+def test_what_small_early_steps_leave_in_use_adds_up(monkeypatch):
+    stage = Backed(monkeypatch, *SCENES["unknown, with an open read"])
+    assert timeless(early_compaction(stage, copies=0.007)) == "two steps"
+
+
+def test_reads_that_never_end_hold_back_a_purge_for_five_minutes(monkeypatch):
+    stage = Backed(monkeypatch, *SCENES["unknown, with an open read"])
+    stage.compacted, stage.bulk_at, stage.end_backup_soon = 10, 11, lambda: None
+    began = []
+    stage.before("compact", lambda: began.append(now() - 4 * INTERVAL))
+    timeless(purge(stage))
+    assert (300 < began[0] < 320, stage.compacted) == (True, stage.goal)
 
 
 def test_a_backup_that_begins_between_two_steps_is_found_before_the_next(monkeypatch):
@@ -231,7 +268,7 @@ MANY = ValueSizes.of([(MIB, 20), (2000, 600_000)])
     ("answer", "why"),
     [
         ("unknown, with an open read", "member m2 shows an open read"),
-        ("unknown, without a page", "/metrics of member m2 cannot be read"),
+        ("unknown, without a page", "/metrics of member m1 cannot be read"),
     ],
 )
 @pytest.mark.parametrize("caller", [hold_round, compact_until_now])

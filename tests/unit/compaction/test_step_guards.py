@@ -91,11 +91,8 @@ def test_metrics_that_could_miss_a_snapshot_give_the_same_steps_as_none_and_no_w
 
 def test_a_snapshot_that_could_be_missed_is_no_reason_to_refuse(scene):
     """Beside a snapshot, this deletion would copy all values."""
-    scene.shown, scene.bulk_at, values = (
-        {"misses_calls": True},
-        50,
-        ValueSizes.of([(MIB // 16, 27_000)]),
-    )
+    scene.world.tells, scene.bulk_at = False, 50
+    values = ValueSizes.of([(MIB // 16, 27_000)])
     compact(scene, values=values, beside_one=values)
     assert (49 in scene.compactions, scene.compacted) == (True, GOAL)
 

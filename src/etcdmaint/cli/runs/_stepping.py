@@ -145,7 +145,7 @@ class StepsBeforeRound:
         except MembersDiffer:
             raise
         except _Outrun:
-            reason = "other clients fill etcd too fast for steps"
+            reason = "etcd fills too fast for steps"
         except EtcdmaintError as error:
             reason = ""
             print_note(f"{_UNCHECKED} {error}")

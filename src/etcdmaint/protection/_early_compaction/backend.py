@@ -70,6 +70,10 @@ class Backends:
         is_written = self._clock.monotonic() - self._written_after <= _JUST_WRITTEN
         return backup_of(self.metrics(member_id), after_commit=is_written)
 
+    def reads_snapshot(self, member_id: int) -> bool:
+        """Whether a client or another member was reading a snapshot from this one."""
+        return self.backup(member_id) is Backup.YES
+
     def is_copying(self, member_id: int) -> bool:
         """Whether a compaction of any client runs on a member, or has just ended."""
         return self._copying[member_id] > 0

@@ -301,6 +301,9 @@ class Prevention:
         if not await self.compactor.hold_round(cluster, member, revision, silent, version):
             return False
         began, baseline = self._clock.monotonic(), sizes.db_size_in_use - self.growth.written
+        if began - self._began_at <= _LONGEST_UNSEEN_SNAPSHOT:
+            # What small steps leave in use adds up, until one frees pages.
+            baseline = min(baseline, self._baseline)
         # History is gone, and that is reported whatever becomes of the wait.
         with contextlib.suppress(EtcdError):
             if await self._wait_until_finished(cluster, target, revision):

@@ -85,7 +85,7 @@ def test_under_nospace_the_rest_is_compacted_at_once(stage):
     ("change", "reason"),
     [
         (lambda stage: stage.turn_unhealthy(), "no page is freed while a snapshot is read"),
-        (lambda stage: stage.use(0.87), "other clients fill etcd too fast for steps"),
+        (lambda stage: stage.use(0.87), "etcd fills too fast for steps"),
     ],
 )
 def test_it_does_not_wait_for_what_takes_its_room(stage, said, change, reason):
