@@ -82,7 +82,7 @@ def of_directory(facts: Facts) -> Iterator[Finding]:
             "there is no write-ahead log in member/wal. Unless --wal-dir names another place, it is lost.",
             steps=(_FIND_LOG, _LOG_IS_LOST, keep, *ways),
         )
-    elif files.wal.member_id in files.removed:
+    elif files.is_removed:
         yield Finding(
             State.AT_RISK,
             f"member {files.wal.member_id:x} was removed from its cluster, and cannot rejoin with this "

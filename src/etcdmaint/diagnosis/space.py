@@ -36,7 +36,8 @@ _HELD = (
 
 def full(facts: Facts) -> Iterator[Finding]:
     """NOSPACE is armed, a file is near its quota or the end of its volume, or it grows towards that."""
-    if (member := facts.fullest) is None:
+    # The cluster has gone on without a removed member.
+    if (member := facts.fullest) is None or (facts.file and facts.file.is_removed):
         return
     fill = Fill(facts, member)
     held = _by_snapshot(fill)

@@ -169,6 +169,7 @@ STEPS = {
         plain("Add --endpoints"),
     ],
     "host_steps._LOST_HOSTS": ["It links the runbook whose steps are majority.WAYS_OUT."],
+    "host_steps._ask_others": ["It needs a second host, and the tests imitate only one."],
     "host_steps._start": [Followed("test_a_full_member_of_kubeadm_is_started_and_rescued")],
     "host_steps._raise_quota": [MACHINE, LARGER, LARGER, "It is the two steps before it.", LARGER],
     "host_steps._remove_cause": [AGAIN],

@@ -9,12 +9,14 @@ import pytest
 
 from etcdmaint.cli import console
 from etcdmaint.cli.reports._with_file import with_file
-from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.cli.reports.conclusions import conclude, without_connection
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Evidence, Facts, State
+from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd._local_disk import MeasuredDisk
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.snapshot.data_directory import MemberFiles
+from etcdmaint.etcd.snapshot.wal import WriteAheadLog
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.quota import is_full
 from etcdmaint.host._installers import TABLE
@@ -136,6 +138,48 @@ def test_a_reset_is_offered_only_if_the_file_has_room(profile, size, state):
     found, _ = with_file(conclude(asked, 1.0), asked, file_of(profile, servers=3, size=size))
     offered = re.search("cluster-reset|force-new-cluster|snapshot restore", str(found.plan.steps))
     assert (found.state, bool(offered)) == (state, state is State.NO_MAJORITY)
+
+
+@pytest.mark.parametrize("profile", TABLE)
+def test_a_full_file_does_not_hide_that_members_are_missing(profile):
+    asked = without_majority(profile)
+    told = conclude(asked, 1.0)
+    found, _ = with_file(told, asked, file_of(profile, servers=3))
+    assert found.findings[1].summary == told.findings[0].summary
+
+
+def test_the_quota_of_a_member_that_answers_is_not_lowered():
+    asked = replace(without_majority("k3s"), members=(member("m1", quota=8192), down("m2")))
+    found, _ = with_file(conclude(asked, 1.0), asked, file_of(servers=3))
+    assert f"quota-backend-bytes={8 * GIB}]" in found.plan.steps[0].command
+
+
+def beside_silence(file):
+    silence = without_connection(MemberUnreachable("no answer"), 1.0)
+    return with_file(silence, Facts(members=()), file)[0]
+
+
+def test_a_file_that_explains_no_outage_adds_no_step():
+    found = beside_silence(replace(file_of(size=1740), alarms=frozenset()))
+    assert "nearly full" in found.findings[1].summary
+    assert not any(each.command for each in found.plan.steps)
+
+
+def test_the_file_of_a_removed_member_says_nothing_of_the_clusters_space():
+    full = file_of(servers=3)
+    gone = replace(full.file, removed=frozenset({9}), wal=WriteAheadLog(9), in_directory=True)
+    facts = replace(full, file=gone)
+    for found in (conclude(facts, 1.0), beside_silence(facts)):
+        assert "was removed" in str(found.findings)
+        assert found.state is not State.READ_ONLY
+        assert not any(each.command for each in found.plan.steps)
+
+
+@pytest.mark.parametrize("profile", TABLE)
+@pytest.mark.parametrize("servers", [1, 3])
+def test_the_others_are_asked_before_anything_is_done_for_one_file(profile, servers):
+    first = steps(file_of(profile, servers=servers))[0]
+    assert (f"etcdmaint status --profile={profile}" in str(first.warnings)) is (servers > 1)
 
 
 @pytest.mark.parametrize("profile", [*TABLE, ""])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdmaint.cli.reports.conclusions import Diagnosis, conclude
+from etcdmaint.diagnosis._meaning.quotas import files_of, shared_quota
 from etcdmaint.diagnosis.findings import Facts, State
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import has_room
@@ -15,22 +16,38 @@ def with_file(found: Diagnosis, asked: Facts, file: Facts) -> tuple[Diagnosis, F
 
     A full or damaged file explains the outage. Its plan then replaces the other, which may have a reset.
     """
-    of_file = conclude(file, found.seconds)
+    of_file = conclude(_with_quota_of(asked, file), found.seconds)
     if found.state is State.DAMAGED:
         return found, asked  # One file does not show that members differ.
     if of_file.state is State.DAMAGED or _is_full(file):
-        return replace(of_file, checks=found.checks), file
+        # Members that are missing may be so for another reason.
+        lost = (
+            replace(each, steps=()) for each in found.findings if each.state is State.NO_MAJORITY
+        )
+        findings = (of_file.findings[0], *lost, *of_file.findings[1:])
+        return replace(of_file, findings=findings, checks=found.checks), file
     if asked.measured:
         return found, asked
-    # Nothing that the file suggests can be done before a member runs.
-    findings = (*found.findings, *of_file.findings)
+    # No room can be made before a member answers, and one that is only slow must not be restarted.
+    shown = (replace(each, steps=()) if each.of_space else each for each in of_file.findings)
+    findings = (*found.findings, *shown)
     unknown = (*found.unknown, *of_file.unknown)
     return replace(
         of_file, state=found.state, findings=findings, unknown=unknown, checks=found.checks
     ), file
 
 
+def _with_quota_of(asked: Facts, file: Facts) -> Facts:
+    """The advised quota is for every member, so it is no smaller than that of those that have answered."""
+    if file.installer is None:
+        return file
+    least = max(file.installer.pending_quota, shared_quota(files_of(asked)))
+    return replace(file, installer=replace(file.installer, pending_quota=least))
+
+
 def _is_full(file: Facts) -> bool:
-    """An alarm in a file that has room explains no outage."""
+    """An alarm in a file that has room explains no outage, and neither does a removed member's."""
+    if file.file and file.file.is_removed:
+        return False
     lacks_room = not all(has_room(each.db_size, each.quota) for each in file.measured)
     return AlarmKind.NOSPACE in file.alarms and lacks_room

@@ -48,10 +48,11 @@ def while_down(fill: Fill) -> tuple[Step, ...]:
     cause = cause_of(started)
     usual = space_steps.while_full(started, cause)
     if not ((installer := exiting_server(fill)) and installer.server):
-        return (*_start(facts), *usual)
+        return (*_ask_others(facts), *_start(facts), *usual)
     size = max(_quota_that_fits(fill), installer.pending_quota)
     raised = replace(started.facts, alarms=frozenset(), raised_quota=size)
     one_way = (
+        *_ask_others(facts),
         *_raise_quota(fill, installer, size),
         *_remove_cause(started, raised, cause),
     )
@@ -70,6 +71,16 @@ def _in_a_row(steps: Iterable[Step], role: Role) -> Iterator[Step]:
 
 def _others(facts: Facts) -> int:
     return max(len(facts.file.members) - 1, 0) if facts.file else 0
+
+
+def _ask_others(facts: Facts) -> Iterator[Step]:
+    """A profile often reaches only this host's member. The others may have been healed while it was down."""
+    if _others(facts):
+        yield Step(
+            f"First run `{facts.command('status')}` on another member's host. If most members have room "
+            "there, this file is outdated: give this member their quota, start it, and skip this plan.",
+            role=Role.WARNING,
+        )
 
 
 def _start(facts: Facts) -> Iterator[Step]:
@@ -122,9 +133,9 @@ def _raise_quota(fill: Fill, installer: Installer, size: int) -> Iterator[Step]:
     yield Step(f"Restart {installer.name}:", installer.restart, effect=Effect.RESTARTS_MEMBERS)
     if _others(facts):
         yield Step(
-            "Take the last two steps on each other server, without waiting for this one. Each needs "
-            f"{format_size(2 * size)} for etcd's file and a copy. Keep a quota that is larger already. Restart "
-            "servers that still work one at a time.",
+            "Take the last two steps on each other server that does not stay up, without waiting for this "
+            "one. Then take them on the rest, one at a time, until each is back with its new quota. Each needs "
+            f"{format_size(2 * size)} for etcd's file and a copy. Keep a quota that is larger already.",
             effect=Effect.RAISES_QUOTA | Effect.RESTARTS_MEMBERS,
         )
         yield _LOST_HOSTS

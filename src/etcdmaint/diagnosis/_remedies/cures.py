@@ -49,7 +49,11 @@ def how_to_restart(installer: Installer | None) -> str:
     """Say how a larger quota takes effect; "" if the page that its step links says enough."""
     if not (installer and installer.restart):
         return ""
-    return f"Then run `{installer.restart}`. Do both for each member, and wait until it is back."
+    # The command may return at once, and RKE2's old etcd goes on answering for a while.
+    return (
+        f"Then run `{installer.restart}`. Wait until `etcdmaint status` shows that member's new quota "
+        "before you change another."
+    )
 
 
 def _prevention(text: str, effect: Effect = Effect.LIMITS_HISTORY) -> Step:

@@ -42,6 +42,11 @@ class MemberFiles:
     """The minor release that the cluster runs, such as 3.6; "" if the database does not say."""
 
     @property
+    def is_removed(self) -> bool:
+        """Whether the database lists the member of this directory as removed from its cluster."""
+        return self.wal is not None and self.wal.member_id in self.removed
+
+    @property
     def is_behind(self) -> bool:
         """Whether the database lacks entries that the log no longer has to have."""
         return self.applied < self.raft_snapshot
