@@ -7,6 +7,8 @@ import pytest
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.health._backups import Backup
+from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._early_compaction.prevention import Prevention
 from tests.unit.protection.planning import QUOTA, status
@@ -105,3 +107,18 @@ def test_a_compaction_rules_out_a_snapshot_if_it_has_just_freed_pages_of_every_m
     prevention = Prevention(dependencies(), Mock(sizes=sizes))
     prevention._began_at, prevention._baseline = -age, 0.5 * QUOTA
     assert prevention._has_just_freed_pages() is has_freed
+
+
+@pytest.mark.parametrize(
+    ("before", "now", "answer"),
+    [([], [], Backup.UNKNOWN), ([1], [1], Backup.NO), ([1, 2], [1], Backup.UNKNOWN)],
+    ids=["no page", "only the host's own", "a lost page"],
+)
+async def test_only_members_that_have_shown_a_page_size_the_steps(before, now, answer):
+    clock = Mock()
+    backends = Backends(clock)
+    for at, shown in (0, before), (60, now):
+        clock.monotonic.return_value = at
+        pages = [MemberMetrics() if each in shown else None for each in (1, 2)]
+        await backends.read(Mock(metrics=AsyncMock(side_effect=pages)), [1, 2])
+    assert backends.backup_among([1, 2]) is answer

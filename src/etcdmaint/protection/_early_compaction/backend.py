@@ -15,7 +15,7 @@ from etcdmaint.compaction._step_size import BUSY_WALK, IDLE_WALK
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health._backups import Backup, backup_of
+from etcdmaint.health._backups import Backup, backup_of, backup_of_any
 from etcdmaint.storage.usage import file_bytes
 
 # Seconds.
@@ -38,6 +38,7 @@ class Backends:
         self._clock = clock
         self._readings: dict[int, tuple[float, MemberMetrics]] = {}
         self._due: dict[int, float] = {}
+        self._ever_read = set[int]()
         self._durations = deque[tuple[float, float]](maxlen=_REMEMBERED_COMPACTIONS)
         # For how many more readings each member's sizes may show a compaction.
         self._copying = Counter[int]()
@@ -69,6 +70,10 @@ class Backends:
         """Return whether a backup is read from a member. All members commit what clients write."""
         is_written = self._clock.monotonic() - self._written_after <= _JUST_WRITTEN
         return backup_of(self.metrics(member_id), after_commit=is_written)
+
+    def backup_among(self, member_ids: Iterable[int]) -> Backup:
+        """Return the answer of those whose page was ever read, since k3s shows each only on its own host."""
+        return backup_of_any(map(self.backup, self._ever_read.intersection(member_ids)))
 
     def reads_snapshot(self, member_id: int) -> bool:
         """Whether a client or another member was reading a snapshot from this one."""
@@ -112,6 +117,7 @@ class Backends:
                 self.write_rate = self.write_rate if self._readings else None
                 continue
             self._readings[member_id] = now, metrics
+            self._ever_read.add(member_id)
             if before.process_start != metrics.process_start:
                 then, before = -math.inf, MemberMetrics()
             self._compare(before, metrics, now - then)

@@ -30,7 +30,7 @@ from etcdmaint.errors import EtcdError, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._backups import Backup, backup_of_any
+from etcdmaint.health._backups import Backup
 from etcdmaint.health._next_fill import Fill, copy_of
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.backend import Backends
@@ -93,11 +93,13 @@ class Prevention:
         sampling = bool(self._sampler.sizes) and not self._sampler.alarms
         return sampling and self.growth.time_left < _URGENT_WITHIN + self.growth.lead
 
-    async def sample(self, cluster: ClusterClient, target: Target) -> MemberStatus:
-        """Sample the fullest voter, and return its status."""
+    async def sample(
+        self, cluster: ClusterClient, target: Target, *, everyone: bool = False
+    ) -> MemberStatus:
+        """Sample the fullest voter, or `everyone`, and return that voter's status."""
         held, self.is_behind = self._holds_pages(self._followed), False
         status = await self._sampler.sample(
-            cluster, target, urgent=self.urgent, everyone=self._compacting
+            cluster, target, urgent=self.urgent, everyone=everyone or self._compacting
         )
         at, self._followed = self._clock.monotonic(), status.header.member_id
         was_urgent, quota = self.urgent, self._sampler.sizes[self._followed].quota
@@ -164,7 +166,7 @@ class Prevention:
             seen = await self._with_election(member, seen)
         if isinstance(decide(growth, seen), Step):
             wait = await self._snapshot_wait(cluster)
-            backup = backup_of_any(map(self._backends.backup, self._sampler.sizes))
+            backup = self._backends.backup_among(self._sampler.sizes)
             seen = replace(
                 seen,
                 snapshot_wait=wait,
@@ -297,10 +299,12 @@ class Prevention:
         if self._deps.is_wanted and not await self._deps.is_wanted():
             return False
         silent = {each.id for each in cluster.members} - self._sampler.sizes.keys()
-        member, sizes = cluster.client(self._followed), self._sampler.sizes[self._followed]
+        member = cluster.client(self._followed)
+        # Another member can be a little fuller than the followed one, and no compaction has added that.
+        in_use = max(each.db_size_in_use for each in self._sampler.sizes.values())
         if not await self.compactor.hold_round(cluster, member, revision, silent, version):
             return False
-        began, baseline = self._clock.monotonic(), sizes.db_size_in_use - self.growth.written
+        began, baseline = self._clock.monotonic(), in_use - self.growth.written
         if began - self._began_at <= _LONGEST_UNSEEN_SNAPSHOT:
             # What small steps leave in use adds up, until one frees pages.
             baseline = min(baseline, self._baseline)
@@ -355,7 +359,7 @@ class Prevention:
         The probe makes all writes wait for any long read, so no compaction is probed twice.
         """
         if self._finished == (revision, self._sampler.voters):
-            await self.sample(cluster, target)
+            await self.sample(cluster, target, everyone=True)
             return not self._is_interrupted()
         sampler, followed, ended = self._sampler, self._followed, asyncio.Event()
         waiting, errors = set(sampler.voters), dict[int, EtcdError]()
