@@ -28,7 +28,7 @@ from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, RevisionCompa
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._backups import Backup, ask_for_backups, backup_of_any
+from etcdmaint.health._backups import Backup, Commit, ask_for_backups, backup_of_any
 from etcdmaint.health.room import (
     QuotaUsage,
     ValueSizes,
@@ -107,6 +107,7 @@ class SteppedCompaction:
         self._reserve = self._next_reading = 0
         self._in_use_before_steps = 0
         self._read_awaited_until: float | None = None
+        self._doubted = set[int]()
         self.compacted = self.steps = self.stepped_to = 0
 
     async def is_done(self) -> bool:
@@ -235,8 +236,7 @@ class SteppedCompaction:
         self._reserve = self._reserve or _first_reserve(usage)
         free = usage.spare - self._reserve
         scans = not is_preview
-        # The pages that can be read decide for all members, since k3s shows each only on its own host.
-        backups = await ask_for_backups(self._cluster, voters, None if is_preview else self._commit)
+        backups = await self._backups(voters, None if is_preview else self._commit)
         backup = backup_of_any(backups.values())
         backlog = await self._backlog(history, usage, voters, backup)
         member = next(iter(voters.values()))
@@ -268,6 +268,16 @@ class SteppedCompaction:
             if scans and await self._passes_bulk(member, free, backlog):
                 return Verdict(wanted) if wanted == 1 else only(1, room)
         return verdict
+
+    async def _backups(self, voters: Collection[int], commit: Commit | None) -> dict[int, Backup]:
+        """The pages that can be read decide for all members, since k3s shows each only on its own host.
+
+        But a page that is lost does not rule out the backup that it has last shown, or left unknown.
+        """
+        answers = dict.fromkeys(self._doubted.intersection(voters), Backup.UNKNOWN)
+        answers |= await ask_for_backups(self._cluster, voters, commit)
+        self._doubted = {each for each in answers if answers[each] is not Backup.NO}
+        return answers
 
     def _waits_for_read(self, usage: QuotaUsage, verdict: Verdict) -> bool:
         """Whether to take an open read for a backup, because steps beside it free nothing or do not fit.
@@ -322,7 +332,7 @@ class SteppedCompaction:
         while not (await self.is_done() or self.compacted != compacted or await self.is_full()):
             await self._store.wait_for_snapshot()
             commit = self._commit if self._is_read_awaited else None
-            answers = (await ask_for_backups(self._cluster, voters, commit)).values()
+            answers = (await self._backups(voters, commit)).values()
             is_read = Backup.YES in answers or (self._is_read_awaited and Backup.UNKNOWN in answers)
             if not is_read or (await self._store.usage()).spare > spare:
                 return

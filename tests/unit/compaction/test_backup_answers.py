@@ -202,6 +202,38 @@ def test_no_backup_is_assumed_away_because_no_step_fits_beside_it(monkeypatch, c
     assert (stage.beside_backup, stage.compacted) == ([], stage.goal)
 
 
+@pytest.mark.parametrize("answer", ["yes", "unknown, with an open read"])
+@pytest.mark.parametrize("caller", [command, purge])
+def test_a_page_that_is_lost_does_not_rule_out_its_backup(monkeypatch, caller, answer):
+    stage = Backed(monkeypatch, *SCENES[answer])
+    stage.share, stage.copies = 0.82, 0.015
+    metrics = SceneCluster.metrics
+
+    async def lost_for_a_while(cluster, member_id, timeout):
+        is_lost = member_id == 2 and 30 < now() - 4 * INTERVAL < 40
+        return None if is_lost else await metrics(cluster, member_id, timeout)
+
+    monkeypatch.setattr(SceneCluster, "metrics", lost_for_a_while)
+    timeless(caller(stage))
+    assert (stage.beside_backup, len(stage.compactions)) == (["compact"], 2)
+
+
+@pytest.mark.parametrize("release", ["no page", "hidden"])
+def test_a_member_that_is_a_little_fuller_is_not_taken_for_a_backup(monkeypatch, release):
+    stage = Backed(monkeypatch, release, False)
+    resize = stage.world.resize
+
+    def unevenly(size, in_use):
+        resize(size, in_use)
+        for member in stage.world.members.values():
+            more = 0 if member.id == stage.world.leader else QUOTA // 40
+            member.quota = QUOTA
+            member.db_size = member.in_use = in_use + more
+
+    monkeypatch.setattr(stage.world, "resize", unevenly)
+    assert timeless(early_compaction(stage, copies=0)) == "goes on"
+
+
 def test_what_small_early_steps_leave_in_use_adds_up(monkeypatch):
     stage = Backed(monkeypatch, *SCENES["unknown, with an open read"])
     assert timeless(early_compaction(stage, copies=0.007)) == "two steps"
