@@ -239,6 +239,20 @@ def test_what_small_early_steps_leave_in_use_adds_up(monkeypatch):
     assert timeless(early_compaction(stage, copies=0.007)) == "two steps"
 
 
+def test_pages_that_an_open_read_holds_are_no_burst_to_compact_at_once(monkeypatch):
+    """The bytes in use grow eight times as fast as clients write."""
+    stage = Backed(monkeypatch, *SCENES["unknown, with an open read"])
+
+    async def main():
+        for step in range(8):
+            stage.write(0.7 + 0.016 * step)
+            await stage.step(Protection(Retention(2, 1, regular=300)))
+            await stage.sleep(2)
+        return stage.protector._prevention.growth.rate
+
+    assert timeless(main()) < 3 * MIB
+
+
 def test_reads_that_never_end_hold_back_a_purge_for_five_minutes(monkeypatch):
     stage = Backed(monkeypatch, *SCENES["unknown, with an open read"])
     stage.compacted, stage.bulk_at, stage.end_backup_soon = 10, 11, lambda: None

@@ -75,6 +75,10 @@ class Backends:
         """Return the answer of those whose page was ever read, since k3s shows each only on its own host."""
         return backup_of_any(map(self.backup, self._ever_read.intersection(member_ids)))
 
+    def may_be_read(self, member_id: int) -> bool:
+        """Whether a member has a page, and that does not rule out a backup."""
+        return member_id in self._readings and self.backup(member_id) is not Backup.NO
+
     def reads_snapshot(self, member_id: int) -> bool:
         """Whether a client or another member was reading a snapshot from this one."""
         return self.backup(member_id) is Backup.YES

@@ -109,7 +109,10 @@ class Prevention:
             await self._backends.read(cluster, [self._followed])
             write_rate = self._backends.write_rate
         copying = write_rate is not None and self._backends.is_copying(self._followed)
-        obscured = self._compacting or copying or held or self._holds_pages(self._followed)
+        # Beside a backup, the pages that each commit replaces stay in use, and would pass for a burst.
+        may_hold = write_rate is not None and self._backends.may_be_read(self._followed)
+        held = held or may_hold or self._holds_pages(self._followed)
+        obscured = self._compacting or copying or held
         self.growth.add(at, status, quota, obscured=obscured, write_rate=write_rate)
         if self.urgent and not was_urgent:
             await self._backends.read(cluster, [self._followed])
