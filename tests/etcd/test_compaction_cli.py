@@ -16,10 +16,20 @@ from tests.controlplane import scale
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.processes import wait_until
+from tests.etcd.commandline import patient
 from tests.etcd.compact_command import PROGRAM, command, run
 from tests.etcd.compacting import KEY, compacted_to, read_key
 
 pytestmark = pytest.mark.etcd
+
+# The real command, which waits a second for a backup instead of five minutes.
+IMPATIENT = """
+from etcdmaint.cli.start import main
+from etcdmaint.compaction import _steps
+
+_steps._BACKUP_WAIT_SECONDS = 1.0
+main()
+"""
 
 
 def status(cluster: EtcdCluster) -> dict[str, Any]:
@@ -98,7 +108,13 @@ def test_compact_warns_of_a_snapshot_and_of_copies_that_have_filled_etcd(etcd_cl
         member.gateway.put(b"%d" % number, bytes(50_000))
         member.gateway.put(b"lease", b"")
     with cluster.hold_snapshot(member):
-        said = run(cluster, "compact", "--interval", "10ms").stderr
+        arguments = command(cluster, "compact", "--interval", "10ms")
+        arguments[:1] = sys.executable, "-c", IMPATIENT
+        done = subprocess.run(
+            arguments, capture_output=True, text=True, timeout=60, check=True, env=patient()
+        )
+    said = done.stderr
+    assert said.index("waiting until no snapshot") < said.index("may fill the quota")
     assert "frees no page while its snapshot is read" in said
     assert "has reached its quota, so writes are refused. Run `etcdmaint defrag --all`" in said
     assert run(cluster, "defrag", "--all", "--wait=30s").returncode == 0

@@ -239,18 +239,19 @@ def test_what_small_early_steps_leave_in_use_adds_up(monkeypatch):
     assert timeless(early_compaction(stage, copies=0.007)) == "two steps"
 
 
-def test_pages_that_an_open_read_holds_are_no_burst_to_compact_at_once(monkeypatch):
-    """The bytes in use grow eight times as fast as clients write."""
-    stage = Backed(monkeypatch, *SCENES["unknown, with an open read"])
+@pytest.mark.parametrize(("is_read", "pause"), [(True, 2), (False, 2), (False, 6)])
+def test_only_beside_an_open_read_is_growth_without_puts_no_burst(monkeypatch, is_read, pause):
+    """The bytes in use grow eight times as fast as clients put. Deletions can do that too."""
+    stage = Backed(monkeypatch, "misses", is_read)
 
     async def main():
         for step in range(8):
             stage.write(0.7 + 0.016 * step)
             await stage.step(Protection(Retention(2, 1, regular=300)))
-            await stage.sleep(2)
+            await stage.sleep(pause)
         return stage.protector._prevention.growth.rate
 
-    assert timeless(main()) < 3 * MIB
+    assert (timeless(main()) * pause < 6 * MIB) is is_read
 
 
 def test_reads_that_never_end_hold_back_a_purge_for_five_minutes(monkeypatch):

@@ -76,8 +76,9 @@ class Backends:
         return backup_of_any(map(self.backup, self._ever_read.intersection(member_ids)))
 
     def may_be_read(self, member_id: int) -> bool:
-        """Whether a member has a page, and that does not rule out a backup."""
-        return member_id in self._readings and self.backup(member_id) is not Backup.NO
+        """Whether a member's page would leave a backup open even if it had just committed."""
+        page = self.metrics(member_id)
+        return page is not None and backup_of(page, after_commit=True) is not Backup.NO
 
     def reads_snapshot(self, member_id: int) -> bool:
         """Whether a client or another member was reading a snapshot from this one."""
