@@ -77,8 +77,9 @@ def _ask_others(facts: Facts) -> Iterator[Step]:
     """A profile often reaches only this host's member. The others may have been healed while it was down."""
     if _others(facts):
         yield Step(
-            f"First run `{facts.command('status')}` on another member's host. If most members have room "
-            "there, this file is outdated: give this member their quota, start it, and skip this plan.",
+            f"First run `{facts.command('status')}` on another member's host. If etcd takes writes there, this "
+            "file is outdated. Then skip this plan. Start only this member, with a quota that is larger than "
+            "its file and no smaller than theirs, and defragment it.",
             role=Role.WARNING,
         )
 
@@ -134,8 +135,9 @@ def _raise_quota(fill: Fill, installer: Installer, size: int) -> Iterator[Step]:
     if _others(facts):
         yield Step(
             "Take the last two steps on each other server that does not stay up, without waiting for this "
-            "one. Then take them on the rest, one at a time, until each is back with its new quota. Each needs "
-            f"{format_size(2 * size)} for etcd's file and a copy. Keep a quota that is larger already.",
+            "one. Once those are back, take them on the rest, one at a time, until each is back with its new "
+            f"quota. Each needs {format_size(2 * size)} for etcd's file and a copy. Keep a quota that is "
+            "larger already.",
             effect=Effect.RAISES_QUOTA | Effect.RESTARTS_MEMBERS,
         )
         yield _LOST_HOSTS
@@ -176,9 +178,10 @@ def _keep_quota(fill: Fill, cause: Cause, installer: Installer, server: Server) 
     where = " on every server" if _others(facts) else ""
     release = facts.file.release if facts.file else ""
     program = f"etcd {release}" if release else "an etcd of the same minor release"
+    only = " Do so only if etcd takes no writes on any server." if _others(facts) else ""
     yield Step(
-        f"To keep the quota, take the next steps instead of all those above. You need {program}, which "
-        f"etcdmaint does not ship. Stop {installer.name}{where}:",
+        f"To keep the quota, take the next steps instead of all those above.{only} You need {program}, "
+        f"which etcdmaint does not ship. Stop {installer.name}{where}:",
         server.stop,
     )
     yield Step(
