@@ -28,7 +28,7 @@ from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, RevisionCompa
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._backups import Backup, Commit, ask_for_backups, backup_of_any
+from etcdmaint.health._backups import HELD_SHARE, Backup, Commit, ask_for_backups, backup_of_any
 from etcdmaint.health.room import (
     QuotaUsage,
     ValueSizes,
@@ -43,8 +43,6 @@ _READ_IN_A_STEP: Final = 2 << 20
 _STEP_SHARE: Final = 0.5
 # A backup that takes longer may never end, and `compact` has to.
 _BACKUP_WAIT_SECONDS: Final = 300.0
-# Steps that leave this share of the quota more in use have freed nothing.
-_HELD_SHARE: Final = 0.01
 
 
 def needs_no_steps(usage: QuotaUsage) -> bool:
@@ -235,7 +233,6 @@ class SteppedCompaction:
             return Verdict(wanted)
         self._reserve = self._reserve or _first_reserve(usage)
         free = usage.spare - self._reserve
-        scans = not is_preview
         backups = await self._backups(voters, None if is_preview else self._commit)
         backup = backup_of_any(backups.values())
         backlog = await self._backlog(history, usage, voters, backup)
@@ -248,7 +245,7 @@ class SteppedCompaction:
         if shows_read and self._waits_for_read(usage, verdict):
             return only(0, replace(room, snapshot_is_read=True))
         is_small = verdict.revisions * _FEW_STEPS < wanted
-        if scans and self.steps >= self._next_reading and is_small and free > 0:
+        if not is_preview and self.steps >= self._next_reading and is_small and free > 0:
             deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
             self._beside = await self._store.read_beside(self.compacted, self._revision, deleted)
             # Large values stop counting once the steps have passed them, which only a new reading shows.
@@ -265,7 +262,7 @@ class SteppedCompaction:
             rest = replace(room, free=usage.spare - purge_reserve(usage, last_resort=True))
             if (whole := await self._step(member, rest, backlog)).is_all:
                 return whole
-            if scans and await self._passes_bulk(member, free, backlog):
+            if not is_preview and await self._passes_bulk(member, free, backlog):
                 return Verdict(wanted) if wanted == 1 else only(1, room)
         return verdict
 
@@ -285,7 +282,7 @@ class SteppedCompaction:
         It may also be range requests that overlap without end, so that lasts only for a while.
         """
         added = usage.in_use - self._in_use_before_steps if self.steps else 0
-        if verdict.revisions and added <= _HELD_SHARE * usage.quota:
+        if verdict.revisions and added <= HELD_SHARE * usage.quota:
             return False
         if self._read_awaited_until is None:
             self._read_awaited_until = asyncio.get_running_loop().time() + _BACKUP_WAIT_SECONDS

@@ -20,6 +20,9 @@ _COMMITS_TO_TRY: Final = 10
 # Commits that take longer than this may be holding up writes.
 _TRYING_SECONDS: Final = 1.0
 
+HELD_SHARE: Final = 0.01
+"""Compactions that leave this share of the quota more in use show that something holds the pages."""
+
 Commit = Callable[[int], Awaitable[None]]
 """Returns once the member with this ID has committed to its file."""
 

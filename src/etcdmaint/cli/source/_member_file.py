@@ -28,7 +28,8 @@ _GONE = (Unreachable.REFUSED, Unreachable.CLOSED)
 
 def host_cluster(connection: ConnectionOptions) -> HostCluster | None:
     """Return what the host's files say of the etcd that is meant; None without a profile."""
-    place, seeds = connection.place, connection.target.seeds
+    place = connection.place
+    seeds = connection.target.seeds
     if place is None:
         return None
     return place.cluster_at(seeds) if seeds else place.cluster

@@ -198,7 +198,8 @@ def _keep_quota(fill: Fill, cause: Cause, installer: Installer, server: Server) 
 
 def _make_room(fill: Fill) -> Iterator[Step]:
     """No API server runs, so objects can only be deleted in etcd."""
-    facts, excess = fill.facts, fill.excess
+    facts = fill.facts
+    excess = fill.excess
     is_purged = bool(
         excess
         and prefix_in_etcd(facts, excess)

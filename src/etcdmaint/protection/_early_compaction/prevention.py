@@ -30,7 +30,7 @@ from etcdmaint.errors import EtcdError, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._backups import Backup
+from etcdmaint.health._backups import HELD_SHARE, Backup
 from etcdmaint.health._next_fill import Fill, copy_of
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.backend import Backends
@@ -57,8 +57,6 @@ _LONGEST_UNSEEN_SNAPSHOT = 600.0
 _SHARE_KEEPS = 15.0
 # With this share of new objects among the writes, a compaction copies more than twice what it frees.
 _MOSTLY_NEW = 2 / 3
-# The share of the quota that must stay in use after a compaction to show that something holds the pages.
-_HELD_SHARE = 0.01
 
 
 class Prevention:
@@ -307,7 +305,8 @@ class Prevention:
         in_use = max(each.db_size_in_use for each in self._sampler.sizes.values())
         if not await self.compactor.hold_round(cluster, member, revision, silent, version):
             return False
-        began, baseline = self._clock.monotonic(), in_use - self.growth.written
+        began = self._clock.monotonic()
+        baseline = in_use - self.growth.written
         if began - self._began_at <= _LONGEST_UNSEEN_SNAPSHOT:
             # What small steps leave in use adds up, until one frees pages.
             baseline = min(baseline, self._baseline)
@@ -343,7 +342,7 @@ class Prevention:
         backup = self._backends.backup(member_id)
         if backup is not Backup.UNKNOWN or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
             return backup is Backup.YES
-        return self._added_by_compaction(sizes) > _HELD_SHARE * (sizes.quota or math.inf)
+        return self._added_by_compaction(sizes) > HELD_SHARE * (sizes.quota or math.inf)
 
     def _has_just_freed_pages(self) -> bool:
         is_recent = self._clock.monotonic() - self._began_at < 2 * self.growth.lead
