@@ -63,3 +63,7 @@ bff9b086:
   chart:
     - why: Not lost. This value is the chart's own version, and nobody sets it.
       gone: ["values | defaultsVersion=0.7.0"]
+19ea7f2c:
+  chart:
+    - why: Not lost. This value is the chart's own version, and nobody sets it.
+      gone: ["values | defaultsVersion=0.8.0"]
