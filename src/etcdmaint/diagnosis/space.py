@@ -61,6 +61,9 @@ def _refuses_writes(fill: Fill) -> str:
     if facts.is_stopped and AlarmKind.NOSPACE not in fill.member.alarms:
         why = "its file is at its quota, where a write arms NOSPACE"
     refuses = f"etcd {'is full, and ' * is_full}takes no writes: {why}."
+    if facts.is_stopped and facts.file and len(facts.file.members) > 1:
+        # The other members may have been healed since.
+        refuses = f"According to this member's file, {refuses}"
     if installer := host_steps.exiting_server(fill):
         refuses += f" {installer.name} does not start on a full etcd."
     return f"{refuses} {_sizes(fill)}{_HELD * facts.held}"

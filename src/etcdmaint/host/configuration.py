@@ -18,6 +18,7 @@ from etcdmaint.api.containers import (
     words_of,
 )
 from etcdmaint.api.objects import part_of
+from etcdmaint.host._server_files import config_files
 from etcdmaint.host.profiles import Profile
 from etcdmaint.host.root import HostRoot
 from etcdmaint.host.settings import Settings
@@ -78,11 +79,6 @@ class HostConfiguration:
             if name.startswith("--etcd-servers")
         }
         return replace(found, flags={**found.flags, **direct})
-
-    @property
-    def etcd_arguments(self) -> dict[str, str]:
-        """The flags that config.yaml of k3s or RKE2 gives etcd at its next start."""
-        return _arguments(self._server, "etcd")
 
     @property
     def renew_deadline(self) -> float:
@@ -149,9 +145,7 @@ class HostConfiguration:
         """Merge config.yaml and its drop-in files: a later value replaces, and `key+` appends."""
         first = self.profile.server_config
         merged: dict[str, Any] = {}
-        for file in (
-            (PurePath(first), *self.root.files(f"{first}.d", ".yaml", ".yml")) if first else ()
-        ):
+        for file in config_files(self.root, first) if first else ():
             for key, value in self.root.mapping(file).items():
                 name = str(key).removesuffix("+")
                 merged[name] = value if name == key else _list(merged.get(name)) + _list(value)
@@ -172,12 +166,8 @@ def _server_flags(server: Mapping[str, Any], program: str) -> dict[str, str]:
         flags["--etcd-servers"] = servers
         for name in ("cafile", "certfile", "keyfile"):
             flags[f"--etcd-{name}"] = str(server.get(f"datastore-{name}") or "")
-    return flags | _arguments(server, program)
-
-
-def _arguments(server: Mapping[str, Any], program: str) -> dict[str, str]:
     given = _list(server.get(f"{program}-arg"))
-    return parse_flags([f"--{str(each).lstrip('-')}" for each in given])
+    return flags | parse_flags([f"--{str(each).lstrip('-')}" for each in given])
 
 
 def _variable_flags(variables: Mapping[str, str]) -> dict[str, str]:

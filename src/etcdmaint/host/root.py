@@ -42,6 +42,11 @@ class HostRoot:
 
     def files(self, folder: str | PurePath, *suffixes: str) -> list[PurePath]:
         """List the files of a folder that are not hidden and have one of these endings."""
+        shown = (each for each in self.entries(folder) if not each.name.startswith("."))
+        return [each for each in shown if each.name.endswith(suffixes)]
+
+    def entries(self, folder: str | PurePath) -> list[PurePath]:
+        """List all that a folder has, by name."""
         try:
             names = sorted(each.name for each in self.path(folder).iterdir())
         except PermissionError as error:
@@ -49,7 +54,7 @@ class HostRoot:
             return []
         except (OSError, ValueError):
             return []
-        return [PurePath(folder, n) for n in names if n.endswith(suffixes) and n[0] != "."]
+        return [PurePath(folder, name) for name in names]
 
     def text(self, on_host: str | PurePath) -> str:
         """Read a file; "" if that fails."""

@@ -21,6 +21,9 @@ CONFIG = "etc/rancher/k3s/config.yaml"
 UNIT = "etc/systemd/system/k3s.service"
 # As the installation script writes it.
 EXEC = "[Service]\nExecStart=/usr/local/bin/k3s \\\n    server \\\n\t'{}' \\\n\t'{}' \\\n\n"
+AGENT = "[Service]\nExecStart=/usr/local/bin/k3s \\\n    agent \\\n\t'--server' \\\n"
+OPENRC = '#!/sbin/openrc-run\ncommand="/usr/local/bin/k3s"\ncommand_args="server \\\n\t{}"\n'
+LARGE = f"quota-backend-bytes={2 * SIZE}"
 
 
 def host_with(root, files, profile="k3s"):
@@ -34,29 +37,81 @@ def installer(root, files):
     return main_cluster(host_with(root, files)).installer
 
 
+def etcd_arguments(root):
+    """What k3s would give etcd, by the rules of its pkg/configfilearg."""
+    given = []
+    for file in (root / CONFIG, *sorted((root / f"{CONFIG}.d").iterdir())):
+        if file.exists() and file.suffix.lower() in (".yaml", ".yml"):
+            for key, value in yaml.safe_load(file.read_text()).items():
+                values = value if isinstance(value, list) else [value]
+                given = given + values if key.endswith("+") else values
+    return dict(each.lstrip("-").split("=") for each in given)
+
+
 @pytest.mark.parametrize(
     ("files", "kept"),
     [
         ({}, {}),
-        ({CONFIG: "etcd-arg: a=1"}, {"--a": "1"}),
-        ({CONFIG: {"etcd-arg": ["a=1", "quota-backend-bytes=5"]}}, {"--a": "1"}),
-        ({f"{CONFIG}.d/50-rancher.yaml": '{"etcd-arg": ["--b=2"]}'}, {"--b": "2"}),
-        ({CONFIG: "etcd-arg: [a=1]", f"{CONFIG}.d/tuning.yml": "etcd-arg+: b=2"}, {"--a": "1", "--b": "2"}),
+        ({CONFIG: "etcd-arg: a=1"}, {"a": "1"}),
+        ({CONFIG: {"etcd-arg": ["a=1", "quota-backend-bytes=5"]}}, {"a": "1"}),
+        ({f"{CONFIG}.d/50-rancher.yaml": '{"etcd-arg": ["--b=2"]}'}, {"b": "2"}),
+        ({CONFIG: "etcd-arg: [a=1]", f"{CONFIG}.d/tuning.yml": "etcd-arg+: b=2"}, {"a": "1", "b": "2"}),
         ({UNIT: EXEC.format("--etcd-arg", "a=1") + "# quota-backend-bytes=5\n"}, {}),
+        ({f"{CONFIG}.d/zzz.yaml": "etcd-arg: [a=1, quota-backend-bytes=5]"}, {"a": "1"}),
+        ({f"{CONFIG}.d/zzz-last.YAML": "etcd-arg: a=1", f"{CONFIG}.d/zzzz.txt": "etcd-arg: b=2"}, {"a": "1"}),
+        ({UNIT: EXEC.format("--kubelet-arg=--config=/opt/kubelet.yaml", "--debug")}, {}),
     ],
 )  # fmt: skip
 def test_the_printed_command_sets_the_quota_and_keeps_other_arguments(tmp_path, files, kept):
     for size in (SIZE, 3 * SIZE):
         command = installer(tmp_path, files).command_for(size)
         subprocess.run(["sh", "-c", command.replace("/etc/", f"{tmp_path}/etc/")], check=True)
-        after = host_with(tmp_path, {})
-        assert after.etcd_arguments == kept | {"--quota-backend-bytes": str(size)}
-        assert main_cluster(after).installer.pending_quota == size
+        assert etcd_arguments(tmp_path) == kept | {"quota-backend-bytes": str(size)}
+        assert installer(tmp_path, {}).pending_quota == size
+    assert len(list(tmp_path.rglob("*etcdmaint*"))) == 1
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {f"{CONFIG}.d/Quota.YAML": f"etcd-arg: [{LARGE}]"},
+        {f"{CONFIG}.d/.quota.yml": f"etcd-arg:\r\n  - '--{LARGE}'\r\n"},
+        {CONFIG: f"etcd-arg+: {LARGE}\netcd-arg+: a=1\n# etcd-arg: {LARGE}0"},
+        {UNIT: EXEC.format("--config", "/opt/k3s.yaml"), "opt/k3s.yaml": f"etcd-arg: {LARGE}"},
+        {UNIT: EXEC.format("--etcd-arg", LARGE)},
+    ],
+)
+def test_a_quota_that_waits_for_a_restart_is_found_wherever_the_server_reads_it(tmp_path, files):
+    assert installer(tmp_path, files).pending_quota == 2 * SIZE
+
+
+@pytest.mark.parametrize(
+    ("files", "restart"),
+    [
+        (
+            {"etc/systemd/system/k3s-edge.service": EXEC.format("a", "b")},
+            "systemctl restart --no-block k3s-edge",
+        ),
+        ({"etc/systemd/system/k3s-agent.service": AGENT}, "systemctl restart --no-block k3s"),
+        (
+            {UNIT: EXEC.format("a", "b"), "etc/init.d/k3s": OPENRC.format("")},
+            "systemctl restart --no-block k3s",
+        ),
+        ({"etc/init.d/k3s": OPENRC.format("")}, "rc-service k3s restart"),
+        (
+            {"etc/init.d/k3s-a b": OPENRC.format(f"'--etcd-arg={LARGE}'")},
+            "rc-service 'k3s-a b' restart",
+        ),
+    ],
+)
+def test_the_service_that_the_host_has_is_restarted(tmp_path, files, restart):
+    assert installer(tmp_path, files).restart == restart
 
 
 @pytest.mark.parametrize("file", [UNIT, f"{UNIT}.d/override.conf"])
 def test_a_quota_on_the_command_line_is_changed_there(tmp_path, file):
-    found = installer(tmp_path, {file: EXEC.format("--etcd-arg", "quota-backend-bytes=5")})
+    files = {UNIT: EXEC.format("a", "b"), file: EXEC.format("--etcd-arg", "quota-backend-bytes=5")}
+    found = installer(tmp_path, files)
     assert not found.command_for(SIZE)
     assert f"to {SIZE} in /{file}," in found.words_for(SIZE)
     assert found.restart.startswith("systemctl daemon-reload && ")
@@ -67,7 +122,7 @@ def test_a_quota_on_the_command_line_is_changed_there(tmp_path, file):
     [
         {UNIT: EXEC.format("--config", "/opt/k3s.yaml")},
         {UNIT: "ExecStartPre=/bin/sh -c '/usr/bin/true'\nExecStart=k3s server -c /opt/k3s.yaml"},
-        {f"{UNIT}.env": "K3S_CONFIG_FILE='/opt/k3s.yaml'"},
+        {UNIT: EXEC.format("-c", "/opt/a.yaml"), f"{UNIT}.env": "K3S_CONFIG_FILE='/opt/k3s.yaml'"},
     ],
 )
 def test_the_file_goes_beside_the_configuration_that_the_service_names(tmp_path, files):

@@ -35,7 +35,7 @@ class Installer:
     """The command after which a member has the new quota; "" if it restarts by itself."""
     server: Server | None = None
     pending_quota: int = 0
-    """The quota that its settings give etcd at the next start; 0 if they have none."""
+    """The largest quota in its settings, which may wait for a restart; 0 if they have none."""
 
     def words_for(self, size: int) -> str:
         """Say how a quota of so many bytes is set."""

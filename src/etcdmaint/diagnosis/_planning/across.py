@@ -138,9 +138,7 @@ def _with_caveats(facts: Facts, steps: Iterator[Step]) -> Iterator[Step]:
                 told.add(warning)
                 yield Step(warning, role=Role.WARNING)
         yield step
-        note = (
-            cures.how_to_restart(facts.installer) if Effect.RAISES_QUOTA in step.effect else where
-        )
+        note = cures.how_to_restart(facts) if Effect.RAISES_QUOTA in step.effect else where
         if Effect.SETS_FLAG in step.effect and note not in told:
             told.add(note)
             yield Step(note, role=Role.NOTE)

@@ -45,15 +45,15 @@ def where_flags_are(installer: Installer | None) -> str:
     return installer.flags if installer else _CONFIG_FILE
 
 
-def how_to_restart(installer: Installer | None) -> str:
+def how_to_restart(facts: Facts) -> str:
     """Say how a larger quota takes effect; "" if the page that its step links says enough."""
+    installer = facts.installer
     if not (installer and installer.restart):
         return ""
     # The command may return at once, and RKE2's old etcd goes on answering for a while.
-    return (
-        f"Then run `{installer.restart}`. Wait until `etcdmaint status` shows that member's new quota "
-        "before you change another."
-    )
+    restart = f"Then run `{installer.restart}`, and wait until `{facts.command('status')}` shows the new quota."
+    is_alone = len(facts.file.members if facts.file else facts.members) == 1
+    return restart if is_alone else f"{restart} Do both for each member, one at a time."
 
 
 def _prevention(text: str, effect: Effect = Effect.LIMITS_HISTORY) -> Step:
