@@ -20,6 +20,7 @@ from etcdmaint.host.settings import Settings
 
 _QUOTA = "quota-backend-bytes"
 _QUOTA_VALUE = re.compile(rf"{_QUOTA}=['\"\\]*(\d{{1,19}})\b")
+_REPLACES_ARGUMENTS = re.compile(r"""etcd-arg['"]?\s*:""")
 _DROP_IN = "etcdmaint-quota.yaml"
 _UNITS = {"k3s": "k3s", "rke2": "rke2-server"}
 _TALOS_PATCH = f'{{"cluster":{{"etcd":{{"extraArgs":{{"{_QUOTA}":"{BYTES}"}}}}}}}}'
@@ -91,13 +92,15 @@ def _with_settings(found: Installer, host: HostConfiguration, service: Service) 
     config = service.config or host.profile.server_config
     first, *drop_ins = config_files(HostRoot(host.root.folder), config)
     texts = settings_in(host.root, (first, *drop_ins))
-    named = _QUOTA_VALUE.findall("\n".join((*texts.values(), *service.files.values())))
+    in_effect = _REPLACES_ARGUMENTS.split("\n".join(texts.values()))[-1]
+    named = _QUOTA_VALUE.findall("\n".join((in_effect, *service.files.values())))
     found = replace(found, pending_quota=max(map(int, named), default=0))
     if overriding := [file for file, text in service.files.items() if _QUOTA in text]:
         reload = "" if service.is_openrc else "systemctl daemon-reload && "
         return replace(
             found,
-            quota=f"change {_QUOTA} to {BYTES} in {overriding[-1]}, which overrides etcd-arg in config.yaml",
+            quota=f"change {_QUOTA} to {BYTES} in {overriding[-1]}, which overrides etcd-arg in config.yaml. "
+            "If an install script writes that file, change its arguments too, or an upgrade undoes this",
             set_quota="",
             restart=f"{reload}{found.restart}",
         )

@@ -17,14 +17,16 @@ from etcdmaint.host.root import HostRoot
 _UNIT_FOLDERS = ("/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system")
 _OPENRC_FOLDER = "/etc/init.d"
 _YAML = (".yaml", ".yml")
-_CONFIG_FLAG = re.compile(r"""\s['"]?(?:--config|-c)['"=\s\\]+(/[^'"\s]+\.ya?ml)""")
+# A shell has -c too, so that flag counts only before a YAML file.
+_CONFIG_FLAG = re.compile(r"""\s['"]?(?:--config|-c(?=\W+\S+\.ya?ml))['"=\s\\]+(/[^'"\s]+)""")
 _CONFIG_VARIABLE = re.compile(r"""(?:K3S|RKE2)_CONFIG_FILE=['"]?(/[^'"\s]+)""")
+_COMMENT = re.compile(r"(?m)^[ \t]*[#;].*\n?|[ \t]#.*")
 _RUNS_SERVER = re.compile(r"""(?:/k3s|command_args=)['"\s\\]+server\b""")
 
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """What starts the server. `files` has the text of each of its files, without comments."""
+    """What starts the server. `files` has its command line and its variables, by the file that sets them."""
 
     name: str
     files: Mapping[PurePath, str] = field(default_factory=dict, repr=False)
@@ -60,16 +62,29 @@ def service_on(root: HostRoot, usual: str) -> Service:
 
 def _service(root: HostRoot, name: str) -> Service | None:
     units = settings_in(root, (PurePath(each, f"{name}.service") for each in _UNIT_FOLDERS))
-    own = f"{_UNIT_FOLDERS[0]}/{name}.service"
     if units:
-        overrides = HostRoot(root.folder).files(f"{own}.d", ".conf")
-        files = (next(iter(units)), f"/etc/default/{name}", f"{own}.env", *overrides)
-        return Service(name, settings_in(root, files))
+        overrides = HostRoot(root.folder).files(f"{_UNIT_FOLDERS[0]}/{name}.service.d", ".conf")
+        return _of_systemd(root, name, settings_in(root, (next(iter(units)), *overrides)))
     script = f"{_OPENRC_FOLDER}/{name}"
     if "openrc-run" not in HostRoot(root.folder).text(script):
         return None
     variables = (f"/etc/conf.d/{name}", f"/etc/rancher/k3s/{name}.env")
     return Service(name, settings_in(root, (script, *variables)), is_openrc=True)
+
+
+def _of_systemd(root: HostRoot, name: str, texts: Mapping[PurePath, str]) -> Service:
+    """`texts` are the unit and its overrides. Only the last ExecStart counts."""
+
+    def lines(setting: str) -> list[tuple[PurePath, str]]:
+        line = re.compile(rf"(?m)^[ \t]*{setting}[ \t]*=((?:.*\\\r?\n)*.*)")
+        return [(file, value) for file, text in texts.items() for value in line.findall(text)]
+
+    named = (value.strip().lstrip("-").replace("%N", name) for _, value in lines("EnvironmentFile"))
+    variables = settings_in(root, filter(None, named))
+    files: dict[PurePath, str] = {}
+    for file, value in (*lines("ExecStart")[-1:], *lines("Environment"), *variables.items()):
+        files[file] = f"{files.get(file, '')}\n{value}"
+    return Service(name, files)
 
 
 def config_files(root: HostRoot, first: str) -> list[PurePath]:
@@ -83,4 +98,4 @@ def settings_in(root: HostRoot, files: Iterable[str | PurePath]) -> dict[PurePat
     # A user who may not read these can still reach etcd, and needs no warning.
     quiet = HostRoot(root.folder)
     texts = {PurePath(each): quiet.text(each) for each in files}
-    return {file: re.sub(r"(?m)^[ \t]*[#;].*", "", text) for file, text in texts.items() if text}
+    return {file: _COMMENT.sub("", text) for file, text in texts.items() if text}

@@ -23,6 +23,7 @@ UNIT = "etc/systemd/system/k3s.service"
 EXEC = "[Service]\nExecStart=/usr/local/bin/k3s \\\n    server \\\n\t'{}' \\\n\t'{}' \\\n\n"
 AGENT = "[Service]\nExecStart=/usr/local/bin/k3s \\\n    agent \\\n\t'--server' \\\n"
 OPENRC = '#!/sbin/openrc-run\ncommand="/usr/local/bin/k3s"\ncommand_args="server \\\n\t{}"\n'
+VARIABLE = "K3S_CONFIG_FILE='/opt/k3s.yaml'"
 LARGE = f"quota-backend-bytes={2 * SIZE}"
 
 
@@ -59,6 +60,10 @@ def etcd_arguments(root):
         ({UNIT: EXEC.format("--etcd-arg", "a=1") + "# quota-backend-bytes=5\n"}, {}),
         ({f"{CONFIG}.d/zzz.yaml": "etcd-arg: [a=1, quota-backend-bytes=5]"}, {"a": "1"}),
         ({f"{CONFIG}.d/zzz-last.YAML": "etcd-arg: a=1", f"{CONFIG}.d/zzzz.txt": "etcd-arg: b=2"}, {"a": "1"}),
+        ({CONFIG: f"etcd-arg: [a=1] # at most {LARGE}"}, {"a": "1"}),
+        ({CONFIG: f"etcd-arg: [{LARGE}]", f"{CONFIG}.d/50-rancher.yaml": '{"etcd-arg": ["b=2"]}'}, {"b": "2"}),
+        ({UNIT: "ExecStartPre=vault --config /etc/a.yaml\nExecStart=/bin/sh -c '/bin/k3s server'"}, {}),
+        ({UNIT: EXEC.format("--etcd-arg", LARGE), f"{UNIT}.d/a.conf": "ExecStart=\nExecStart=k3s server"}, {}),
         ({UNIT: EXEC.format("--kubelet-arg=--config=/opt/kubelet.yaml", "--debug")}, {}),
     ],
 )  # fmt: skip
@@ -77,7 +82,7 @@ def test_the_printed_command_sets_the_quota_and_keeps_other_arguments(tmp_path, 
         {f"{CONFIG}.d/Quota.YAML": f"etcd-arg: [{LARGE}]"},
         {f"{CONFIG}.d/.quota.yml": f"etcd-arg:\r\n  - '--{LARGE}'\r\n"},
         {CONFIG: f"etcd-arg+: {LARGE}\netcd-arg+: a=1\n# etcd-arg: {LARGE}0"},
-        {UNIT: EXEC.format("--config", "/opt/k3s.yaml"), "opt/k3s.yaml": f"etcd-arg: {LARGE}"},
+        {UNIT: EXEC.format("--config", "/opt/k3s.conf"), "opt/k3s.conf": f"etcd-arg: {LARGE}"},
         {UNIT: EXEC.format("--etcd-arg", LARGE)},
     ],
 )
@@ -122,7 +127,18 @@ def test_a_quota_on_the_command_line_is_changed_there(tmp_path, file):
     [
         {UNIT: EXEC.format("--config", "/opt/k3s.yaml")},
         {UNIT: "ExecStartPre=/bin/sh -c '/usr/bin/true'\nExecStart=k3s server -c /opt/k3s.yaml"},
-        {UNIT: EXEC.format("-c", "/opt/a.yaml"), f"{UNIT}.env": "K3S_CONFIG_FILE='/opt/k3s.yaml'"},
+        {
+            UNIT: EXEC.format("-c", "/opt/a.yaml") + f"EnvironmentFile=-/{UNIT}.env",
+            f"{UNIT}.env": VARIABLE,
+        },
+        {
+            UNIT: "EnvironmentFile=-/etc/sysconfig/%N\n" + EXEC.format("a", "b"),
+            "etc/sysconfig/k3s": VARIABLE,
+        },
+        {
+            UNIT: EXEC.format("a", "b"),
+            f"{UNIT}.d/a.conf": "Environment=K3S_CONFIG_FILE=/opt/k3s.yaml",
+        },
     ],
 )
 def test_the_file_goes_beside_the_configuration_that_the_service_names(tmp_path, files):

@@ -77,9 +77,9 @@ def _ask_others(facts: Facts) -> Iterator[Step]:
     """A profile often reaches only this host's member. The others may have been healed while it was down."""
     if _others(facts):
         yield Step(
-            f"First run `{facts.command('status')}` on another member's host. If etcd takes writes there, this "
-            "file is outdated. Then skip this plan. Start only this member, with a quota that is larger than "
-            "its file and no smaller than theirs, and defragment it.",
+            f"First run `{facts.command('status')}` on another member's host. If etcd takes writes there, skip "
+            "this plan. Then start only this member, with a quota that is larger than its file and no smaller "
+            "than theirs, and defragment it.",
             role=Role.WARNING,
         )
 

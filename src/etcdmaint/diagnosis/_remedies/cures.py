@@ -53,7 +53,8 @@ def how_to_restart(facts: Facts) -> str:
     # The command may return at once, and RKE2's old etcd goes on answering for a while.
     restart = f"Then run `{installer.restart}`, and wait until `{facts.command('status')}` shows the new quota."
     is_alone = len(facts.file.members if facts.file else facts.members) == 1
-    return restart if is_alone else f"{restart} Do both for each member, one at a time."
+    others = " Do both on the host of each member that needs it, one at a time."
+    return restart if is_alone else restart + others
 
 
 def _prevention(text: str, effect: Effect = Effect.LIMITS_HISTORY) -> Step:
