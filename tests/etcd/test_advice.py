@@ -138,6 +138,8 @@ def test_a_filling_cluster_gets_its_deadline_and_a_cure(start, shape):
 
     assert scene.diagnose() == "READ-ONLY"
     scene.follow()
+    if shape.startswith("new keys") and scene.diagnose() == "READ-ONLY":
+        scene.follow()  # The writer has filled it again, between the rescue and the larger quota.
     scene.load.refused_at = None
     scene.diagnose()
     scene.follow()
@@ -158,7 +160,7 @@ def test_quota_protection_alone_keeps_etcd_writable(start):
     scene.wait_for_compactions(2)
     scene.load.close()
     scene.write(rewrite(50_000), 10)
-    assert (scene.diagnose(), "--auto-compaction" in scene.text) == ("AT RISK", False)
+    assert (scene.diagnose(), "--auto-compaction-retention=" in scene.text) == ("AT RISK", False)
     scene.follow(skip="(?!Turn on quota protection)")
     scene.wait_for_compactions(4)
     scene.diagnose()

@@ -45,7 +45,8 @@ class Scene:
         return next(each for each in self.commands if words in each)
 
     def run(self, words):
-        said = self.etcdmaint(*shlex.split(self.command(words))[1:], "--yes")
+        words = shlex.split(self.command(words))[1:]
+        said = self.etcdmaint(*words, *["--yes"] * (words[0] != "compact"))
         assert said.code == 0, said.everything
 
     def fill_with_events(self):
@@ -109,6 +110,21 @@ def test_a_full_k3s_keeps_its_quota_by_the_printed_purge(k3s):
     k3s.run("--in-etcd")
     k3s.run("rescue")
     k3s.assert_takes_writes()
+
+
+def test_a_full_k3s_without_an_alarm_keeps_its_quota_too(k3s):
+    overfill(k3s.cluster)
+    k3s.cluster.etcdctl("alarm", "disarm")
+    k3s.member.stop()
+    k3s.diagnose()
+    assert "If it says that NOSPACE is not armed" in k3s.said.out
+    k3s.member.start()
+    told = k3s.etcdmaint("rescue", "--yes", *k3s.flags).everything
+    k3s.diagnose(*shlex.split(told.partition("`etcdmaint diagnose")[2].partition("`")[0]))
+    for command in k3s.commands:
+        k3s.run(command)
+    k3s.assert_takes_writes()
+    assert k3s.member.status().db_size < QUOTA / 2
 
 
 def test_a_copy_of_the_directory_tells_its_quota_and_no_hosts_commands(k3s, tmp_path):

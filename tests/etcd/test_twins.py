@@ -40,7 +40,9 @@ def test_a_protected_etcd_ends_no_worse_than_its_twin(scene, seed, tmp_path):
     if "Not rescued: with further writes" in played.log:
         # One more fill needs another segment of the log.
         assert scene.spare_disk < OPEN_WAL / 2, "a volume with room was left full"
-        assert "reason=NoDiskSpace" in played.log.partition("reason=Rescuing")[0], "nobody was told"
+        # A user who may not rescue is told that instead.
+        before = played.log.partition("reason=Rescuing")[0]
+        assert re.search("reason=(NoDiskSpace|PermissionDenied)", before), "nobody was told"
     else:
         assert played.healed or not played.promised, "it was Protected, and stayed full"
     if not played.healed and protected.compacted >= protected.last_written:

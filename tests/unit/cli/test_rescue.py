@@ -273,11 +273,13 @@ def test_ctrl_c_while_etcd_is_counted_only_ends_the_counting(counted: Counted) -
 
 
 @pytest.mark.parametrize(
-    ("file", "quota", "takes"), [(145, 128, False), (127, 128, True), (145, None, True)]
+    ("file", "quota", "takes"),
+    [(145, 128, False), (127, 128, False), (126, 128, True), (145, None, True)],
 )
 def test_a_file_above_its_quota_is_not_said_to_take_writes(file, quota, takes) -> None:
     row = MemberRow(
         name="etcd-0", member_id=1, db_size_before=file << 20, quota_bytes=quota and quota << 20
     )
-    told = _not_armed(Findings(rows=(row,)))
-    assert ("takes writes" in told, "The next write arms it" in told) == (takes, not takes)
+    told = _not_armed(Findings(rows=(row,)), "--profile=k3s")
+    assert ("takes writes" in told, "diagnose --profile=k3s" in told) == (takes, not takes)
+    assert ("The next write arms it" in told) == (file > 128 and not takes)

@@ -102,7 +102,21 @@ def test_a_larger_quota_that_waits_for_a_restart_is_not_lowered():
 
 def test_a_quota_that_was_raised_is_not_raised_again():
     facts = replace(file_of(), members=(member("db", 2048, 2040, quota=4096),))
-    assert commands(facts) == "etcdmaint rescue --profile=k3s"
+    assert [each.split()[1] for each in commands(facts).splitlines()] == [
+        "start",
+        "rescue",
+        "diagnose",
+    ]
+
+
+@pytest.mark.parametrize("profile", ["k3s", "kubeadm"])
+@pytest.mark.parametrize("is_stored", [True, False])
+def test_a_rescue_that_may_find_no_alarm_says_what_to_do_then(profile, is_stored):
+    facts = file_of(profile, "history")
+    if is_stored:
+        facts = replace(facts, members=(replace(facts.members[0], alarms=tuple(FULL)),))
+    rescue = [each for each in steps(facts) if " rescue " in each.command][-1]
+    assert ("NOSPACE is not armed" in str(rescue.notes)) is not is_stored
 
 
 def test_no_etcd_is_run_without_a_safe_configuration():
@@ -135,9 +149,26 @@ def without_majority(profile):
 @pytest.mark.parametrize(("size", "state"), [(2048, State.READ_ONLY), (500, State.NO_MAJORITY)])
 def test_a_reset_is_offered_only_if_the_file_has_room(profile, size, state):
     asked = without_majority(profile)
-    found, _ = with_file(conclude(asked, 1.0), asked, file_of(profile, servers=3, size=size))
+    file = file_of(profile, servers=3, size=size)
+    file = file if state is State.READ_ONLY else replace(file, alarms=frozenset())
+    found, _ = with_file(conclude(asked, 1.0), asked, file)
     offered = re.search("cluster-reset|force-new-cluster|snapshot restore", str(found.plan.steps))
     assert (found.state, bool(offered)) == (state, state is State.NO_MAJORITY)
+
+
+@pytest.mark.parametrize("profile", ["k3s", "rke2"])
+def test_no_reset_is_offered_once_the_first_of_three_full_servers_has_its_quota(profile):
+    asked = without_majority(profile)
+    raised = replace(file_of(profile, servers=3), members=(member("db", 2048, 2040, quota=4096),))
+    found, _ = with_file(conclude(asked, 1.0), asked, raised)
+    assert "The other servers may still be full" in str(found.plan.steps)
+    assert not re.search("cluster-reset|snapshot restore", str(found.plan.steps))
+
+
+def test_an_old_alarm_in_a_file_with_room_says_nothing_of_a_cluster_that_works():
+    asked = Facts(members=(member(), member("m1"), down("m2")), majority=True)
+    told = conclude(asked, 1.0)
+    assert with_file(told, asked, file_of(servers=3, size=500))[0] is told
 
 
 @pytest.mark.parametrize("profile", TABLE)

@@ -19,7 +19,7 @@ def with_file(found: Diagnosis, asked: Facts, file: Facts) -> tuple[Diagnosis, F
     of_file = conclude(_with_quota_of(asked, file), found.seconds)
     if found.state is State.DAMAGED:
         return found, asked  # One file does not show that members differ.
-    if of_file.state is State.DAMAGED or _is_full(file):
+    if of_file.state is State.DAMAGED or _explains_outage(file, asked):
         # Members that are missing may be so for another reason.
         lost = (
             replace(each, steps=()) for each in found.findings if each.state is State.NO_MAJORITY
@@ -45,9 +45,14 @@ def _with_quota_of(asked: Facts, file: Facts) -> Facts:
     return replace(file, installer=replace(file.installer, pending_quota=least))
 
 
-def _is_full(file: Facts) -> bool:
-    """An alarm in a file that has room explains no outage, and neither does a removed member's."""
-    if file.file and file.file.is_removed:
+def _explains_outage(file: Facts, asked: Facts) -> bool:
+    """A full file does, unless its member was removed.
+
+    An alarm in a file that has room does only where servers exit on a full etcd: the others may still be full.
+    """
+    if AlarmKind.NOSPACE not in file.alarms or (file.file and file.file.is_removed):
         return False
-    lacks_room = not all(has_room(each.db_size, each.quota) for each in file.measured)
-    return AlarmKind.NOSPACE in file.alarms and lacks_room
+    if not all(has_room(each.db_size, each.quota) for each in file.measured):
+        return True
+    is_served = bool(asked.measured and asked.majority)
+    return bool(file.installer and file.installer.server) and not is_served

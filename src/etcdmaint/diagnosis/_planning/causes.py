@@ -81,7 +81,8 @@ def _outlived_alarm(fill: Fill) -> Cause | None:
         return None
     if any(each.alarms for each in fill.facts.members if each.error):
         return Cause("not known: the member that raised the alarm does not answer.")
-    return Cause("no member that answers is full now. etcd keeps an alarm until it is disarmed.")
+    room = "this file has room now" if fill.facts.file else "no member that answers is full now"
+    return Cause(f"{room}. etcd keeps an alarm until it is disarmed.")
 
 
 def _smaller_quota(fill: Fill) -> Cause | None:

@@ -17,6 +17,7 @@ from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis._model.installer import Installer, Server
 from etcdmaint.diagnosis._planning import reclaim, space_steps
 from etcdmaint.diagnosis._planning.causes import Cause, cause_of
+from etcdmaint.diagnosis._planning.rescue_steps import without_alarm
 from etcdmaint.diagnosis._remedies import cures, writers
 from etcdmaint.diagnosis._remedies.defrag_steps import run_of
 from etcdmaint.diagnosis._remedies.deletion import refusal
@@ -30,6 +31,7 @@ from etcdmaint.storage.account import OLD
 _LOST_HOSTS = Step(
     "If most of their hosts are gone for good, see docs/runbooks/LostMajority.md.", role=Role.NOTE
 )
+_WHAT_IS_LEFT = "See what is left to do, and how to give the space back:"
 
 
 def exiting_server(fill: Fill) -> Installer | None:
@@ -47,8 +49,13 @@ def while_down(fill: Fill) -> tuple[Step, ...]:
     started = Fill(replace(facts, file=replace(facts.file, has_checksum=True)), fill.member)
     cause = cause_of(started)
     usual = space_steps.while_full(started, cause)
-    if not ((installer := exiting_server(fill)) and installer.server):
+    installer = facts.installer
+    if not (installer and installer.server):
         return (*_ask_others(facts), *_start(facts), *usual)
+    if not exiting_server(fill):
+        return tuple(
+            _in_a_row(_start_with_room(facts, installer.name, installer.server), Role.CURE)
+        )
     size = max(_quota_that_fits(fill), installer.pending_quota)
     raised = replace(started.facts, alarms=frozenset(), raised_quota=size)
     one_way = (
@@ -141,8 +148,29 @@ def _raise_quota(fill: Fill, installer: Installer, size: int) -> Iterator[Step]:
             effect=Effect.RAISES_QUOTA | Effect.RESTARTS_MEMBERS,
         )
         yield _LOST_HOSTS
-    facts = replace(facts, raised_quota=size)
-    yield facts.step(
+    yield _rescue_if_armed(replace(facts, raised_quota=size))
+
+
+def _start_with_room(facts: Facts, name: str, server: Server) -> Iterator[Step]:
+    """The file has the alarm and room, as when only this server's quota has been raised so far."""
+    yield Step(
+        f"Start {name}, unless it runs. Its file has room now:",
+        server.start,
+        effect=Effect.RESTORES_MEMBER,
+    )
+    if _others(facts):
+        yield Step(
+            "The other servers may still be full. On each that does not stay up, follow the plan of:",
+            facts.command("diagnose"),
+            effect=Effect.MEASURES,
+        )
+        yield _LOST_HOSTS
+    yield _rescue_if_armed(facts)
+    yield Step(_WHAT_IS_LEFT, facts.command("diagnose"), effect=Effect.MEASURES)
+
+
+def _rescue_if_armed(facts: Facts) -> Step:
+    return facts.step(
         f"Wait until `{facts.command('status')}` shows {'every' if _others(facts) else 'the'} member. Only if "
         "it still shows NOSPACE, rescue etcd. Only old revisions are lost:",
         run_of(facts, Verb.RESCUE),
@@ -166,8 +194,7 @@ def _remove_cause(fill: Fill, raised: Facts, cause: Cause) -> Iterator[Step]:
         yield from deletion(raised, fill.excess, Role.FOLLOW_UP, _needed(fill))
     elif cause.part == OLD:
         yield reclaim.compaction(raised)
-    text = "See what is left to do, and how to give the space back:"
-    yield Step(text, raised.command("diagnose"), effect=Effect.MEASURES)
+    yield Step(_WHAT_IS_LEFT, raised.command("diagnose"), effect=Effect.MEASURES)
 
 
 def _keep_quota(fill: Fill, cause: Cause, installer: Installer, server: Server) -> Iterator[Step]:
@@ -211,6 +238,7 @@ def _make_room(fill: Fill) -> Iterator[Step]:
     if is_purged or fill.rescue_suffices:
         text = "Make etcd accept writes again. Only old revisions are lost:"
         yield facts.step(text, run_of(facts, Verb.RESCUE))
+        yield from without_alarm(facts)
     else:
         text = "See what can be deleted, and follow that plan up to its rescue:"
         yield Step(text, facts.command("diagnose"), effect=Effect.MEASURES)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -12,6 +13,7 @@ from etcdmaint.diagnosis.brake import brake_in_rescue
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 from etcdmaint.diagnosis.fragmentation import unsafe_warning
 from etcdmaint.diagnosis.summary import MemberReport
+from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.quota import NEARLY_FULL, has_room
 
 _PROBE = Step(
@@ -48,6 +50,7 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
         lost = "Current values stay, but old revisions can no longer be read"
     yield replace(facts.step(f"{lead}. {lost}:", call), gain=gain)
     yield from (Step(text, role=Role.NOTE) for text in _notes(facts))
+    yield from without_alarm(facts)
     # For Pods, the rescue reads the probe itself.
     if (facts.silent or facts.restarted or facts.is_stopped) and not facts.statefulset:
         yield replace(_PROBE, role=Role.DETAIL) if facts.is_stopped else _PROBE
@@ -58,6 +61,16 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     if facts.is_stopped:
         yield Step("If you have started a plain etcd, stop it. Then start the application.")
     yield from brake_in_rescue(facts, flood, rescue=call) if flood else ()
+
+
+def without_alarm(facts: Facts) -> Iterator[Step]:
+    """A rescue begins only under NOSPACE, and a full etcd that nobody writes to does not arm it."""
+    if facts.file and not any(AlarmKind.NOSPACE in each.alarms for each in facts.members):
+        yield Step(
+            "If it says that NOSPACE is not armed, it has made no room. Then run the `diagnose` that it "
+            "prints, and follow that plan before you go on.",
+            role=Role.NOTE,
+        )
 
 
 def _notes(facts: Facts) -> Iterator[str]:
@@ -91,11 +104,17 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
         return
     size, url = facts.raised_quota or facts.members[0].quota, "http://127.0.0.1:23790"
     log = " --wal-dir=WAL_DIR" if facts.file.in_directory and facts.file.wal is None else ""
-    own = "" if size else ", with the application's quota"
+    own = ""
+    if not size:
+        own = (
+            ". BYTES is the application's quota, or 2147483648 if it sets none. With a larger one, the rescue "
+            "may free nothing"
+        )
+    directory = shlex.quote(facts.file.directory or "DIR")
     yield Step(
-        f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory DIR. As the "
-        f"owner of DIR, start a plain etcd of the same minor release{own}:",
-        f"etcd --data-dir=DIR{log} --quota-backend-bytes={size or 'BYTES'} "
+        f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory. As its "
+        f"owner, start a plain etcd of the same minor release{own}:",
+        f"etcd --data-dir={directory}{log} --quota-backend-bytes={size or 'BYTES'} "
         f"--listen-peer-urls=http://127.0.0.1:23800 --listen-client-urls={url} --advertise-client-urls={url}",
         effect=Effect.RESTORES_MEMBER,
     )
