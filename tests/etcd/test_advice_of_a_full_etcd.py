@@ -69,7 +69,11 @@ def test_the_only_member_is_rescued_by_a_plain_etcd(start, version, tmp_path):
     found = scene.step(r"etcd (--data-dir.*)")[1], scene.step(r"Add (\S+) to the next")[1]
     with ExitStack() as stack:
         ports, told = stack.enter_context(Ports()), " ".join(found)
-        own = {":23790": f":{ports.take()}", ":23800": f":{ports.take()}"}
+        own = {
+            ":23790": f":{ports.take()}",
+            ":23800": f":{ports.take()}",
+            "DIR": str(scene.first.data_dir),
+        }
         *flags, endpoints = re.sub("|".join(own), lambda each: own[each[0]], told).split()
         plain = Server("plain", [scene.first.server.arguments[0], *flags], tmp_path / "log")
         stack.enter_context(plain)
@@ -84,7 +88,7 @@ def test_the_only_member_is_rescued_by_a_plain_etcd(start, version, tmp_path):
 
 def test_several_members_are_started_with_their_own_settings(start):
     scene = stopped(filled(start(quota=4, size=2)))
-    assert "--data-dir=" not in scene.text
+    assert "--data-dir=DIR" not in scene.text
     scene.step("on each member's host")
     for member in scene.cluster.members:
         member.server.start()

@@ -109,6 +109,18 @@ def test_a_quota_that_was_raised_is_not_raised_again():
     ]
 
 
+def test_a_raised_quota_does_not_hide_a_tight_disk():
+    facts = replace(file_of(free=GIB), members=(member("db", 2048, 2040, quota=4096),))
+    assert steps(facts)[0].source.effect is Effect.FREES_VOLUME
+
+
+def test_an_unknown_quota_is_no_room():
+    facts = file_of()
+    facts = replace(facts, members=(replace(facts.members[0], quota=None),))
+    assert "has room" not in str(conclude(facts, 1.0))
+    assert "--quota-backend-bytes" in str(steps(facts))
+
+
 @pytest.mark.parametrize("profile", ["k3s", "kubeadm"])
 @pytest.mark.parametrize("is_stored", [True, False])
 def test_a_rescue_that_may_find_no_alarm_says_what_to_do_then(profile, is_stored):

@@ -24,7 +24,7 @@ from etcdmaint.diagnosis._remedies.deletion import refusal
 from etcdmaint.diagnosis._remedies.purge_steps import deletion, is_disposable, prefix_in_etcd
 from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.etcd._local_disk import SEGMENT
-from etcdmaint.health.quota import NEARLY_FULL
+from etcdmaint.health.quota import NEARLY_FULL, has_room
 from etcdmaint.quantities import format_size
 from etcdmaint.storage.account import OLD
 
@@ -50,12 +50,10 @@ def while_down(fill: Fill) -> tuple[Step, ...]:
     cause = cause_of(started)
     usual = space_steps.while_full(started, cause)
     installer = facts.installer
-    if not (installer and installer.server):
+    if installer and installer.server and has_room(fill.member.db_size, fill.member.quota):
+        return tuple(_in_a_row(_start_with_room(fill, installer.name, installer.server), Role.CURE))
+    if not (installer and installer.server and exiting_server(fill)):
         return (*_ask_others(facts), *_start(facts), *usual)
-    if not exiting_server(fill):
-        return tuple(
-            _in_a_row(_start_with_room(facts, installer.name, installer.server), Role.CURE)
-        )
     size = max(_quota_that_fits(fill), installer.pending_quota)
     raised = replace(started.facts, alarms=frozenset(), raised_quota=size)
     one_way = (
@@ -121,14 +119,18 @@ def _quota_that_fits(fill: Fill) -> int:
     return min(usual, least) if _missing_room(fill, usual) else usual
 
 
-def _raise_quota(fill: Fill, installer: Installer, size: int) -> Iterator[Step]:
-    facts = fill.facts
-    if missing := _missing_room(fill, size):
+def _free_disk(fill: Fill, quota: int) -> Iterator[Step]:
+    if missing := _missing_room(fill, quota):
         yield Step(
-            f"Free {format_size(missing)} on the volume of etcd's data directory, or enlarge it. With a larger "
-            "quota, it could fill up. Delete nothing in that directory (docs/runbooks/VolumeFull.md).",
+            f"Free {format_size(missing)} on the volume of etcd's data directory, or enlarge it. "
+            "Otherwise it could fill up. Delete nothing in that directory (docs/runbooks/VolumeFull.md).",
             effect=Effect.FREES_VOLUME,
         )
+
+
+def _raise_quota(fill: Fill, installer: Installer, size: int) -> Iterator[Step]:
+    facts = fill.facts
+    yield from _free_disk(fill, size)
     command = installer.command_for(size)
     yield Step(
         f"Raise the quota to {format_size(size)}, which loses nothing. For {installer.name}, "
@@ -151,10 +153,12 @@ def _raise_quota(fill: Fill, installer: Installer, size: int) -> Iterator[Step]:
     yield _rescue_if_armed(replace(facts, raised_quota=size))
 
 
-def _start_with_room(facts: Facts, name: str, server: Server) -> Iterator[Step]:
+def _start_with_room(fill: Fill, name: str, server: Server) -> Iterator[Step]:
     """The file has the alarm and room, as when only this server's quota has been raised so far."""
+    facts = fill.facts
+    yield from _free_disk(fill, fill.size)  # The server may defragment the file at its start.
     yield Step(
-        f"Start {name}, unless it runs. Its file has room now:",
+        f"Start {name}, unless it runs. Its file has room now. If it still exits, read its log:",
         server.start,
         effect=Effect.RESTORES_MEMBER,
     )

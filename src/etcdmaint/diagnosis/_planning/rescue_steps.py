@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -110,11 +109,10 @@ def _plain_etcd(facts: Facts) -> Iterator[Step]:
             ". BYTES is the application's quota, or 2147483648 if it sets none. With a larger one, the rescue "
             "may free nothing"
         )
-    directory = shlex.quote(facts.file.directory or "DIR")
     yield Step(
-        f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory. As its "
-        f"owner, start a plain etcd of the same minor release{own}:",
-        f"etcd --data-dir={directory}{log} --quota-backend-bytes={size or 'BYTES'} "
+        f"Start the member. {lead} If yours does, stop it, and back up etcd's data directory DIR, which has "
+        f"the folder `member`. As the owner of DIR, start a plain etcd of the same minor release{own}:",
+        f"etcd --data-dir=DIR{log} --quota-backend-bytes={size or 'BYTES'} "
         f"--listen-peer-urls=http://127.0.0.1:23800 --listen-client-urls={url} --advertise-client-urls={url}",
         effect=Effect.RESTORES_MEMBER,
     )

@@ -40,8 +40,6 @@ class MemberFiles:
     error: str = ""
     release: str = ""
     """The minor release that the cluster runs, such as 3.6; "" if the database does not say."""
-    directory: str = ""
-    """The --data-dir with which etcd would find the database; "" if it is in no folder `member`."""
 
     @property
     def is_removed(self) -> bool:
@@ -73,8 +71,6 @@ def read_member_files(file: DatabaseFile) -> MemberFiles:
     path = file.path.absolute()
     if path.parts[-2:] != ("snap", "db") or file.name != str(file.path):
         return files
-    if path.parents[1].name == "member":
-        files = replace(files, directory=str(path.parents[2]))
     try:
         before = _times_written(path.parent)
         found = _with_raft_files(files, path.parent)
