@@ -74,6 +74,6 @@ def test_a_member_that_is_left_alone_leads_to_diagnose():
 @pytest.mark.parametrize(("head", "is_empty"), [(1, True), (2, False)])
 def test_only_an_etcd_that_was_never_written_is_called_empty(head, is_empty):
     """Keys that were too many to count are given as 0 too."""
-    told = _not_armed(Findings(head=head, live_keys=0))
+    told = _not_armed(Findings(head=head, live_keys=0), "")
     assert ("is empty" in told, "--data-dir" in told) == (is_empty, is_empty)
     assert "nothing to rescue" in told
