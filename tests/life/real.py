@@ -28,7 +28,7 @@ from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.gateway import UNANSWERED, text
 from tests.controlplane.kubeapi import ApiError
-from tests.controlplane.processes import Server, wait_until
+from tests.controlplane.processes import NotReady, Server, wait_until
 from tests.etcd.commandline import patient
 from tests.etcd.planting import plant
 from tests.etcd.twins import CRITICAL, MIB, compaction_seconds, seconds_to_absorb
@@ -78,6 +78,17 @@ def answer_to(question):
 
 def insist(request, what):
     return wait_until(lambda: answer_to(request), what, 180, pause=0.3)
+
+
+def has_joined(member):
+    """A new member exits if the peer that it asks is blocked, and has not applied the change yet."""
+    try:
+        member.start(120)
+    except NotReady as error:
+        if "error validating peerURLs" not in str(error):
+            raise
+        return False
+    return True
 
 
 class Replica:
@@ -446,7 +457,7 @@ class RealStage:
             old.server.arguments.append("--initial-cluster-token=stranger")
             old.start(120)
             self._strangers.append(old)
-        new.start(120)
+        wait_until(lambda: has_joined(new), "the learner has joined", 180, pause=0.3)
         insist(
             lambda: (
                 not (row := listed(new)).get("isLearner") or change("promote", {"ID": row["ID"]})

@@ -13,7 +13,7 @@ from tests.life.scenes import Scene
 
 pytestmark = [pytest.mark.cluster, pytest.mark.soak, pytest.mark.timeout(1500)]
 
-FAILED = (11,)
+FAILED = (0, 11)
 """A seed that has ever failed stays here."""
 FIRST, LAST = map(int, os.environ.get("ETCDMAINT_SEEDS", "0-29").split("-"))
 
