@@ -100,5 +100,5 @@ def test_no_drawn_shape_ends_worse_than_without_protection_or_without_a_hold(see
     outcome, faults = judge(shape := Shape.draw(seed))
     print(shape, *outcome.log, outcome, sep="\n")
     if faults == [LIMITS.get(seed)]:
-        pytest.xfail(LIMITS[seed])
+        pytest.xfail(f"{LIMITS[seed]}: docs/decisions/0405 states this limit for bursts")
     assert faults == []
