@@ -210,7 +210,10 @@ class Api:
         send = self._answer_kopf
         for middleware in reversed(middlewares):
             send = functools.partial(middleware, handler=send)
-        while plural not in _NOT_INSTALLED:
+        if plural in _NOT_INSTALLED:
+            # kopf waits for the kind. The operator restarts all watches if one of kopf's tasks ends.
+            await asyncio.Event().wait()
+        while True:
             query = {} if seen is None else {"watch": "true", "resourceVersion": seen}
             try:
                 answer = await send(SimpleNamespace(url=URL(path).with_query(query)))

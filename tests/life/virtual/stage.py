@@ -26,6 +26,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag.scheduling.schedule import jitter
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
+from etcdmaint.handlers.runtime import _kopf_loop
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.rollout.plan import PendingValue
@@ -202,7 +203,8 @@ class VirtualStage(logging.Handler):
             if k in ("reason", "error", "member", "outcome", "phase", "why")
         }
         self.note(f"{process and process.machine.name}: {self.format(record)} {about or ''}")
-        if record.levelno >= logging.ERROR:
+        # No scene makes kopf fail. A restart lists everything, and so hides a watch that does not work.
+        if record.levelno >= logging.ERROR or record.name == _kopf_loop.log.name:
             self._complaints.append(f"the operator logged: {record.getMessage()}")
 
     def note(self, text):
