@@ -19,7 +19,7 @@ from tests.life.virtual.stage import play
 pytestmark = pytest.mark.slow
 
 SAMPLE = (0, 3, 7, 12, 13, 22, 26)
-FAILED = (2, 29, 37, 53, 76, 93, 112, 116)
+FAILED = (2, 29, 37, 53, 76, 93, 112, 116, 143, 147)
 """A seed that has ever failed stays here. Any change of what `Scene.draw` draws makes other scenes of them."""
 FIRST, LAST = map(int, os.environ.get("ETCDMAINT_SEEDS", "0-999").split("-"))
 SEEDS = [

@@ -22,6 +22,7 @@ import aiohttp
 import yaml
 from yarl import URL
 
+from etcdmaint.handlers.runtime.kopf_setup import EndlessBackoff
 from tests.life.story import etcd_pod
 from tests.life.virtual.etcd import wait, wake
 from tests.life.virtual.loop import PROCESS
@@ -213,13 +214,15 @@ class Api:
         if plural in _NOT_INSTALLED:
             # kopf waits for the kind. The operator restarts all watches if one of kopf's tasks ends.
             await asyncio.Event().wait()
+        pauses = iter(EndlessBackoff())
         while True:
             query = {} if seen is None else {"watch": "true", "resourceVersion": seen}
             try:
                 answer = await send(SimpleNamespace(url=URL(path).with_query(query)))
             except aiohttp.ClientError:
-                await asyncio.sleep(4)
+                await asyncio.sleep(next(pauses))
                 continue
+            pauses = iter(EndlessBackoff())
             log, seen = self.log, answer.version
             for obj in answer.items:
                 await handle(type=None, body=obj, uid=obj["metadata"]["uid"])

@@ -301,13 +301,14 @@ class Controller(ABC, Generic[T]):
             status = wanted(obj) if generation_of(obj) == it.generation else None
             return status and with_summary(self.resource, obj, status, self._deps.clock.now())
 
+        known = it.obj
         try:
-            obj = await self._deps.update_status(it.ref, it.obj, of_this_spec)
+            obj = await self._deps.update_status(it.ref, known, of_this_spec)
         except NotFound:
             self.on_delete(it.ref.uid)
             return False
         if obj is not it.obj:
-            self.on_update(obj)
+            self._on_read(obj, known)
         return generation_of(obj) == it.generation
 
     def start_beside(self, work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:

@@ -85,6 +85,21 @@ async def test_a_restore_turns_an_object_back(read):
         assert house.connections.reconciled == ["etcd"] * 3
 
 
+async def test_a_status_that_meets_a_restore_is_written_for_the_restored_spec():
+    """A policy tries again at once after another spec was found, and would flood the API until the next list."""
+    house = House()
+    restored = house.put()
+    async with house.running():
+        it = house.connections.on_update(house.put(generation=2))
+        await settle()
+        house.api.objects["etcdconnections", "ns", "etcd"] = restored
+        house.connections.status = {"clusterID": "1"}
+        house.connections.wake(it.ref.uid)
+        await settle()
+        assert (it.generation, house.api.conflicts) == (1, 1)
+        assert house.api.objects["etcdconnections", "ns", "etcd"]["status"]["clusterID"] == "1"
+
+
 async def test_a_kind_that_may_not_be_listed_keeps_no_other_from_it(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
