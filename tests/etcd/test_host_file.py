@@ -14,6 +14,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis.file_examination import facts_of_member
 from etcdmaint.errors import InvalidInput
 from etcdmaint.host.known_places import known_place
+from etcdmaint.quantities import format_size
 from tests.controlplane.gateway import GatewayError
 from tests.controlplane.processes import wait_until
 
@@ -144,6 +145,19 @@ def test_a_copy_of_the_directory_tells_its_quota_and_no_hosts_commands(k3s, tmp_
         assert ("No configuration of etcd could be read" not in k3s.said.out) == is_known
         assert ("quota of 2Gi" in k3s.said.out) == (config == {"data-dir": DIRECTORY})
         assert "systemctl" not in k3s.said.out
+
+
+@pytest.mark.parametrize("name", ["copy.db", "snapshot.db"])
+def test_a_full_copy_gets_no_command_for_the_hosts_own_member(k3s, tmp_path, name):
+    k3s.fill_with_events()
+    k3s.cluster.etcdctl("snapshot", "save", str(tmp_path / "snapshot.db"))
+    k3s.member.stop()
+    shutil.copy(k3s.database, tmp_path / "copy.db")
+    assert k3s.diagnose(f"--file={tmp_path / name}", *k3s.flags) == "READ-ONLY"
+    assert f"quota of {format_size(QUOTA)}" in k3s.said.out
+    assert "--profile=k3s may reach another etcd" in k3s.said.err
+    for words in ("systemctl", "etcd-arg", "--profile"):
+        assert words not in " ".join(k3s.commands)
 
 
 def test_a_file_with_room_does_not_explain_the_outage(k3s):

@@ -385,9 +385,14 @@ async def examine_file(
         )
     if connection.place is None:
         return facts
-    # The volume of a copy tells nothing of the room for a larger quota.
-    disk = facts.directory_disk if is_own_file(connection.place, path) else None
-    return _of_host(replace(facts, directory_disk=disk), connection, scope)
+    if not is_own_file(connection.place, path):
+        # It may be old, or of another cluster. It is no reason to restart or purge this one.
+        console.print_note(
+            "warning: this file is not known to be that of this host's member. "
+            f"A command with --profile={connection.place.profile} may reach another etcd."
+        )
+        return facts
+    return _of_host(facts, connection, scope)
 
 
 async def _examine_own_file(
