@@ -86,7 +86,7 @@ async def test_a_restore_turns_an_object_back(read):
 
 
 async def test_a_status_that_meets_a_restore_is_written_for_the_restored_spec():
-    """A policy tries again at once after another spec was found, and would flood the API until the next list."""
+    """A policy that finds another spec tries again at once, and would flood the API until the next list."""
     house = House()
     restored = house.put()
     async with house.running():
