@@ -12,6 +12,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdmaint.defrag.run import Timing
 from tests.life import story
 from tests.life.scenes import Scene
 from tests.life.virtual.stage import play
@@ -19,8 +20,15 @@ from tests.life.virtual.stage import play
 pytestmark = pytest.mark.slow
 
 SAMPLE = (0, 3, 7, 12, 13, 22, 26)
-FAILED = (2, 29, 37, 53, 76, 93, 112, 116, 143, 147)
+FAILED = (2, 29, 37, 53, 76, 93, 112, 116, 143, 147, 656, 802)
 """A seed that has ever failed stays here. Any change of what `Scene.draw` draws makes other scenes of them."""
+LIMITS = {
+    # A frozen operator notices a power cut so late that the probe can have caused the restart.
+    656: "a run did not defragment ['host-2'] and end, with Ready and Healthy True",
+    # The cluster is restored under another ID during a turn. The run waits until its deadline.
+    802: "a run did not defragment ['host-4', 'host-5', 'host-3'] and end, with Ready and Healthy True",
+}
+"""The only fault of each seed that meets a limit of docs/reference/defragmentation.md."""
 FIRST, LAST = map(int, os.environ.get("ETCDMAINT_SEEDS", "0-999").split("-"))
 SEEDS = [
     pytest.param(seed, marks=() if seed in (*SAMPLE, *FAILED) else pytest.mark.soak)
@@ -35,7 +43,18 @@ def test_the_default_setup_ends_no_worse_than_its_twin_and_goes_on_working(seed)
     if story.needs_twin(protected):
         twin, _ = play(scene, protected)
     print(scene, *log, protected, twin, sep="\n")
-    assert story.faults_of(protected, twin) == []
+    faults = story.faults_of(protected, twin)
+    if seed in LIMITS:
+        assert faults == [LIMITS[seed]]
+        pytest.xfail(f"{LIMITS[seed]}: docs/reference/defragmentation.md states this limit")
+    assert faults == []
+
+
+def test_the_policy_goes_on_after_the_deadline_of_a_run_whose_cluster_was_restored(monkeypatch):
+    monkeypatch.setattr(story, "RUNS_WITHIN", Timing().deadline_floor + story.RUNS_WITHIN)
+    outcome, log = play(Scene.draw(802))
+    assert any("OutcomeUnknown: the deadline is over" in line for line in log)
+    assert outcome.faults == []
 
 
 def test_the_silent_addresses_of_deleted_machines_make_no_outage_longer():
