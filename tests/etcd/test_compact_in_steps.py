@@ -78,7 +78,8 @@ def test_steps_begin_after_the_interval_and_only_the_last_writes_the_key(start, 
     assert "waiting 3s" in begun.stderr.readline()
     member.gateway.put(b"/young", b"1")
     member.gateway.put(b"/young", b"2")
-    out, err = begun.communicate(timeout=60)
+    # On 3.6.5 and a busy machine, each of about 50 steps can take over a second.
+    out, err = begun.communicate(timeout=240)
     assert (begun.returncode, "warning" in err) == (0, False), err
     assert (json.loads(out)["reason"], json.loads(out)["revision"]) == ("won", goal)
     (_, first), *_, (last, _) = compactions(member)
