@@ -24,11 +24,17 @@ FAILED = (2, 29, 37, 53, 76, 93, 112, 116, 143, 147, 656, 802)
 """A seed that has ever failed stays here. Any change of what `Scene.draw` draws makes other scenes of them."""
 LIMITS = {
     # A frozen operator notices a power cut so late that the probe can have caused the restart.
-    656: "a run did not defragment ['host-2'] and end, with Ready and Healthy True",
+    656: (
+        "a run did not defragment ['host-2'] and end, with Ready and Healthy True",
+        "member host-2: it restarted in its last defragmentation",
+    ),
     # The cluster is restored under another ID during a turn. The run waits until its deadline.
-    802: "a run did not defragment ['host-4', 'host-5', 'host-3'] and end, with Ready and Healthy True",
+    802: (
+        "a run did not defragment ['host-4', 'host-5', 'host-3'] and end, with Ready and Healthy True",
+        "member host-3 may still be defragmenting",
+    ),
 }
-"""The only fault of each seed that meets a limit of docs/reference/defragmentation.md."""
+"""For each seed that meets a limit of docs/reference/defragmentation.md: its only fault, and its cause."""
 FIRST, LAST = map(int, os.environ.get("ETCDMAINT_SEEDS", "0-999").split("-"))
 SEEDS = [
     pytest.param(seed, marks=() if seed in (*SAMPLE, *FAILED) else pytest.mark.soak)
@@ -45,9 +51,18 @@ def test_the_default_setup_ends_no_worse_than_its_twin_and_goes_on_working(seed)
     print(scene, *log, protected, twin, sep="\n")
     faults = story.faults_of(protected, twin)
     if seed in LIMITS:
-        assert faults == [LIMITS[seed]]
-        pytest.xfail(f"{LIMITS[seed]}: docs/reference/defragmentation.md states this limit")
+        fault, cause = LIMITS[seed]
+        assert faults == [fault]
+        assert any(cause in line for line in log)
+        pytest.xfail(f"{cause}: docs/reference/defragmentation.md states this limit")
     assert faults == []
+
+
+def test_a_rescue_does_not_wait_for_a_run_whose_cluster_was_restored():
+    _, log = play(Scene.draw(802))
+    _, _, waiting = "\n".join(log).partition("may still be defragmenting")
+    assert "Rescued:" in waiting
+    assert "OutcomeUnknown" not in waiting
 
 
 def test_the_policy_goes_on_after_the_deadline_of_a_run_whose_cluster_was_restored(monkeypatch):
