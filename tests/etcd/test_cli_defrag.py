@@ -313,7 +313,7 @@ def test_the_second_signal_leaves_at_once_and_says_what_goes_on(
         assert code == 130
         farewell = run.errors.splitlines()[-1]
         assert f"{run.member.name} ({run.member.client_url})" in farewell
-        assert "still being defragmented" in farewell
+        assert "may still be defragmenting" in farewell
         assert run.member.defragmenting()
         again = etcdmaint("defrag", endpoints(cluster), "--all", "--command-timeout=2s")
         assert again.code == 3, again.everything

@@ -90,8 +90,8 @@ class TerminalRun:
         what = "No member is being defragmented by this run."
         if (turn := self._turn) is not None:
             what = (
-                f"{turn.row.name} ({turn.endpoint}) is still being defragmented: start nothing on this "
-                "cluster until `etcdmaint status` shows that it has finished."
+                f"{turn.row.name} ({turn.endpoint}) may still be defragmenting. If it is down, start it "
+                "again. Start no other maintenance until `etcdmaint status` shows it idle."
             )
         self.say(f"Interrupted. {what}")
         self._left = True
@@ -144,6 +144,10 @@ class TerminalRun:
                 f"{self._turn.row.name} stopped answering in its defragmentation. If it is down, start it "
                 "again. No other member is touched until it is back. Press Ctrl-C twice to leave."
             )
+            # A rescue outlasts the restarts of Pods, and has advice of its own for them.
+            if self._connection.pods is None:
+                diagnose = f"etcdmaint diagnose {self._connection.flags}".strip()
+                self.say(f"If it exits right after each start, leave, and run `{diagnose}`.")
         self._now = f"waiting: {state.message}" if state.waiting else "checking the cluster"
 
     def event(self, severity: Severity, reason: str, message: str) -> None:

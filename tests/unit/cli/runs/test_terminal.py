@@ -141,6 +141,19 @@ async def test_the_line_tells_a_member_that_died_from_one_that_is_slow(
     assert ("start it again" in told) == (why == "connection refused")
 
 
+@pytest.mark.parametrize("pods", [None, object()], ids=["host", "pods"])
+async def test_a_member_that_does_not_stay_up_leads_to_diagnose_except_in_pods(pods, capsys):
+    """A full k3s can answer for long enough to begin a turn, and never for long enough to end the wait."""
+    run = run_of()
+    run._connection.flags = "--profile=k3s"
+    run._connection.pods = pods
+    run.turn(TURN)
+    await run.record(RunState(reason="MemberUnreachable", message="refused", rows=(ROW,)))
+    told = capsys.readouterr().err
+    assert "Press Ctrl-C twice to leave." in told
+    assert ("leave, and run `etcdmaint diagnose --profile=k3s`" in told) == (pods is None)
+
+
 # What a run asks.
 
 
@@ -233,7 +246,7 @@ async def test_the_second_ctrl_c_leaves_and_says_what_is_still_running(
 
     assert await run.finish(work()) is None
     told = capsys.readouterr().err.splitlines()[-1]
-    assert "etcd-1 (http://b:2379) is still being defragmented" in told
+    assert "etcd-1 (http://b:2379) may still be defragmenting" in told
     assert "etcdmaint status" in told
 
 
