@@ -9,7 +9,7 @@ from etcdmaint.api.policy import EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult
 from etcdmaint.defrag.scheduling import _withheld as withheld
 from etcdmaint.defrag.scheduling._back_off import back_off, end_of_back_off
-from etcdmaint.defrag.scheduling._triggers import member_waits
+from etcdmaint.defrag.scheduling._triggers import member_waits, wait_of_all
 from etcdmaint.defrag.scheduling._withheld import Withheld
 from etcdmaint.defrag.scheduling.policy_record import Situation
 
@@ -68,6 +68,9 @@ def _present_reason(
         in_force += member_waits(it, status, member)
     if found is not withheld.LITTLE_TO_RECLAIM and status.last_schedule_time:
         in_force.append(withheld.missed(status.last_schedule_time))
+    if found is not withheld.LITTLE_TO_RECLAIM:
+        # A share counts only from its second measurement. No run is promised for it meanwhile.
+        found = wait_of_all(it, status) or found
     return next((each for each in in_force if each.text in said), found)
 
 

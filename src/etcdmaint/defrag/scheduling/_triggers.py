@@ -82,6 +82,21 @@ def member_waits(
     return waits
 
 
+def wait_of_all(it: Situation, status: EtcdDefragPolicyStatus) -> Withheld | None:
+    """The first wait to end, if the policy has a share and no member could trigger a run by it."""
+    when = it.policy.spec.when
+    if when is None or not it.samples:
+        return None
+    if when.quota_usage_above is None and when.fragmentation_above is None:
+        return None
+    voters = [each for each in it.samples[-1].members if each.role is not Role.LEARNER]
+    waits = [member_waits(it, status, each) for each in voters]
+    if not all(waits):
+        return None
+    longest = [max(own, key=withheld.end_of) for own in waits]
+    return min(longest, key=withheld.end_of, default=None)
+
+
 def _passes_paused_runs(it: Situation, status: EtcdDefragPolicyStatus) -> bool:
     """Whether only paused runs are unfinished. One that was made for NOSPACE is not replaced."""
     last = status.last_run

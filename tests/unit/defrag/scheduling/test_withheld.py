@@ -103,12 +103,25 @@ def test_a_new_operator_writes_nothing_while_it_takes_its_first_measurements(siz
     assert world.writes == writes
 
 
-def test_a_night_with_its_run_costs_two_writes():
+def test_a_rest_is_named_before_a_share_is_exceeded_again():
+    """P24. Otherwise the message promises a run that the rest withholds."""
+    world = World(when=FRAGMENTED)
+    world.result = DONE
+    look(world, 2, **SPARSE)
+    look(world, 7, **DENSE)
+    assert world.message().startswith("The policy rests until 2026-10-01 01:02:00 UTC")
+    writes = world.writes
+    look(world, 3, **SPARSE)
+    assert (len(world.made), world.writes) == (1, writes)
+
+
+@pytest.mark.parametrize(("when", "writes"), [({}, 2), (FRAGMENTED, 3)])
+def test_a_night_with_its_run_costs_two_writes_and_one_for_the_end_of_a_rest(when, writes):
     """P35."""
-    world = World(schedule=NIGHTLY, when=FRAGMENTED)
+    world = World(schedule=NIGHTLY, when=when)
     world.result = row(outcome="Defragmented", finishedAt="2026-10-01T03:01:00Z")
     look(world, 600, **DENSE)
-    assert (len(world.made), world.writes) == (1, 1 + 2)
+    assert (len(world.made), world.writes) == (1, 1 + writes)
     assert world.message() == (
         "No run is due. The next is made at 2026-10-02 03:00:00 UTC, or when spec.when is met and there "
         "is enough to reclaim."
