@@ -80,4 +80,6 @@ bff9b086:
     - *monitor
 85a96469:
   chart:
+    - why: Not lost. This value is the chart's own version, and nobody sets it.
+      gone: ["values | defaultsVersion=0.9.0"]
     - *monitor
