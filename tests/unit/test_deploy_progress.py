@@ -6,8 +6,8 @@ import pytest
 
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.cli.console import print_note
-from scripts.distribution.deploy import job_warnings
-from scripts.distribution.deploy_cluster import Cluster, Release
+from scripts.distribution.deploy import check_upgrade, job_warnings
+from scripts.distribution.deploy_cluster import CannotDeploy, Cluster, Release
 from scripts.distribution.deploy_mode import describe_mode
 from scripts.distribution.deploy_progress import Outcome, Reading, progress
 
@@ -196,3 +196,9 @@ def test_the_question_names_the_mode_and_what_to_check(earlier, planned, beginni
     text = describe_mode(profile | planned, {} if earlier is None else profile | earlier)
     assert text.startswith(beginning)
     assert ("volumeSize" in text) == turns_on
+
+
+def test_versions_are_compared_as_numbers():
+    check_upgrade(Release("mine", "ops", True, "0.9.0", "deployed"), "0.10.0")
+    with pytest.raises(CannotDeploy, match=r"has the older 0\.9\.0"):
+        check_upgrade(Release("mine", "ops", True, "0.10.0", "deployed"), "0.9.0")
