@@ -13,7 +13,6 @@ from etcdmaint.defrag.alarms import why_kept
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.errors import AuthenticationRequired, EtcdError, LockHeld, PermissionDenied
-from etcdmaint.etcd.types import AlarmKind
 
 NOT_ROOT = "only an etcd user with the role root may defragment"
 
@@ -29,7 +28,7 @@ async def foresee(it: Context, rows: Sequence[MemberRow], skipped: tuple[str, st
         record.amend(obstacles={**record.state.obstacles, reason: why})
 
     due = {row.member_id for row in rows if row.reason == WOULD_DEFRAGMENT}
-    full = any(alarm.kind is AlarmKind.NOSPACE for alarm in it.seen.alarms)
+    full = it.seen.is_full
     client = it.lock.client()
     try:
         await require_root(client, it.deps.timing.rpc_timeout)

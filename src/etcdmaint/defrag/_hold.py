@@ -15,7 +15,6 @@ from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import ClusterNotReady, EtcdError
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._next_fill import (
     ANY_OVERLOAD,
     Fill,
@@ -54,7 +53,7 @@ async def find_hold(lock: RunLock, seen: Observation) -> ClusterNotReady | None:
 
     A policy's run also asks the rule itself: it can come before protection has decided.
     """
-    if lock.deps.is_rescue or all(each.kind is not AlarmKind.NOSPACE for each in seen.alarms):
+    if lock.deps.is_rescue or not seen.is_full:
         return None
     client, target, found = lock.client(prefer=seen.leader), lock.view.target, None
     sizes, is_held = _sizes(lock, seen), lock.tickets.held

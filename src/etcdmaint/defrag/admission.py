@@ -27,7 +27,7 @@ from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.record import MemberRow, Phase
 from etcdmaint.errors import EtcdmaintError, KubeError, LockHeld, LockLost, StopRequested
-from etcdmaint.etcd.types import AlarmKind, Member
+from etcdmaint.etcd.types import Member
 from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import format_count
 
@@ -248,14 +248,15 @@ class Admission:
     def _is_urgent(self) -> bool:
         """Whether etcd is full, and a rescue has had its chance. A wait would then prolong the outage."""
         had_chance = self._deps.clock.monotonic() >= self._rescue_first_until
-        return _is_full(self._view.observed) and had_chance and not self._lock.held
+        seen = self._view.observed
+        return seen is not None and seen.is_full and had_chance and not self._lock.held
 
     async def _blocks_rescue(self) -> bool:
         # A run that passes the gate and has a place would take the lock again at once.
         if not (self._lock.held and (self._view.refused or self._ticket.crowded)):
             return False
         if seen := self._view.observed:
-            return _is_full(seen)
+            return seen.is_full
         return await self._lock.blocks_rescue()
 
     async def _give_lock_back(self, *, stays_first: bool) -> None:
@@ -368,7 +369,3 @@ class Admission:
         return replace(
             row, db_size_before=sizes.db_size, db_size_in_use_before=sizes.db_size_in_use
         )
-
-
-def _is_full(seen: Observation | None) -> bool:
-    return seen is not None and any(alarm.kind is AlarmKind.NOSPACE for alarm in seen.alarms)

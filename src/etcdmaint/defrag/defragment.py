@@ -32,7 +32,6 @@ from etcdmaint.errors import (
     WrongMember,
 )
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._defragmenting import with_backup
 from etcdmaint.health.observation import Observation, activity
 from etcdmaint.quantities import format_size
@@ -300,7 +299,7 @@ async def investigate(
         metrics={row.member_id: metrics},
     )
     # Under NOSPACE the lock cannot be written.
-    full = any(alarm.kind is AlarmKind.NOSPACE for alarm in seen.alarms)
+    full = seen.is_full
     return weigh(
         row,
         lock.evidence,

@@ -86,6 +86,11 @@ class Observation:
                         found.add(Alarm(int(match[1] or 0), AlarmKind[match[2]]))
         return frozenset(found)
 
+    @property
+    def is_full(self) -> bool:
+        """Whether any member names an armed NOSPACE alarm."""
+        return any(alarm.kind is AlarmKind.NOSPACE for alarm in self.alarms)
+
     def name(self, member_id: int) -> str:
         """What people call the member."""
         if member_id in self.names:

@@ -9,7 +9,6 @@ from etcdmaint.cli.progress import working
 from etcdmaint.clock import SystemClock
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
-from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health._member_room import read_members
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._rescue.copies import lacking_for_copies
@@ -27,7 +26,7 @@ async def disk_warning(
 ) -> str:
     """Return why a compaction could fill a known volume of a full etcd, or "". Times are in seconds."""
     seen = await read_members(cluster, timeout if target.volume_size else _LOCAL_SECONDS)
-    if not any(alarm.kind is AlarmKind.NOSPACE for alarm in seen.alarms):
+    if not seen.is_full:
         return ""
 
     async def count() -> ValueSizes | None:

@@ -20,7 +20,6 @@ from etcdmaint.defrag._copy_room import unknown_disks
 from etcdmaint.defrag._duration import turn_limit
 from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes, unread
 from etcdmaint.errors import EtcdError, PermissionDenied
-from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.quantities import rough_duration
 
 _GUIDE = "docs/how-to/keep-controllers-running.md"
@@ -29,7 +28,7 @@ _GUIDE = "docs/how-to/keep-controllers-running.md"
 async def within_time_limit(it: Candidate) -> Result:
     """The turn is expected to end before anything restarts the member."""
     turns, member_id, size = it.turns, it.row.member_id, it.row.db_size_in_use_before or 0
-    turns.full = any(alarm.kind is AlarmKind.NOSPACE for alarm in it.seen.alarms)
+    turns.full = it.seen.is_full
     probes = await turns.probes(member_id)
     budget, kept = turns.budget(probes), turns.relevant(it.earlier_turns, probes)
     if it.deps.is_rescue or turns.full or reads_first(it):

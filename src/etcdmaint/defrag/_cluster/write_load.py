@@ -10,7 +10,6 @@ from etcdmaint.defrag._cluster.inputs import FileGrowth, Inputs
 from etcdmaint.defrag._duration.turn_limit import RESERVE
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.observation import Observation
 from etcdmaint.target import Target
 
@@ -46,7 +45,7 @@ class WriteLoad:
             expected=expected,
             of_policy=request.of_policy,
             dry_run=request.dry_run,
-            full=any(alarm.kind is AlarmKind.NOSPACE for alarm in observation.alarms),
+            full=observation.is_full,
             burst=self._deps.holds_burst(),
             write_rate=self._rate(),
             uncompacted=seconds,
