@@ -36,17 +36,20 @@ def is_at_work(error: EtcdmaintError, lock: RunLock) -> bool:
     return may_be_blocked(cause) and age < lock.view.timeouts.get(row.member_id, 0.0)
 
 
-def describe_wait(error: EtcdmaintError, lock: RunLock) -> str:
-    """Say what a run waits for. If a member is absent, also say until when, and what a person can do.
+def reports_absence(error: EtcdmaintError, lock: RunLock) -> bool:
+    """Whether a run that has begun waits for an absent member, and has to advise a person of it.
 
     A command and a rescue have advice of their own.
     """
     deps = lock.deps
     is_absent = error.reason in _NO_ANSWER and not is_at_work(error, lock)
-    if not (is_absent and lock.record.state.begun and deps.request.unattended) or deps.is_rescue:
-        return str(error)
+    return is_absent and lock.record.state.begun and deps.request.unattended and not deps.is_rescue
+
+
+def describe_absence(error: EtcdmaintError, lock: RunLock) -> str:
+    """Say which member a run waits for, until when, and what a person can do."""
     # To the nearest minute: a schedule's runs are created on the minute, and the text must not flap.
-    deadline = deps.clock.now() + timedelta(seconds=lock.view.remaining + 30)
+    deadline = lock.deps.clock.now() + timedelta(seconds=lock.view.remaining + 30)
     # Not "replace it": that loses the data of an only member, and the majority of two.
     return (
         f"{str(error).rstrip('.')}. The run waits until {deadline:%Y-%m-%d %H:%M} UTC, and then fails. "

@@ -10,7 +10,7 @@ import contextlib
 import math
 
 from etcdmaint.clock import _accompanied, wait_for_event
-from etcdmaint.defrag._absence import describe_wait
+from etcdmaint.defrag._absence import describe_absence, reports_absence
 from etcdmaint.defrag._checks.result import BoundedWait
 from etcdmaint.defrag._cluster.view import PAUSED, ClusterView, Connect
 from etcdmaint.defrag._locking.run_lock import RunLock
@@ -190,9 +190,10 @@ class Sweep:
         record, now = self._record, self._deps.clock.monotonic()
         new = record.state.reason != error.reason
         at_work = isinstance(error, StillAtWork)
-        message = describe_wait(error, self._lock)
+        absent = reports_absence(error, self._lock)
+        message = describe_absence(error, self._lock) if absent else str(error)
         record.amend(reason=error.reason, message=message, member_at_work=at_work)
-        kind = at_work, message == str(error)
+        kind = at_work, absent
         changed = kind != self._told_kind
         # The object of a run that is asked to stop may be gone. A write would then end the wait.
         worth_it = record.state.in_flight is None or (changed and not self._deps.stop.is_set())
