@@ -204,7 +204,7 @@ async def test_a_handshake_that_nobody_uses_is_closed(member, finishes):
             await door.let_in()
 
         async def is_closed():
-            return not access.handshakes._channels
+            return not access.handshakes._unused
 
         await until(is_closed, 15)
         if not finishes:
@@ -219,8 +219,8 @@ async def test_a_handshake_serves_no_other_credentials(etcd_cluster_factory, tmp
         address = replace(plain, secure=True)
         assert not await attempt(address, access)
         await door.let_in()
-        (channel,) = access.handshakes._channels.values()
-        await channel.channel_ready()
+        (unused,) = access.handshakes._unused.values()
+        await unused.channel.channel_ready()
         anonymous = tls_of(tls, certificate=None, key=None)
         assert not await attempt(address, Access(tls=anonymous, handshakes=access.handshakes))
         assert await attempt(address, access)

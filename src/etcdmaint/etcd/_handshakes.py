@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Hashable
+from dataclasses import dataclass
 from typing import Final
 
 from grpc import ChannelConnectivity, aio
@@ -19,40 +20,47 @@ _LIMIT: Final = 20.0
 _KEPT: Final = 60.0
 
 
+@dataclass(frozen=True, slots=True)
+class _Unused:
+    """A channel that nobody has taken, and the task that closes it in time."""
+
+    channel: aio.Channel
+    task: asyncio.Task[None]
+
+
 class Handshakes:
     """At most one unused channel for each `way`, which is everything that it was dialled with."""
 
     def __init__(self, limit: float = _LIMIT, kept: float = _KEPT) -> None:
         self._limit = limit
         self._kept = kept
-        self._channels: dict[Hashable, aio.Channel] = {}
-        self._tasks: dict[aio.Channel, asyncio.Task[None]] = {}
+        self._unused: dict[Hashable, _Unused] = {}
         self._closed = False
 
     def keep(self, way: Hashable, channel: aio.Channel, spent: float) -> bool:
         """Take over a channel that was dialled `spent` seconds ago. If False, the caller closes it."""
-        if self._closed or way in self._channels:
+        if self._closed or way in self._unused:
             return False
-        self._channels[way] = channel
-        self._tasks[channel] = asyncio.create_task(self._hold(way, channel, self._limit - spent))
+        task = asyncio.create_task(self._hold(way, channel, self._limit - spent))
+        self._unused[way] = _Unused(channel, task)
         return True
 
     def take(self, way: Hashable) -> aio.Channel | None:
         """Return a channel that is connected. It is the caller's from then on."""
-        channel = self._channels.get(way)
-        if channel is None or channel.get_state() is not ChannelConnectivity.READY:
+        unused = self._unused.get(way)
+        if unused is None or unused.channel.get_state() is not ChannelConnectivity.READY:
             return None
-        del self._channels[way]
-        self._tasks.pop(channel).cancel()
-        return channel
+        del self._unused[way]
+        unused.task.cancel()
+        return unused.channel
 
     async def close(self) -> None:
         """Close the channels that nobody has taken."""
         self._closed = True
-        for way, channel in list(self._channels.items()):
-            if task := self._tasks.get(channel):
-                task.cancel()
-                await self._drop(way, channel)
+        while self._unused:
+            _, unused = self._unused.popitem()
+            unused.task.cancel()
+            await unused.channel.close()
 
     async def _hold(self, way: Hashable, channel: aio.Channel, seconds: float) -> None:
         with contextlib.suppress(TimeoutError):
@@ -60,8 +68,5 @@ class Handshakes:
                 await channel.wait_for_state_change(ChannelConnectivity.CONNECTING)
             async with asyncio.timeout(self._kept):
                 await channel.wait_for_state_change(ChannelConnectivity.READY)
-        await self._drop(way, channel)
-
-    async def _drop(self, way: Hashable, channel: aio.Channel) -> None:
-        del self._channels[way], self._tasks[channel]
+        del self._unused[way]
         await channel.close()
