@@ -13,7 +13,7 @@ from collections import Counter
 import yaml
 
 from tests.cluster import chart
-from tests.cluster.objects import condition, connect, path_of
+from tests.cluster.objects import condition, connect, crd_of, path_of
 from tests.cluster.operators import OperatorProcess, bind, until
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
@@ -28,29 +28,7 @@ PATHS = {
     "events": "/api/v1/namespaces/{}/events",
 }
 _USERS = {"scanner": (), "shop": (), OPERATOR: ()}
-_CRD = {
-    "apiVersion": "apiextensions.k8s.io/v1",
-    "kind": "CustomResourceDefinition",
-    "metadata": {"name": REPORTS},
-    "spec": {
-        "group": "example.com",
-        "scope": "Namespaced",
-        "names": {"plural": "reports", "kind": "Report"},
-        "versions": [
-            {
-                "name": "v1",
-                "served": True,
-                "storage": True,
-                "schema": {
-                    "openAPIV3Schema": {
-                        "type": "object",
-                        "x-kubernetes-preserve-unknown-fields": True,
-                    }
-                },
-            }
-        ],
-    },
-}
+_CRD = crd_of("Report", "example.com")
 
 
 def body_of(resource, namespace, size, **metadata):

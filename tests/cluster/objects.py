@@ -33,6 +33,23 @@ def install_crds(plane: ControlPlane, *, cozystack: bool = False) -> None:
         plane.wait_established(crd)
 
 
+def crd_of(kind: str, group: str) -> dict[str, Any]:
+    """The CRD of a namespaced kind whose version v1 accepts any content."""
+    plural = f"{kind.lower()}s"
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": f"{plural}.{group}"},
+        "spec": {
+            "group": group,
+            "scope": "Namespaced",
+            "names": {"kind": kind, "plural": plural},
+            "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
+        },
+    }
+
+
 def path_of(plural: str, namespace: str, name: str = "") -> str:
     """The API path of an object of one of our kinds."""
     api = DEFRAG_API if plural.startswith("etcddefrag") else CONNECTION_API
