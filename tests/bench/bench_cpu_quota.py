@@ -40,7 +40,8 @@ from tests.controlplane.gateway import UNANSWERED
 from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
 
-NOW, BEFORE = "etcdmaint", "etcdmaint before"
+NOW = "etcdmaint"
+BEFORE = "etcdmaint before"
 QUOTA = 32 << 20
 HANG = 45
 """Seconds for which the others hang before the one is filled."""
@@ -187,7 +188,8 @@ def play_hung(stage):
 
 
 def play_fleet(stage):
-    plane, count = stage.plane, stage.options.clusters
+    plane = stage.plane
+    count = stage.options.clusters
     etcds = stage.start_etcds(min(count, stage.options.etcds))
     stage.connect(0, etcds[0])
     status = bench_policies.real_status(stage.folder, plane, stage.program)
@@ -205,7 +207,8 @@ def play_fleet(stage):
 
 
 def run_policies(stage):
-    plane, count = stage.plane, stage.options.clusters
+    plane = stage.plane
+    count = stage.options.clusters
     # The operator has at least half a minute to learn of the new schedules.
     due = (datetime.now(UTC) + timedelta(seconds=90)).replace(second=0, microsecond=0)
     change = {"spec": {"schedule": bench_policies.schedule_at(due)}}

@@ -227,7 +227,8 @@ async def test_a_handshake_serves_no_other_credentials(etcd_cluster_factory, tmp
 
 
 async def test_a_page_counts_as_readable_after_a_timeout_but_not_after_a_refusal(member):
-    access, member_id = Access(), member.id
+    access = Access()
+    member_id = member.id
     async with await ClusterClient.connect([at(member)], access) as cluster:
         assert await cluster.metrics(member_id)
     await freeze(member)
@@ -241,7 +242,8 @@ async def test_a_page_counts_as_readable_after_a_timeout_but_not_after_a_refusal
 
 
 async def test_a_page_does_not_count_as_readable_at_another_port(member):
-    access, member_id = Access(), member.id
+    access = Access()
+    member_id = member.id
     assert await MetricsFinder(access, None).read(member_id, [at(member)], 5)
     async with Door(member).listening() as silent:
         assert await MetricsFinder(access, silent.port).read(member_id, [at(member)], SHORT) is None

@@ -29,8 +29,10 @@ sys.exit(answer.status != 200)
 
 class Prometheus:
     def __init__(self, node):
-        self._node, self._folder = node, node.folder / "prometheus"
-        self._over, self._written = threading.Event(), {}
+        self._node = node
+        self._folder = node.folder / "prometheus"
+        self._over = threading.Event()
+        self._written = {}
         self._thread = threading.Thread(target=self._follow)
         command = [
             node.entrance,

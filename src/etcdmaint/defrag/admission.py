@@ -272,7 +272,8 @@ class Admission:
 
     async def ask(self) -> None:
         """Let the run in, or raise what stands against it now."""
-        begun, stays_first = self._record.state.begun, self._away and self._ticket.running
+        begun = self._record.state.begun
+        stays_first = self._away and self._ticket.running
         try:
             if self._away:
                 await self._check_return()

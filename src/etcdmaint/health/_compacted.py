@@ -138,7 +138,8 @@ def judge(kept: int, idle: float | None, *, never: bool, keys: int = 0, gap: flo
 
     The revisions that have created the `keys` are no history. `gap` is as `Survey.compaction_gap`.
     """
-    check, stalled = CheckName.COMPACTION, (idle or 0) > max(STALLED_SECONDS, gap)
+    check = CheckName.COMPACTION
+    stalled = (idle or 0) > max(STALLED_SECONDS, gap)
     if kept - (keys if never else 0) > MANY_REVISIONS:
         if never:
             text = f"this etcd has never been compacted: all {kept} revisions are kept"

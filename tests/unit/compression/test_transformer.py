@@ -392,7 +392,9 @@ def test_who_waits_too_long_for_a_turn_gets_a_plain_timeout() -> None:
 @pytest.mark.parametrize("timeout", [None, 60])
 def test_the_wait_for_a_turn_is_not_part_of_the_duration(timeout, monkeypatch) -> None:
     """R130, R132: on a clock that only the queue and the inflation move."""
-    now, seen, inflate = [100.0], {}, frame._inflate
+    now = [100.0]
+    seen = {}
+    inflate = frame._inflate
 
     def taking(seconds, work):
         def slow(*arguments, **named):

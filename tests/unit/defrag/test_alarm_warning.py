@@ -143,7 +143,8 @@ def test_a_full_disk_comes_before_the_size_of_the_file(scene):
 
 def test_an_end_that_is_written_at_the_second_try_is_told_once(scene):
     vars(scene.world.members[2]).update(db_size=QUOTA, in_use=QUOTA - MIB)
-    failures, record = [KubeError("no answer")], scene.record
+    failures = [KubeError("no answer")]
+    record = scene.record
 
     async def failing(state):
         if state.phase.terminal and failures:

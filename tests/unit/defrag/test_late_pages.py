@@ -132,7 +132,8 @@ def test_the_other_pages_do_not_grow_old_behind_a_slow_one():
             read_at[member_id] = now()
             return page
 
-    read_at, ages = {}, []
+    read_at = {}
+    ages = []
     scene = Slow(9.0)
     scene.cluster = Noted
     scene.turn = lambda turn: turn.row.in_flight and ages.append(now() - min(read_at.values()))

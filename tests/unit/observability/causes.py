@@ -213,7 +213,8 @@ CONDITION = 'storage_compression_condition{condition="%s", status="%s", reason="
 COUNT = 'storage_compression_configurations{condition="%s", status="%s"}'
 OF_GATEWAYS = 'storage_gateway_condition{condition="%s", status="False"}'
 OBJECTS = 'kind_objects{kind="%s"}'
-ENABLED, READY = "quota_protection_enabled", 'quota_protection_ready{reason="%s"}'
+ENABLED = "quota_protection_enabled"
+READY = 'quota_protection_ready{reason="%s"}'
 NOT_TRUE = "False", "Unknown"
 
 

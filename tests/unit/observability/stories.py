@@ -63,7 +63,8 @@ def _with_a_job(scrape):
 
 def _values(pages, key):
     """Prometheus marks a series as stale at the first scrape that lacks it."""
-    values, was_there = [], False
+    values = []
+    was_there = False
     for each in pages:
         values.append(str(each[key]) if key in each else "stale" if was_there else "_")
         was_there = key in each

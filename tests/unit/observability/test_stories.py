@@ -39,7 +39,9 @@ async def test_an_ordinary_day_raises_nothing(tmp_path):
     def second(it):
         it.measure(it.track(it.connections, "second"))
 
-    well, paused, two = await page(), await page(pause), await page(second)
+    well = await page()
+    paused = await page(pause)
+    two = await page(second)
     standby = await page(lambda it: it.lead(False))
 
     def story(minute):
@@ -75,7 +77,8 @@ async def test_a_long_outage_of_prometheus_raises_nothing_afterwards(tmp_path):
 
 
 async def test_a_forgotten_pause_ends_its_alert_and_a_failover_does_not_revive_it(tmp_path):
-    well, paused = await page(), await page(protection(False, "Paused"))
+    well = await page()
+    paused = await page(protection(False, "Paused"))
 
     def story(minute):
         return paused if minute < 10 * HOUR else {} if 0 <= minute - 11 * HOUR < 6 else well
@@ -85,7 +88,8 @@ async def test_a_forgotten_pause_ends_its_alert_and_a_failover_does_not_revive_i
 
 
 async def test_pauses_that_take_most_of_the_day_add_up(tmp_path):
-    well, paused = await page(), await page(pause)
+    well = await page()
+    paused = await page(pause)
 
     def story(minute):
         return paused if minute % (5 * HOUR) < 3 * HOUR else well

@@ -12,7 +12,8 @@ from etcdmaint.etcd.types import KeyValue, RangeResult
 from tests.unit.purge.objects import stored
 
 DEFINITION = b"/registry/apiextensions.k8s.io/customresourcedefinitions/charts.a.io"
-CHART, JOB = b"/registry/a.io/charts/shop/o", b"/registry/jobs/shop/o"
+CHART = b"/registry/a.io/charts/shop/o"
+JOB = b"/registry/jobs/shop/o"
 DEFINED = {DEFINITION: json.dumps({"spec": {"names": {"kind": "Chart"}}}).encode()}
 READABLE = json.dumps({"metadata": {"name": "o"}}).encode()
 ENCRYPTED = b"k8s:enc:aescbc:v1:key1:" + bytes(32)

@@ -84,7 +84,8 @@ def test_of_two_waits_the_one_that_ends_last_is_named(interval, words):
 def test_a_wait_is_written_once_whatever_the_sizes_do_and_goes_when_it_is_over(words):
     """P35."""
     world = after_a_run(TIMED[words])
-    writes, until = world.writes, named_time(world)
+    writes = world.writes
+    until = named_time(world)
     for sizes in (SPARSE, DENSE, DENSE):
         look(world, db=sizes["db"], used=sizes["used"])
     assert world.writes == writes
@@ -97,7 +98,8 @@ def test_a_new_operator_writes_nothing_while_it_takes_its_first_measurements(siz
     """P35."""
     world = after_a_run(DONE)
     look(world, 2, **sizes)
-    writes, world.samples = world.writes, ()
+    writes = world.writes
+    world.samples = ()
     world.advance(5)
     look(world, 3, **sizes)
     assert world.writes == writes
@@ -144,7 +146,8 @@ def test_a_state_that_withholds_a_run_is_named_until_it_ends(words):
     vars(world).update(fields)
     look(world, 20, **sizes)
     assert (words in world.message(), world.made, world.writes) == (True, [], 2)
-    world.room, world.busy = True, False
+    world.room = True
+    world.busy = False
     look(world, 2, **SPARSE)
     assert world.message().startswith(f"EtcdDefrag {world.made[0].name} has not ended.")
 
@@ -197,7 +200,8 @@ def test_a_missed_run_is_named_until_the_next_one():
 
 def test_no_scheduled_run_is_promised_that_the_back_off_will_withhold():
     world = World(schedule=EACH_MINUTE)
-    world.result, world.lasts = failure("NoDiskSpace"), timedelta(seconds=10)
+    world.result = failure("NoDiskSpace")
+    world.lasts = timedelta(seconds=10)
     world.run_until(START + timedelta(seconds=80), step=10)
     assert world.message().startswith("No run is made until 2026-10-01 00:06:10 UTC")
     assert "scheduled" not in world.message()

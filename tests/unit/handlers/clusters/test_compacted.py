@@ -18,8 +18,10 @@ either = pytest.mark.parametrize("pages", [True, False], ids=["metrics", "blind"
 @asynccontextmanager
 async def scene(pages, *, revision=10, compacted=0, api=None, **spec):
     async with working(api) as world:
-        world.tells_history, world.metrics_answer = True, pages
-        world.etcd.revision, world.etcd.compacted = revision, compacted
+        world.tells_history = True
+        world.metrics_answer = pages
+        world.etcd.revision = revision
+        world.etcd.compacted = compacted
         world.seen_by_winner = revision
         if api is None:
             await world.connect(**spec)
@@ -144,7 +146,9 @@ async def test_a_new_operator_neither_invents_a_stall_nor_ends_one(pages, compac
 async def test_after_a_restore_the_old_revisions_count_for_nothing(pages):
     async with scene(pages, revision=5000, **EVERY) as world:
         await another_wins(world, 4)
-        world.etcd.revision, world.etcd.compacted, world.seen_by_winner = 100, 50, 100
+        world.etcd.revision = 100
+        world.etcd.compacted = 50
+        world.seen_by_winner = 100
         await another_wins(world, 4)
         assert set(await another_wins(world, 3)) == {"True"}
         assert world.reasons == []
