@@ -80,8 +80,10 @@ class Compactor:
         self._turn = 0
         self._counted = -math.inf
         self._changed = asyncio.Event()
+        self._is_denied = False
+        """Whether a connection may not read the key, and none has read it since."""
         self._denied: dict[Participant, ClusterClient] = {}
-        """The connections that may not read the key, as long as none has read it."""
+        """The connections that were tried meanwhile."""
         # The watch may tell of our own round before its answer has come.
         self._in_round = asyncio.Lock()
 
@@ -99,11 +101,16 @@ class Compactor:
 
     def try_new_connection(self, participant: Participant) -> None:
         """If the key could not be read for lack of a right, begin anew with a connection not yet tried."""
-        if self._denied and self._denied.get(participant) is not participant.cluster:
+        if self._is_denied and self._denied.get(participant) is not participant.cluster:
             self._denied[participant] = participant.cluster
             self.participants.remove(participant)
             self.participants.append(participant)
             self._changed.set()
+
+    def remove(self, participant: Participant) -> None:
+        """Forget a participant and its connection."""
+        self.participants.remove(participant)
+        self._denied.pop(participant, None)
 
     async def run(self) -> None:
         """Hold rounds, and watch the key, until cancelled."""
@@ -131,14 +138,20 @@ class Compactor:
         except PermissionDenied as error:
             # The error has the Secrets read again.
             self.progress.error = error
-            self._denied[participant] = cluster
+            self._is_denied = True
+            if participant in self.participants:
+                self._denied[participant] = cluster
         except EtcdError:
             pass
         else:
             self.state = State(kv.version if kv else 0, head)
-            if self._denied:
-                self._denied.clear()
+            if self._is_denied:
+                self._end_denial()
                 self.progress.error = None
+
+    def _end_denial(self) -> None:
+        self._is_denied = False
+        self._denied.clear()
 
     async def _hold_round(self) -> None:
         if not all(
@@ -172,7 +185,7 @@ class Compactor:
             self._try_another(held.error)
         self.state = held.state
         if held.state.revision:
-            self._denied.clear()
+            self._end_denial()
         self.progress.round_over(held)
 
     async def _compare_members(self) -> None:
@@ -270,7 +283,7 @@ class Compactors:
         for compactor in self:
             if participant not in compactor.participants:
                 continue
-            compactor.participants.remove(participant)
+            compactor.remove(participant)
             if compactor.participants:
                 compactor.settle_interval()
                 continue

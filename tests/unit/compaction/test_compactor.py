@@ -423,6 +423,24 @@ async def test_what_it_has_only_announced_is_no_compaction() -> None:
         assert not progress.stalled
 
 
+async def test_a_denied_participant_that_leaves_is_forgotten_and_a_new_connection_is_still_tried():
+    store = WatchedStore(revision=10)
+    store.refuse = lambda _: PermissionDenied("no role")
+    async with running() as world:
+        stays = world.join(store)
+        leaves = world.join(store)
+        compactor = world.of(stays)
+        await world.clock.advance(INTERVAL / 2)
+        assert list(compactor._denied) == [leaves]
+        world.compactors.leave(leaves)
+        assert not compactor._denied
+        store.refuse = lambda _: None
+        stays.cluster = FakeCluster([store])
+        world.compactors.join(stays)
+        await settle()
+        assert (compactor.progress.error, compactor.state) == (None, State(0, 10))
+
+
 async def test_a_user_that_may_not_read_the_key_is_reported_at_once_and_its_successor_compacts():
     """The replaced Secret gives a new connection, which keeps one interval of history as any start does."""
     store = WatchedStore(revision=10)
