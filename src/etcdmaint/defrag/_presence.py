@@ -109,6 +109,9 @@ class Presence:
         lasted = self._clock.monotonic() - self._patience
         self.disarmed_without = {i: at for i, at in self.disarmed_without.items() if at > lasted}
         self.cut_off &= self.disarmed_without.keys()
+        if not self._silent_since:
+            # The next outage waits anew. A member that is still silent has had its time.
+            self._first_missed = math.inf
 
     def note_turn(self, turn: Turn) -> None:
         """Take in a turn that is over."""

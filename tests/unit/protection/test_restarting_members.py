@@ -10,9 +10,10 @@ import pytest
 
 from etcdmaint.cli.reports.rescue_report import result_of
 from etcdmaint.defrag._duration.turn_limit import Probe, Probes
+from etcdmaint.defrag._presence import Presence
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes, Rule
-from etcdmaint.errors import ConnectionLost
+from etcdmaint.errors import ConnectionLost, EtcdError
 from etcdmaint.etcd.types import Alarm, AlarmKind, PutOp
 from etcdmaint.protection._floods.late_brake import LateBrake, NotBraked
 from etcdmaint.protection._rescue.healer import Healer
@@ -322,3 +323,80 @@ def test_a_person_learns_that_the_member_accepted_as_down_runs(monkeypatch, room
     result = timeless(main())
     assert (result.exit_code, "make it reachable" in result.advice) == (code, bool(code))
     assert ("it runs" if result.exit_code else "it may still run") in result.message
+
+
+class Outages:
+    """One operator's rescues of an etcd that fills again and again. Member 1 is a follower."""
+
+    def __init__(self, world):
+        self._world = world
+        self._replica = Replica(world, "a", holder="a")
+        self._healer = Healer(self._replica.dependencies(patience=0.0), self._replica.connect)
+        self._sizes = [(each, each.db_size, each.in_use) for each in world.members.values()]
+        world.leader = 3
+
+    async def fill_and_heal(self):
+        """Go through one outage, and let etcd accept writes for two minutes."""
+        for member, db_size, in_use in self._sizes:
+            member.db_size = db_size
+            member.in_use = in_use
+            member.takes = 3.0
+        self._world.set_nospace(True)
+        leader = PretendedClient(self._replica, self._world.members[3])
+        healed = await self._healer.heal(leader, MemberSizes(QUOTA, 0, QUOTA))
+        assert healed.reason == "Rescued"
+        await self._healer.prepare(leader, 3, MemberSizes(0, 0, QUOTA))
+        await asyncio.sleep(120)
+
+
+async def restart_in_anothers_turn(world, away):
+    """Restart member 1, and return how many turns have begun without it."""
+    victim, *others = world.members.values()
+    while not any(each.busy for each in others):  # noqa: ASYNC110 - as above
+        await asyncio.sleep(0.1)
+    before = sum(each.asked for each in others)
+    await world.power_cut(victim, away)
+    return sum(each.asked for each in others) - before
+
+
+def test_the_next_outage_waits_for_a_member_too(prepared):
+    """D28: an earlier rescue that has reached every member has not used up the minute."""
+
+    async def main():
+        world = await prepared()
+        outages = Outages(world)
+        for _ in range(2):
+            restart = asyncio.create_task(restart_in_anothers_turn(world, 40))
+            await outages.fill_and_heal()
+            assert await restart == 0
+
+    timeless(main())
+
+
+def test_a_member_that_flaps_holds_up_the_turns_for_one_minute_of_an_outage(prepared):
+    """D28: neither its return nor writes during its absence begin the minute anew."""
+
+    async def main():
+        world = await prepared()
+        replica = Replica(world, "a", holder="a")
+        presence = Presence(replica, 60.0)
+        up = {1: await client(replica).status(timeout=1)}
+        world.members[1].stopped = True
+        with pytest.raises(EtcdError) as refused:
+            await client(replica).status(timeout=1)
+        down = {1: refused.value}
+
+        async def is_left_out_after_a_restart():
+            presence.note(up)
+            presence.note(down)
+            await asyncio.sleep(25)
+            return bool(presence.left_out(down))
+
+        for _ in range(2):
+            assert [await is_left_out_after_a_restart() for _ in range(3)] == [False, False, True]
+            presence.note_writes()
+            assert await is_left_out_after_a_restart()
+            presence.note(up)
+            presence.note_writes()
+
+    timeless(main())
