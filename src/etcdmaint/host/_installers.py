@@ -92,9 +92,10 @@ def _with_settings(found: Installer, host: HostConfiguration, service: Service) 
     first, *drop_ins = config_files(HostRoot(host.root.folder), config)
     texts = settings_in(host.root, (first, *drop_ins))
     in_effect = _REPLACES_ARGUMENTS.split("\n".join(texts.values()))[-1]
-    named = _QUOTA_VALUE.findall("\n".join((in_effect, *service.files.values())))
+    words = service.start.words
+    named = _QUOTA_VALUE.findall("\n".join((in_effect, *(each.text for each in words))))
     found = replace(found, pending_quota=max(map(int, named), default=0))
-    if overriding := [file for file, text in service.files.items() if _QUOTA in text]:
+    if overriding := [each.file for each in words if _QUOTA in each.text]:
         reload = "" if service.is_openrc else "systemctl daemon-reload && "
         return replace(
             found,

@@ -7,32 +7,27 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from pathlib import PurePath
 
+from etcdmaint.host._service_command import UNIT_FOLDERS, Start, start_by_openrc, start_by_systemd
 from etcdmaint.host.root import HostRoot
 
-# In systemd's order: the first that has a unit hides the others.
-_UNIT_FOLDERS = ("/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system")
 _OPENRC_FOLDER = "/etc/init.d"
 _YAML = (".yaml", ".yml")
-# A shell has -c too, so that flag counts only before a YAML file.
-_CONFIG_FLAG = re.compile(r"""\s['"]?(?:--config|-c(?=\W+\S+\.ya?ml))['"=\s\\]+(/[^'"\s]+)""")
-_CONFIG_VARIABLE = re.compile(r"""(?:K3S|RKE2)_CONFIG_FILE=['"]?(/[^'"\s]+)""")
 _COMMENT = re.compile(r"(?m)^[ \t]*[#;].*\n?|[ \t]#.*")
-_RUNS_SERVER = re.compile(r"""(?:/k3s|command_args=)['"\s\\]+server\b""")
+_CONFIG_FLAGS = ("--config", "-c")
 _DATA_DIR_FLAGS = ("--data-dir", "-data-dir", "-d")
-# OpenRC's command_args and `sh -c` have the whole command line in one word.
-_INNER_COMMAND = re.compile(r"(?:^|[\s=])server\s(.*)", re.DOTALL)
 
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """What starts the server. `files` has its command line and its variables, by the file that sets them."""
+    """What starts the server."""
 
     name: str
-    files: Mapping[PurePath, str] = field(default_factory=dict, repr=False)
+    start: Start = field(default=Start((), {}), repr=False)
     is_openrc: bool = False
 
     def command(self, verb: str) -> str:
@@ -46,51 +41,50 @@ class Service:
     @property
     def config(self) -> str:
         """The file that it names instead of the usual config.yaml; "" if none."""
-        text = "\n".join(self.files.values())
-        named = _CONFIG_VARIABLE.findall(text) or _CONFIG_FLAG.findall(text)
-        return named[-1] if named else ""
+        words = [each.text for each in self.start.words]
+        named = self._variable("CONFIG_FILE") or _flag(words, _CONFIG_FLAGS)
+        return named if named.startswith("/") else ""
 
     @property
     def data_dir(self) -> str:
-        """The absolute path that its command line gives as --data-dir; "" if none, or if it has a variable."""
-        return _if_absolute(self._data_dir_flag())
+        """The absolute path that its command line gives as --data-dir; "" if none, or if that is not known."""
+        return _if_absolute(_flag(self._arguments(), _DATA_DIR_FLAGS))
 
     @property
     def data_dir_variable(self) -> str:
         """The same, as K3S_DATA_DIR or RKE2_DATA_DIR; "" if the command line may override that."""
-        if self._data_dir_flag() or any(each.startswith("$") for each in self._arguments()):
+        arguments = self._arguments()
+        if _flag(arguments, _DATA_DIR_FLAGS) or any(each.startswith("$") for each in arguments):
             return ""
-        variables = dict(word.partition("=")[::2] for word in self._words())
-        return _if_absolute(variables.get("K3S_DATA_DIR") or variables.get("RKE2_DATA_DIR", ""))
+        return _if_absolute(self._variable("DATA_DIR"))
 
-    def _data_dir_flag(self) -> str:
-        found = ""
-        words = iter(self._arguments())
-        for word in words:
-            flag, has_value, value = word.partition("=")
-            if flag in _DATA_DIR_FLAGS:
-                found = value if has_value else next(words, "")
-            elif flag.endswith("-arg") and not has_value:
-                next(words, "")  # That is a flag of etcd, or of a part of Kubernetes.
-        return found
+    @property
+    def runs_k3s_server(self) -> bool:
+        """Whether it starts that, and not an agent or another program."""
+        words = [PurePath(each.text).name for each in self.start.words]
+        return bool(words) and (self.is_openrc or ("k3s", "server") in pairwise(words))
 
-    def _words(self) -> list[str]:
-        return [word for text in self.files.values() for word in _split(text)]
+    def _variable(self, ending: str) -> str:
+        values = (self.start.variables.get(f"{each}_{ending}") for each in ("K3S", "RKE2"))
+        return next((each.text for each in values if each and each.text), "")
 
     def _arguments(self) -> list[str]:
         """The words after `server`."""
-        words = self._words()
-        if "server" in words:
-            return words[words.index("server") + 1 :]
-        inner = filter(None, map(_INNER_COMMAND.search, words))
-        return [word for found in inner for word in _split(found[1])]
+        words = [each.text for each in self.start.words]
+        return words[words.index("server") + 1 :] if "server" in words else []
 
 
-def _split(text: str) -> list[str]:
-    try:
-        return shlex.split(re.sub(r"\\\r?\n", " ", text))
-    except ValueError:
-        return []
+def _flag(arguments: Sequence[str], names: Sequence[str]) -> str:
+    """The last value of the flag with these names."""
+    found = ""
+    words = iter(arguments)
+    for word in words:
+        flag, has_value, value = word.partition("=")
+        if flag in names:
+            found = value if has_value else next(words, "")
+        elif flag.endswith("-arg") and not has_value:
+            next(words, "")  # That is a flag of etcd, or of a part of Kubernetes.
+    return found
 
 
 def _if_absolute(path: str) -> str:
@@ -103,39 +97,22 @@ def service_on(root: HostRoot, usual: str) -> Service:
     if found := _service(root, usual):
         return found
     quiet = HostRoot(root.folder)
-    files = (*quiet.files(_UNIT_FOLDERS[0], ".service"), *quiet.files(_OPENRC_FOLDER, ""))
+    files = (*quiet.files(UNIT_FOLDERS[0], ".service"), *quiet.files(_OPENRC_FOLDER, ""))
     names = {each.name.removesuffix(".service") for each in files}
     renamed = filter(None, (_service(root, each) for each in names if each.startswith(f"{usual}-")))
-    servers = [each for each in renamed if any(map(_RUNS_SERVER.search, each.files.values()))]
+    servers = [each for each in renamed if each.runs_k3s_server]
     return servers[0] if len(servers) == 1 else Service(usual)
 
 
 def _service(root: HostRoot, name: str) -> Service | None:
-    units = settings_in(root, (PurePath(each, f"{name}.service") for each in _UNIT_FOLDERS))
-    if units:
-        overrides = HostRoot(root.folder).files(f"{_UNIT_FOLDERS[0]}/{name}.service.d", ".conf")
-        return _of_systemd(root, name, settings_in(root, (next(iter(units)), *overrides)))
+    quiet = HostRoot(root.folder)
+    if start := start_by_systemd(quiet, name):
+        return Service(name, start)
     script = f"{_OPENRC_FOLDER}/{name}"
-    if "openrc-run" not in HostRoot(root.folder).text(script):
+    if "openrc-run" not in quiet.text(script):
         return None
-    variables = (f"/etc/conf.d/{name}", f"/etc/rancher/k3s/{name}.env")
-    return Service(name, settings_in(root, (script, *variables)), is_openrc=True)
-
-
-def _of_systemd(root: HostRoot, name: str, texts: Mapping[PurePath, str]) -> Service:
-    """`texts` are the unit and its overrides. Only the last ExecStart counts."""
-
-    def lines(setting: str) -> list[tuple[PurePath, str]]:
-        line = re.compile(rf"(?m)^[ \t]*{setting}[ \t]*=((?:.*\\\r?\n)*.*)")
-        return [(file, value) for file, text in texts.items() for value in line.findall(text)]
-
-    named = (value.strip().lstrip("-").replace("%N", name) for _, value in lines("EnvironmentFile"))
-    variables = settings_in(root, filter(None, named))
-    # In systemd's order, a later file overrides the variables of an earlier one.
-    files = dict.fromkeys(texts, "")
-    for file, value in (*lines("ExecStart")[-1:], *lines("Environment"), *variables.items()):
-        files[file] = f"{files.get(file, '')}\n{value}"
-    return Service(name, {file: text for file, text in files.items() if text})
+    scripts = settings_in(root, (f"/etc/conf.d/{name}", script, f"/etc/rancher/k3s/{name}.env"))
+    return Service(name, start_by_openrc(scripts), is_openrc=True)
 
 
 def config_files(root: HostRoot, first: str) -> list[PurePath]:

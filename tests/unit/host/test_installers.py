@@ -30,6 +30,9 @@ LARGE = f"quota-backend-bytes={2 * SIZE}"
 def host_with(root, files, profile="k3s"):
     for name, content in ({f"{DIRECTORY}/config": {"data-dir": f"/{DIRECTORY}"}} | files).items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
+        if "systemd" in name and name.endswith((".service", ".conf")) and content[:1] != "[":
+            (root / name).write_text(f"[Service]\n{content}")
+            continue
         (root / name).write_text(content if isinstance(content, str) else yaml.safe_dump(content))
     return HostConfiguration(INSTALLERS[profile], HostRoot(root))
 
@@ -181,10 +184,10 @@ WITH_VARIABLES = f"EnvironmentFile=-/{UNIT}.env\n"
         (
             {
                 UNIT: WITH_VARIABLES + "ExecStart=k3s server $MORE",
-                f"{UNIT}.env": "MORE='--debug -d /ssd' K3S_DATA_DIR=/old",
+                f"{UNIT}.env": "MORE='--debug -d /ssd'\nK3S_DATA_DIR=/old",
                 "old/server/token": "x",
             },
-            USUAL,
+            "/ssd",
         ),
         (
             {
@@ -192,7 +195,7 @@ WITH_VARIABLES = f"EnvironmentFile=-/{UNIT}.env\n"
                 f"{UNIT}.d/a.conf": "Environment=DATA=/ssd\nExecStart=\nExecStart=k3s server -d=${DATA}",
                 "old/server/token": "x",
             },
-            USUAL,
+            "/ssd",
         ),
         (
             {
@@ -241,6 +244,76 @@ WITH_VARIABLES = f"EnvironmentFile=-/{UNIT}.env\n"
 def test_the_data_directory_is_the_one_that_the_server_is_started_with(tmp_path, files, directory):
     found = main_cluster(host_with(tmp_path, files))
     assert found.data_dir == tmp_path / directory[1:] / "server/db/etcd"
+
+
+SERVER = "ExecStart=/usr/local/bin/k3s server"
+OLD, SSD = "Environment=K3S_DATA_DIR=/old\n", "Environment=K3S_DATA_DIR=/ssd\n"
+DROP_IN, VENDORS = f"{UNIT}.d/a.conf", "usr/lib/systemd/system/k3s.service.d"
+# The unit after its EnvironmentFile, that file, other files, and the data directory.
+STARTS = {
+    "an unused variable": (SERVER, "OLD=--debug --data-dir /old", {}, USUAL),
+    "a variable within another": (SERVER, "OLD=a K3S_DATA_DIR=/old", {}, USUAL),
+    "an unused word": (f"Environment=A=b -d /old\n{SERVER}", "", {}, USUAL),
+    "Environment is reset": (f"{OLD}Environment=\n{SERVER}", "", {}, USUAL),
+    "by a drop-in": (OLD + SERVER, "", {DROP_IN: "Environment= \n"}, USUAL),
+    "EnvironmentFile is reset": (f"EnvironmentFile=\n{SERVER}", "K3S_DATA_DIR=/old", {}, USUAL),
+    "ExecStart is reset": (f"{SERVER} -d /old", "", {DROP_IN: "ExecStart=\n"}, USUAL),
+    "unset": (f"UnsetEnvironment=K3S_DATA_DIR\n{SERVER}", "K3S_DATA_DIR=/old", {}, USUAL),
+    "another value is unset": (f"UnsetEnvironment=K3S_DATA_DIR=/old\n{SSD}{SERVER}", "", {}, "/ssd"),
+    "a file overrides": (SERVER, "K3S_DATA_DIR = /ssd \r\n", {DROP_IN: OLD}, "/ssd"),
+    "export is no assignment": (SERVER, "export K3S_DATA_DIR=/old", {}, USUAL),
+    "an apostrophe": (SERVER, "A=it's\nK3S_DATA_DIR=/ssd\n#K3S_DATA_DIR=/old", {}, "/ssd"),
+    "lines within quotes": (SERVER, 'A="\nK3S_DATA_DIR=/old\n"', {}, USUAL),
+    "words": (f"{SERVER} $A", "A=--debug \\\n --data-dir /ssd", {}, "/ssd"),
+    "words with quotes": (f"{SERVER} $A", """A="-d '/my ssd'" """, {}, "/my ssd"),
+    "a later flag": (f"{SERVER} $A -d /ssd", "A=-d /old", {}, "/ssd"),
+    "no words": (f"{SSD}{SERVER} $A", "A=", {}, "/ssd"),
+    "unseen words": (f"{OLD}{SERVER} $A", "", {}, USUAL),
+    "braces give one word": (SERVER + " ${A}", "A=--debug -d /old", {}, USUAL),
+    "braces within a word": (SERVER + " -d=/${A}", "A=my ssd", {}, "/my ssd"),
+    "no braces within a word": (f"{SERVER} -d=$A", "A=/old", {}, USUAL),
+    "two dollars": (SERVER + " -d $${A}", "A=/old", {}, USUAL),
+    "a colon": ("ExecStart=:/bin/k3s server $A", "A=-d /old", {}, USUAL),
+    "a wildcard": (f"EnvironmentFile=/e/*.env\n{SERVER} $A", "A=-d /old", {"e/a.env": "A=-d /ssd"}, "/ssd"),
+    "a comment between lines": (f"{SERVER} \\\n# -d /old \\\n -d /ssd", "", {}, "/ssd"),
+    "another section": (SERVER, "", {DROP_IN: f"[Unit]\n{OLD}"}, USUAL),
+    "a vendor's drop-in": (SERVER, "", {DROP_IN: OLD, f"{VENDORS}/b.conf": SSD}, "/ssd"),
+    "a hidden drop-in": (SERVER, "", {DROP_IN: "Nice=1", f"{VENDORS}/a.conf": OLD}, USUAL),
+    "a shell's next command": ("ExecStart=/bin/sh -c '/bin/k3s server; test -d /old'", "", {}, USUAL),
+    "a shell's variable": ("ExecStart=/bin/sh -c 'test -d /old&&k3s server $A'", "A=-d /ssd", {}, "/ssd"),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("name", STARTS)
+def test_only_what_systemd_gives_the_server_counts(tmp_path, name):
+    """By systemd.service(5), systemd.exec(5) and systemd.unit(5)."""
+    unit, variables, others, directory = STARTS[name]
+    files = {UNIT: WITH_VARIABLES + unit, f"{UNIT}.env": variables} | others
+    files |= {"old/server/token": "x", "ssd/server/token": "x"}
+    assert str(host_with(tmp_path, files).data_dir) == directory
+
+
+@pytest.mark.parametrize(
+    ("arguments", "variables", "directory"),
+    [
+        ("", "OLD='server -d /old'", USUAL),
+        ("$MORE", "export MORE='-d /ssd'", "/ssd"),
+        ("-d /ssd", 'command_args="server -d /old"', "/ssd"),
+    ],
+)
+def test_only_what_openrc_gives_the_server_counts(tmp_path, arguments, variables, directory):
+    files = {"etc/init.d/k3s": OPENRC.format(arguments), "etc/conf.d/k3s": variables}
+    assert str(host_with(tmp_path, files).data_dir) == directory
+
+
+@pytest.mark.parametrize("is_used", [True, False])
+def test_a_variable_sets_the_quota_and_the_configuration_only_if_it_is_used(tmp_path, is_used):
+    unit = WITH_VARIABLES + SERVER + " $MORE" * is_used
+    files = {UNIT: unit, f"{UNIT}.env": f"MORE=--config /opt/a.yaml --etcd-arg {LARGE}"}
+    found = installer(tmp_path, files)
+    assert found.pending_quota == 2 * SIZE * is_used
+    assert (f"in /{UNIT}.env," in found.words_for(SIZE)) is is_used
+    assert host_with(tmp_path, files).service.config == "/opt/a.yaml" * is_used
 
 
 def test_rke2s_unit_can_name_its_data_directory_too(tmp_path):
