@@ -137,11 +137,10 @@ def submitted_workflows(site):
 def pods_of_scheduled_workflows(site):
     """Only a Pod's Workflow tells of the schedule."""
     schedule = site.create("CronWorkflow", "etl", "helm", {"spec": {"schedules": ["* * * * *"]}})
+    names = (f"etl-{1767225600 + 60 * minute}" for minute in FLOOD)
     return [
-        _workflow(site, f"etl-{minute}", "workflow-controller", below=schedule, pod_padding=LARGE)[
-            1
-        ]
-        for minute in FLOOD
+        _workflow(site, name, "workflow-controller", below=schedule, pod_padding=LARGE)[1]
+        for name in names
     ]
 
 

@@ -3,12 +3,13 @@
 Their controller writes each run last, and creates its Pods, but it only runs what others submit. This chooses
 only the advice: a label can be copied, so it never decides what a purge takes.
 
-Sources: workflow/common/convert.go, workflow/creator and workflow/util in argo-workflows f016ad89;
-pkg/resources/create.go in tektoncd/triggers 08890297; the triggers of Argo Events.
+Sources: workflow/common/convert.go, workflow/cron, workflow/creator and workflow/util in argo-workflows
+f016ad89; pkg/resources/create.go in tektoncd/triggers 08890297; the triggers of Argo Events.
 """
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
@@ -223,10 +224,19 @@ def _submitter_of(at: Location, run: Outline) -> Submitter:
         return client
     owner = run.controller
     if owner and owner.kind == "CronWorkflow":
-        return found._replace(kind=owner.kind, name=owner.name, manager=controller)
-    if owner and owner.is_custom and (owner.is_controller or owner[:2] in SCHEDULES):
+        if not found.manager and _is_scheduled(at.name, owner.name):
+            return found._replace(kind=owner.kind, name=owner.name, manager=controller)
+    elif owner and owner.is_custom and (owner.is_controller or owner[:2] in SCHEDULES):
         return found._replace(kind=owner.kind, name=owner.name)
     for label, kind in _TRIGGERS.items():
         if label in labels:
             return found._replace(kind=kind, name=labels[label])
     return client
+
+
+def _is_scheduled(name: str, schedule: str) -> bool:
+    """Whether a Workflow is named as Argo's controller does it: after its CronWorkflow and the Unix time.
+
+    `argo submit --from cronwf/NAME` and `argo cron backfill` give it the same owner, label and scheduled-time.
+    """
+    return bool(re.fullmatch(rf"{re.escape(schedule)}-[0-9]{{10}}", name))

@@ -65,6 +65,14 @@ def flood(kind="Workflow", size=9000, **how):
     return [stored(kind, f"run-{n}", size=size, **how) for n in FLOOD]
 
 
+def scheduled(size=9000, **how):
+    """Argo's controller names each after its CronWorkflow and the Unix time."""
+    return [
+        stored("Workflow", f"nightly-17672256{n:02}", owner=NIGHTLY, size=size, **how)
+        for n in FLOOD
+    ]
+
+
 def touched(entries, manager, field, time="2027-01-01T00:03:00Z"):
     """The same objects, of which another manager owns a field."""
 
@@ -77,9 +85,10 @@ def touched(entries, manager, field, time="2027-01-01T00:03:00Z"):
     return list(map(touch, entries))
 
 
-def pods_of(kind, writer="kubelet"):
+def pods_of(kind, writer="kubelet", name="run-{}"):
     return [
-        stored("Pod", f"p{n}", owner=f"{kind}/run-{n}", size=9000, writer=writer) for n in FLOOD
+        stored("Pod", f"p{n}", owner=f"{kind}/{name.format(n)}", size=9000, writer=writer)
+        for n in FLOOD
     ]
 
 
@@ -146,19 +155,38 @@ FLOODS = {
         [stored("Workflow", f"run-{n}", f"c{n % 3}", size=9000) for n in FLOOD],
         UNKNOWN,
     ),
-    "a schedule": (flood(owner=NIGHTLY, labels={f"{ARGO}/creator": "its-author"}), SCHEDULE),
+    "a schedule": (scheduled(labels={f"{ARGO}/creator": "its-author"}), SCHEDULE),
+    "submitted from a schedule": (flood(creator="argo", owner=NIGHTLY), f"{CLIENT} argo,"),
+    "submitted from a schedule by a user": (
+        flood(creator="argo", owner=NIGHTLY, labels={f"{ARGO}/creator": "ci-bot"}),
+        f"with the label {ARGO}/creator=ci-bot,",
+    ),
+    "submitted from a schedule with a name": (flood(owner=NIGHTLY), UNKNOWN),
+    "submitted with a schedule's names": (
+        touched(scheduled(), "argo", "spec", CREATED),
+        f"{CLIENT} argo,",
+    ),
+    "Pods of runs submitted from a schedule": (
+        flood(size=0, creator="argo", owner=NIGHTLY) + pods_of("Workflow"),
+        f"{CLIENT} argo,",
+    ),
     "many schedules": (
         [
             stored(
-                "Workflow", f"run-{n}", "", f"CronWorkflow/c{n % 5}", {f"{ARGO}/creator": "a"}, 9000
+                "Workflow",
+                f"c{n % 5}-17672256{n:02}",
+                "",
+                f"CronWorkflow/c{n % 5}",
+                {f"{ARGO}/creator": "a"},
+                9000,
             )
             for n in FLOOD
         ],
         "Find out which CronWorkflow objects create workflows",
     ),
-    "a schedule's runs after argo stop": (touched(flood(owner=NIGHTLY), "argo", "spec"), SCHEDULE),
+    "a schedule's runs after argo stop": (touched(scheduled(), "argo", "spec"), SCHEDULE),
     "a schedule's runs with a label": (
-        touched(flood(owner=NIGHTLY), "labeler", "metadata", CREATED),
+        touched(scheduled(), "labeler", "metadata", CREATED),
         SCHEDULE,
     ),
     "named runs after argo stop": (touched(flood(), "argo", "spec"), UNKNOWN),
@@ -184,7 +212,7 @@ FLOODS = {
         f"{CLIENT} importer,",
     ),
     "Pods of a schedule": (
-        flood(size=0, owner=NIGHTLY) + pods_of("Workflow", "workflow-controller"),
+        scheduled(size=0) + pods_of("Workflow", "workflow-controller", "nightly-17672256{:02}"),
         SCHEDULE,
     ),
     "Pods of deleted runs": (pods_of("Workflow"), f"{UNKNOWN} Argo's runs"),
@@ -264,6 +292,7 @@ def test_also_before_a_rescue_that_may_not_be_repeated(examined, name, words):
     [
         ("a client", f"{ARGO} --namespace=etl --manager=importer"),
         ("Pods of a schedule", f"{ARGO} --namespace=etl --manager=workflow-controller"),
+        ("submitted from a schedule", f"{ARGO} --namespace=etl --manager=argo"),
         ("no trace", f"{ARGO} --namespace=etl"),
         ("Pods of pipelines", "pipelineruns.tekton.dev --namespace=etl --manager=tkn"),
     ],
