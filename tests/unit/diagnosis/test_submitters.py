@@ -393,6 +393,32 @@ def test_the_few_new_runs_that_a_short_watch_sees_are_a_flood(examined):
     assert stop_in(examined(entries, entries[:4] * 3)).startswith(f"{CLIENT} importer,")
 
 
+def nearly_full(facts):
+    """At 85 %, with too few writes to show any growth."""
+    return replace(
+        facts,
+        members=(member(size=85, in_use=85, quota=100),),
+        live=85 * MIB,
+        largest=tuple(replace(each, bytes=each.bytes * 85 // 100) for each in facts.largest),
+        bytes_per_second=9000,
+        full_in=None,
+        pace=replace(facts.pace, room=15 * MIB, live_rate=0),
+    )
+
+
+@pytest.mark.parametrize("name", ["a client", "queued runs", "no trace", "Pods of a schedule"])
+def test_a_slow_submitter_is_named_while_its_runs_fill_etcd(examined, name):
+    entries, words = FLOODS[name]
+    text = stop_in(nearly_full(examined(entries, entries[:2])))
+    assert words in text
+    assert re.search(f"if their number keeps growing.*{LEAVE}", text)
+
+
+def test_no_submitter_is_stopped_while_only_other_objects_are_written(examined):
+    facts = nearly_full(examined(flood(creator="importer"), pods_of("Job")[:2]))
+    assert not any("importer," in each.text for each in steps_of(facts))
+
+
 def test_another_client_that_keeps_changing_runs_is_itself_stopped(examined):
     entries = flood(creator="importer", writer="labeler")
     assert stop_in(examined(entries, entries)) == "Stop labeler, or etcd fills up."

@@ -129,6 +129,8 @@ def _stop(fill: Fill, cause: Cause, lasting: list[Step], *, is_urgent: bool) -> 
         yield writers.stop(facts, cause.evidence, Role.FOLLOW_UP)
     elif cause.part == LIVE and (adding := _adding(fill)):
         yield from stop_now(replace(facts, growing=adding), role if facts.pace else Role.CURE)
+    elif cause.part == LIVE and submitters.may_be_added(facts):
+        yield writers.stop(facts, facts.largest, Role.FOLLOW_UP, "if their number keeps growing.")
 
 
 def _adding(fill: Fill) -> tuple[Evidence, ...]:

@@ -38,6 +38,18 @@ def are_added(facts: Facts, most: Evidence) -> bool:
     return bool(grows and many_runs_of(most))
 
 
+def may_be_added(facts: Facts) -> bool:
+    """Whether most live data is of runs, and such runs are written now.
+
+    A client that submits one a second leaves too few in a short watch to show that they grow.
+    """
+    most = facts.largest[0] if facts.largest else None
+    if most is None or most.percent <= 50 or (stored := many_runs_of(most)) is None:
+        return False
+    beside = (each for each in facts.growing if namespace_of(most) in ("", namespace_of(each)))
+    return any(runs and runs.engine is stored.engine for runs in map(runs_of, beside))
+
+
 def pruning(most: Evidence) -> str:
     """Advise the setting that deletes these objects once they have finished; "" unless they are of runs."""
     runs = runs_of(most)
