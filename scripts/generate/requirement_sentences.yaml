@@ -71,7 +71,7 @@ P31: Several policies can refer to the same cluster.
 P32: Deleting a policy deletes its runs.
 P33: A policy creates no run if the installed CRD would drop fields, unless `--accept-older-crd` is set.
 P34: A policy for an EtcdCluster is left to a running operator that writes its status, unless `--take-over` is set.
-P35: A policy makes no API requests while no run is due.
+P35: While no run is due, a policy makes no API request but for a change of its status.
 P36: A policy reports its decisions as events and metrics.
 P37: The chart lets the operator read policies, write their status and create runs.
 P40: "`fragmentationAbove` selects a member when more than that share of its file, and at least `minReclaim`, is free."
