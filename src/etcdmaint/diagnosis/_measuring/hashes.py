@@ -26,7 +26,7 @@ from etcdmaint.errors import (
     StopRequested,
 )
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.etcd.types import AlarmKind, KeyValueHash
+from etcdmaint.etcd.types import KeyValueHash
 from etcdmaint.health.consistency import Comparison, MembersDiffer, Replica, difference_of
 from etcdmaint.health.observation import Observation
 from etcdmaint.quantities import rough_duration
@@ -93,7 +93,7 @@ class _Hasher:
         """Return the timeout of the member's call. It reads what a defragmentation reads."""
         status = observation.status(member_id)
         size = status.db_size_in_use if status else 0
-        full = any(alarm.kind is AlarmKind.NOSPACE for alarm in observation.alarms)
+        full = observation.is_full
         expected, budget = await Turns(self._lock).estimate(member_id, size, full=full)
         if budget.seconds is not None and RESERVE * expected > budget.seconds:
             raise ClusterNotHealthy(
