@@ -18,7 +18,7 @@ from typing import Final, NamedTuple, Protocol
 
 from etcdmaint._purge.neighbors import Neighbors
 from etcdmaint.clock import Clock
-from etcdmaint.health.room import PurgeRound, QuotaUsage, purge_reserve
+from etcdmaint.health.room import PurgeRound, QuotaUsage, purge_reserve, smaller_purge_reserve
 from etcdmaint.storage._portions import Portions
 
 _POLL_SECONDS: Final = 0.2
@@ -180,8 +180,7 @@ class PortionedPurge(Portions[PendingDeletion]):
         reserve = self._round.reserve
         if not self._uses_free_pages or deleted > self._deleted:
             return reserve
-        is_halved = purge_reserve(self._usage) >= reserve
-        return min(reserve, purge_reserve(self._usage, last_resort=is_halved))
+        return smaller_purge_reserve(self._usage, reserve)
 
     async def _wait_for_removal(self, seconds: float) -> bool:
         """Return whether any terminating object is removed within so many seconds."""

@@ -182,6 +182,12 @@ def purge_reserve(usage: QuotaUsage, *, last_resort: bool = False) -> int:
     return int(max(least, min(usual, kept)))
 
 
+def smaller_purge_reserve(usage: QuotaUsage, reserve: int) -> int:
+    """Return what follows a `reserve` with which the rounds of a purge no longer grow."""
+    is_halved = purge_reserve(usage) >= reserve
+    return min(reserve, purge_reserve(usage, last_resort=is_halved))
+
+
 def tombstones_need_portions(usage: QuotaUsage, size: int) -> bool:
     """Whether the records of removals, of `size` bytes together, would use up the reserve of the file.
 

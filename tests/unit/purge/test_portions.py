@@ -5,6 +5,7 @@ import math
 
 import pytest
 
+from etcdmaint._purge.duration import CompactionTime, HeldBack, compaction_time
 from etcdmaint._purge.neighbors import Neighbors
 from etcdmaint._purge.portions import PendingDeletion, PortionedPurge, PurgeEnd
 from etcdmaint.health.room import QuotaUsage, ValueSizes, tombstones_need_portions
@@ -14,6 +15,8 @@ from tests.unit.compression.objects import entry
 
 QUOTA, VALUE = 16 << 20, bytes(16_000)
 SIZE = size_of(entry(b"k", VALUE))
+# A wait beside which nothing else counts, so that a time tells the number of compactions.
+DAY = 86_400
 
 
 class Store:
@@ -49,6 +52,29 @@ class Store:
 
     def purge(self):
         return asyncio.run(PortionedPurge(self.objects, self, FakeClock(), 1.0, 1.0).run())
+
+
+class Among(Store):
+    """For each object, one value stays. Those lie between the objects, or before all of them."""
+
+    STAYING = bytes(12_000)
+    OTHER = size_of(entry(b"k", STAYING))
+
+    def __init__(self, quota, share, *, are_between):
+        super().__init__(0)
+        number = int(share * quota / (SIZE + self.OTHER))
+        self.objects = [PendingDeletion(2 * n, b"k", SIZE) for n in range(number)]
+        self.file = self.in_use = number * (SIZE + self.OTHER)
+        self.quota = quota
+        self._others = [2 * n + 1 if are_between else -1 - n for n in range(number)]
+
+    async def usage(self):
+        values = ValueSizes.of((size, len(self.objects)) for size in (SIZE, self.OTHER))
+        return QuotaUsage(self.in_use, self.quota, self.quota - self.file, values)
+
+    async def read_neighbors(self, neighbors):
+        await super().read_neighbors(neighbors)
+        neighbors.take(entry(b"k", self.STAYING, revision=each) for each in self._others)
 
 
 def test_rounds_grow_as_space_comes_back():
@@ -99,6 +125,50 @@ def test_only_values_near_the_deleted_ones_are_copied():
     assert neighbors.copied(0, 40) < size_of(large) < neighbors.copied(40, 60)
     # The objects between them are gone by then.
     assert size_of(large) < neighbors.copied(60, 80) < 2 * size_of(large)
+
+
+def test_the_copies_of_a_round_fit_without_the_pages_that_earlier_rounds_have_freed():
+    """In an aged file, each of those can be too short for two values that stay."""
+    store = Among(512 << 20, 0.93, are_between=True)
+    assert store.purge() is PurgeEnd.DONE
+    assert max(store.rounds) * Among.OTHER < store.quota - store.file
+
+
+@pytest.mark.parametrize("are_between", [False, True])
+@pytest.mark.parametrize(("mib", "share"), [(128, 0.4), (128, 0.86), (512, 0.93)])
+def test_the_estimate_is_near_the_compactions_that_the_purge_makes(mib, share, are_between):
+    store = Among(mib << 20, share, are_between=are_between)
+    number = len(store.objects)
+    held = HeldBack(number, number * SIZE, number * SIZE)
+    time = compaction_time(asyncio.run(store.usage()), held, history=DAY)
+    store.purge()
+    estimate = (time.most if are_between else time.least) / DAY
+    assert estimate == pytest.approx(len(store.rounds) - 1, rel=0.3)
+
+
+def test_history_costs_one_compaction_and_lies_beside_no_object():
+    usage = QuotaUsage(930 * SIZE, 1000 * SIZE, 70 * SIZE, ValueSizes.of([(SIZE, 200)]))
+    time = compaction_time(usage, HeldBack(200, 200 * SIZE, 200 * SIZE), history=DAY)
+    assert round(time.most / DAY) == 1
+
+
+def test_no_end_is_announced_where_nothing_fits():
+    usage = QuotaUsage(995, 1000, 5, ValueSizes.of([(100, 9.95)]))
+    time = compaction_time(usage, HeldBack(9, 900, 900, are_owners=True), history=10)
+    assert time.in_words(120) == "at least 2m"
+
+
+@pytest.mark.parametrize(
+    ("least", "most", "words"),
+    [
+        (0, 0, "about 20s"),
+        (100, 110, "about 2m"),
+        (400, 3000, "about 7m to 50m"),
+        (400, math.inf, "at least 7m"),
+    ],
+)
+def test_the_time_is_told_in_minutes(least, most, words):
+    assert CompactionTime(least, most).in_words(20) == words
 
 
 @pytest.mark.parametrize(

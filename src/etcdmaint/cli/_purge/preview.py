@@ -9,12 +9,13 @@ from typing import Final
 
 from etcdmaint._purge.count import UNKNOWN, Count, Deletions, count_labels
 from etcdmaint._purge.disposable import ROWS, Resource
+from etcdmaint._purge.duration import CompactionTime
 from etcdmaint._purge.label_counts import Division
 from etcdmaint.cli import console
 from etcdmaint.cli._purge.request import PurgeRequest
 from etcdmaint.cli._purge.result import NAMES, name_of
 from etcdmaint.compression.resources import Location, named
-from etcdmaint.quantities import format_count, format_list
+from etcdmaint.quantities import format_count, format_duration, format_list
 
 _AGES: Final = {
     0: "under an hour",
@@ -183,6 +184,16 @@ class Preview:
     def _locations(self, *found: Deletions) -> Iterator[Location]:
         for each in found:
             yield from each.locations(self._request.scope.keyspace)
+
+
+def question(deleting: float, compacting: CompactionTime) -> str:
+    """Ask whether to delete, and say how long it takes. `deleting` is the least seconds of the deletions."""
+    if compacting.most:
+        return f"Delete them? With its compactions, it takes {compacting.in_words(deleting)}"
+    seconds = round(deleting)
+    return (
+        f"Delete them? It takes at least {format_duration(seconds)}" if seconds else "Delete them?"
+    )
 
 
 def _divided(label: Division) -> str:

@@ -1,0 +1,118 @@
+"""Estimates how long a purge takes with its compactions, by the rules that choose its rounds. Pure.
+
+The objects count as alike. Rounds are largest if no other value lies between them, and smallest if all do.
+Which it is, only the purge finds out, so the estimate is a range.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Final
+
+from etcdmaint.health.room import (
+    PurgeRound,
+    QuotaUsage,
+    ValueSizes,
+    has_room,
+    purge_reserve,
+    smaller_purge_reserve,
+)
+from etcdmaint.quantities import format_duration
+
+# With little room, a compaction first reads the store for the size of its steps, at a scan's default pace.
+_READ_A_SECOND: Final = 20 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class HeldBack:
+    """The objects whose deletion needs room, and the bytes of the file that all of them add and free."""
+
+    number: int
+    written: int
+    freed: int
+    are_owners: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class CompactionTime:
+    """The seconds that compactions add to a purge. They are infinite where it runs out of room."""
+
+    least: float = 0.0
+    most: float = 0.0
+
+    def in_words(self, deleting: float) -> str:
+        """Return the whole time, if the deletions alone take so many seconds."""
+        if math.isinf(self.least):
+            return f"at least {_minutes(deleting)}"
+        least = _minutes(deleting + self.least)
+        if math.isinf(self.most):
+            return f"at least {least}"
+        most = _minutes(deleting + self.most)
+        return f"about {least}" if least == most else f"about {least} to {most}"
+
+
+def _minutes(seconds: float) -> str:
+    return format_duration(60 * round(seconds / 60) or max(1, round(seconds)))
+
+
+def compaction_time(usage: QuotaUsage, objects: HeldBack, history: float) -> CompactionTime:
+    """Estimate it, if each compaction waits for `history` seconds. `usage` needs its `values`."""
+    if not objects.number or has_room(usage, objects.written, objects.number):
+        return CompactionTime()
+    # The first compaction frees all earlier history.
+    usage = replace(usage, in_use=max(min(usage.in_use, usage.values.bytes), objects.freed, 1))
+    if objects.are_owners:
+        # Their dependents may lie beside any value.
+        seconds = _seconds(usage, objects, history, math.inf)
+        return CompactionTime(seconds, seconds)
+    least = _seconds(usage, objects, history, 0.0)
+    # A few large values, which a sample can miss, make all copies count.
+    usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
+    most = _seconds(usage, objects, history, (usage.in_use - objects.freed) / objects.number)
+    return CompactionTime(least, max(least, most))
+
+
+def _seconds(usage: QuotaUsage, objects: HeldBack, history: float, beside: float) -> float:
+    """`beside` is the bytes of other values that a compaction copies for each object."""
+    reserve = purge_reserve(usage)
+    seconds = _of_one(usage.in_use, history)
+    left = objects.number
+    before = 0
+    while True:
+        overflows = partial(_overflows, PurgeRound(usage, reserve), objects, beside)
+        deleted = bisect_left(range(1, left + 1), True, key=overflows)
+        left -= deleted
+        if not left:
+            return seconds
+        usage = _after_writing(usage, objects, deleted)
+        gone = (objects.written + objects.freed) * deleted // objects.number
+        usage = replace(usage, in_use=max(0, usage.in_use - gone))
+        if deleted <= before:
+            smaller = smaller_purge_reserve(usage, reserve)
+            if smaller == reserve:
+                # All further rounds are alike. Halfway through them, half of the rest is gone.
+                rounds = math.ceil(left / deleted) if deleted else math.inf
+                halfway = usage.in_use - objects.freed * left / objects.number / 2
+                return seconds + rounds * _of_one(halfway, history)
+            reserve = smaller
+        if deleted:
+            seconds += _of_one(usage.in_use, history)
+        before = deleted
+
+
+def _of_one(in_use: float, history: float) -> float:
+    return history + max(in_use, 1) / _READ_A_SECOND
+
+
+def _after_writing(usage: QuotaUsage, objects: HeldBack, deleted: int) -> QuotaUsage:
+    in_use = usage.in_use + objects.written * deleted // objects.number
+    return replace(usage, in_use=in_use, spare=min(usage.spare, usage.quota - in_use))
+
+
+def _overflows(purging: PurgeRound, objects: HeldBack, beside: float, deleted: int) -> bool:
+    usage = _after_writing(purging.start, objects, deleted)
+    room = purging.room_after(usage, 0, deleted, beside * deleted)
+    return room < 0 or not purging.leaves_room(usage, 0)
