@@ -92,7 +92,7 @@ def _with_settings(found: Installer, host: HostConfiguration, service: Service) 
     first, *drop_ins = config_files(HostRoot(host.root.folder), config)
     texts = settings_in(host.root, (first, *drop_ins))
     in_effect = _REPLACES_ARGUMENTS.split("\n".join(texts.values()))[-1]
-    words = service.start.words
+    words = service.start.possible_arguments
     named = _QUOTA_VALUE.findall("\n".join((in_effect, *(each.text for each in words))))
     found = replace(found, pending_quota=max(map(int, named), default=0))
     if overriding := [each.file for each in words if _QUOTA in each.text]:

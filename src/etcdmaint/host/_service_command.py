@@ -23,7 +23,7 @@ UNIT_FOLDERS = (
 )
 """In systemd's order: the first that has a file hides the others of that name."""
 _COMMENT_LINE = re.compile(r"(?m)^[ \t]*[#;].*\n?")
-_CONTINUATION = re.compile(r"\\\r?\n")
+_CONTINUATION = re.compile(r"\\(?:\r?\n|\Z)")
 _QUOTED = r"""[ \t]*(?:'([^']*)'|"((?:\\.|[^"\\])*)")"""
 # Quotes count only at the start of a value. The rest of the line belongs to it, with its blanks.
 _ASSIGNMENT = re.compile(
@@ -32,6 +32,7 @@ _ASSIGNMENT = re.compile(
 _IN_SYSTEMD = re.compile(r"\$\$|\$\{(\w+)\}")
 _IN_SHELL = re.compile(r"\$\{(\w+)\}|\$(\w+)")
 _OPERATORS = ";&|"
+_JOINS_OUTPUTS = re.compile(r"(?<!\S)\d?>&\d")
 
 
 class Text(NamedTuple):
@@ -45,10 +46,19 @@ class Start(NamedTuple):
     """The command that has the word `server`, if any.
 
     A variable that no file sets stays in it as written: it can be set where we cannot see.
+    `unread` is a command line in which no server was found, such as that of a script.
     """
 
     words: tuple[Text, ...]
     variables: Mapping[str, Text]
+    unread: tuple[Text, ...] = ()
+
+    @property
+    def possible_arguments(self) -> tuple[Text, ...]:
+        """All that may reach the server. Unless the whole command is known, any variable may."""
+        if self.words and not any(each.text.startswith("$") for each in self.words):
+            return self.words
+        return (*self.variables.values(), *self.unread, *self.words)
 
 
 def start_by_systemd(root: HostRoot, name: str) -> Start | None:
@@ -65,7 +75,7 @@ def start_by_systemd(root: HostRoot, name: str) -> Start | None:
         # `sh -c` has the whole command line in one word.
         inner = (_in_shell(each, variables) for each in words)
         words = next(filter(None, inner), [])
-    return Start(tuple(words), variables)
+    return Start(tuple(words), variables, (commands[-1],) if commands and not words else ())
 
 
 def start_by_openrc(scripts: Mapping[PurePath, str]) -> Start:
@@ -75,7 +85,7 @@ def start_by_openrc(scripts: Mapping[PurePath, str]) -> Start:
     for file, script in scripts.items():
         for name, value in _assignments(re.sub(r"(?m)^[ \t]*export[ \t]", "", script), file):
             if name != "command_args":
-                variables[name] = value
+                variables[name] = _expanded(value, _IN_SHELL, variables)
             elif re.search(r"\$\{?command_args\b", value.text):
                 more = re.sub(r"\$\{?command_args\b\}?", "", value.text)
                 words += _in_shell(Text(f"server {more}", file), variables)[1:]
@@ -150,7 +160,9 @@ def _command_line(line: Text, variables: Mapping[str, Text]) -> list[Text]:
     words: list[Text] = []
     for word in _split(line.text):
         if word.startswith("$") and (value := known.get(word[1:])):
-            words += (Text(each, value.file) for each in _split(value.text))
+            # A value with an open quote stays unknown.
+            parts = _split(value.text) or ([word] if value.text.strip() else [])
+            words += (Text(each, value.file) for each in parts)
         else:
             words.append(_expanded(Text(word, line.file), _IN_SYSTEMD, known))
     return words
@@ -158,9 +170,8 @@ def _command_line(line: Text, variables: Mapping[str, Text]) -> list[Text]:
 
 def _in_shell(script: Text, variables: Mapping[str, Text]) -> list[Text]:
     """The command of a shell's line that has the word `server`. Other commands have flags too."""
-    lexer = shlex.shlex(
-        _CONTINUATION.sub(" ", script.text), posix=True, punctuation_chars=_OPERATORS
-    )
+    line = _JOINS_OUTPUTS.sub("", _CONTINUATION.sub(" ", script.text))
+    lexer = shlex.shlex(line, posix=True, punctuation_chars=_OPERATORS)
     lexer.whitespace_split = True
     lexer.commenters = ""
     try:

@@ -316,6 +316,31 @@ def test_a_variable_sets_the_quota_and_the_configuration_only_if_it_is_used(tmp_
     assert host_with(tmp_path, files).service.config == "/opt/a.yaml" * is_used
 
 
+QUOTA = f"--etcd-arg={LARGE}"
+
+
+@pytest.mark.parametrize(
+    ("command", "variables"),
+    [
+        (f"{SERVER} \\\n {QUOTA} \\", ""),
+        (f"{SERVER} $A", f"A={QUOTA} --token=it's"),
+        (f"ExecStart=/opt/start-k3s {QUOTA}", ""),
+        ("ExecStart=/opt/start-k3s", f"A={QUOTA}"),
+        (f"ExecStart=/bin/sh -c 'k3s server 2>&1 {QUOTA}'", ""),
+        ("ExecStart=/bin/sh -c 'k3s server $${A:-}'", f"A={QUOTA}"),
+        ("${A:-}", f"A={QUOTA}"),
+        ("$A", f'A="{QUOTA}"\nA="$A --debug"'),
+        ("$A", f'B="{QUOTA}"\nA="--debug $B"'),
+    ],
+)
+def test_no_drop_in_is_advised_that_the_service_may_override(tmp_path, command, variables):
+    files = {UNIT: WITH_VARIABLES + command, f"{UNIT}.env": variables}
+    if command.startswith("$"):
+        files = {"etc/init.d/k3s": OPENRC.format(command), "etc/conf.d/k3s": variables}
+    found = installer(tmp_path, files)
+    assert (found.pending_quota, found.set_quota) == (2 * SIZE, "")
+
+
 def test_rke2s_unit_can_name_its_data_directory_too(tmp_path):
     files = {"usr/lib/systemd/system/rke2-server.service": "ExecStart=rke2 server --data-dir /ssd"}
     assert str(host_with(tmp_path, files, "rke2").data_dir) == "/ssd"
