@@ -55,7 +55,8 @@ class LabelCounts:
                 continue
             without = self._objects - values.total()
             is_shared_by_all = len(values) == 1 and not without
-            is_an_identity = len(values) == values.total() > _SHOWN
+            # As with the name of a run: it would take more such values than each has objects.
+            is_an_identity = len(values) > _SHOWN and max(values.values()) ** 2 < values.total()
             ranked = sorted(values.items(), key=lambda each: (-each[1], each[0]))
             shown = [each for each in ranked if is_label_value(each[0])][:_SHOWN]
             if shown and not (is_shared_by_all or is_an_identity):

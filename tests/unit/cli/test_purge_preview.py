@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from etcdmaint.errors import EtcdError
 from tests.unit.cli.fake_plane import FakePlane, key_of
 from tests.unit.clock import START
 
@@ -70,7 +71,7 @@ def test_a_dry_run_says_what_stays_and_ends_with_how_to_go_on(mixed, way):
     assert (said.code, first) == (0, "1 of 4 pods would be deleted. Nothing was changed.")
     assert "Kept: 1 that is declared by Helm, such as shop/seed." in said.out
     assert "up to 3 more would go, and with them 1 persistentvolumeclaims." in more
-    assert narrow.startswith("To narrow this, add --older-than")
+    assert narrow.startswith("To narrow this, add --selector")
     assert "without --dry-run" in delete
 
 
@@ -130,8 +131,51 @@ def test_a_second_selector_narrows_the_first(plane):
 
 def test_no_age_is_offered_that_would_replace_the_given_one(plane):
     pod(plane, "a", 200)
+    pod(plane, "b", 3)
     assert "add --older-than=1d or --selector" in purge(plane, "pods --dry-run").out
-    assert "add --selector" in purge(plane, "pods --dry-run --older-than=7d").out
+    assert "add --selector" in purge(plane, "pods --dry-run --older-than=2h").out
+
+
+@pytest.mark.parametrize("ages", [(0, 23), (25, 900)])
+def test_no_age_is_offered_that_would_take_none_or_all(plane, ages):
+    for hours in ages:
+        pod(plane, f"p{hours}", hours)
+    assert "add --selector" in purge(plane, "pods --dry-run").out
+
+
+def test_a_label_with_a_value_for_each_run_is_left_out(plane):
+    for number in range(40):
+        labels = {"run": f"r{number // 2}", "team": f"t{number % 5}"}
+        labels["app"] = "scan" if number < 15 else f"a{number}"
+        pod(plane, f"p{number}", labels=labels)
+    shown = labels_in(purge(plane, "pods --dry-run"))
+    assert [each.split()[1] for each in shown] == ["team:", "app:"]
+
+
+@pytest.mark.parametrize(("creator", "word"), [("argo", "argo"), ("my tool", "'my tool'")])
+def test_what_stays_for_its_creator_leads_to_that_flag(plane, creator, word):
+    fields = [{"manager": creator, "fieldsV1": {"f:spec": {}}}]
+    plane.create("pods/shop/a", managedFields=fields)
+    stored = plane.objects["pods/shop/a"] | {"status": {"phase": "Failed"}}
+    plane.etcd.write(key_of("pods/shop/a"), json.dumps(stored).encode())
+    plane.objects["pods/shop/a"]["metadata"]["resourceVersion"] = str(plane.etcd.revision)
+    said = purge(plane, "pods --disposable --dry-run").out
+    assert said.endswith(f"select them with --creator={word}.\n")
+    assert "Without --disposable" not in said
+    flags = ("--disposable", "--dry-run", "-o", "name", f"--creator={creator}")
+    assert plane.run("storage", "purge", "pods", *flags).out == "shop/a\n"
+
+
+@pytest.mark.parametrize("way", ["", "--in-etcd"])
+def test_a_purge_is_offered_although_etcd_does_not_answer_for_its_estimate(plane, monkeypatch, way):
+    async def time_out(*_):
+        raise EtcdError("no answer")
+
+    monkeypatch.setattr("etcdmaint.storage.value_sizes.sample_live", time_out)
+    plane.create("events/shop/e")
+    plane.agrees = False
+    purge(plane, f"events --history=10s {way}")
+    assert plane.questions == 1
 
 
 def test_only_three_labels_are_shown(plane):
@@ -140,7 +184,7 @@ def test_only_three_labels_are_shown(plane):
             "a": number % 2,
             "b": number % 3,
             "c": number < 1,
-            "d": number % 6,
+            "d": min(number, 5),
         }
         pod(plane, f"p{number}", labels={name: str(value) for name, value in labels.items()})
     shown = labels_in(purge(plane, "pods --dry-run"))

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
 from etcdmaint._purge.count import UNKNOWN, Count, Deletions, count_labels
-from etcdmaint._purge.disposable import ROWS, Resource
+from etcdmaint._purge.disposable import ROWS, Reason, Resource
 from etcdmaint._purge.duration import CompactionTime
 from etcdmaint._purge.label_counts import Division
 from etcdmaint.cli import console
@@ -25,6 +26,7 @@ _AGES: Final = {
     4: "over 30 days",
     UNKNOWN: "not known",
 }
+_UNDER_A_DAY: Final = frozenset({0, 1})
 _MOST_REASONS: Final = 3
 _NO_STATE: Final = "without a phase or state"
 _LAST_GOOD_REVISION: Final = (
@@ -160,7 +162,12 @@ class Preview:
 
     def _next_steps(self) -> Iterator[str]:
         result = self._result
-        if result.kept:
+        if result.kept and (most := result.not_disposable[0]).reason == Reason.OTHER_CREATOR:
+            yield (
+                f"If {most.about} would not create its objects again, "
+                f"select them with --creator={shlex.quote(most.about)}."
+            )
+        elif result.kept:
             owned, _ = self._count.relatives.of(self._locations(self._count.kept.objects))
             with_them = f", and with them {_by_resource(owned)}" if owned else ""
             yield (
@@ -171,8 +178,10 @@ class Preview:
             return
         label = self._labels[0].name if self._labels else "LABEL"
         flags = [f"--selector={label}=VALUE"]
-        # A second one would replace the first, and could take more.
-        if not self._request.selection.older_than:
+        ages = self._ages.keys() - {UNKNOWN}
+        a_day_divides = ages & _UNDER_A_DAY and ages - _UNDER_A_DAY
+        # Of two --older-than, only the last counts.
+        if a_day_divides and not self._request.selection.older_than:
             flags.insert(0, "--older-than=1d")
         if self._selectors and len(self._states) > 1 and not self._request.selection.fields:
             field = self._selectors.most_common(1)[0][0].partition("=")[0]
