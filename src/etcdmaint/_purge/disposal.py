@@ -9,7 +9,7 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -31,23 +31,26 @@ from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import prefix_end
+from etcdmaint.storage.attribution import escaped
 
 if TYPE_CHECKING:
     from etcdmaint.etcd.client import MemberClient
 
 _DEFINITION: Final = Location(*DEFINITIONS, "", "certificates.cert-manager.io")
+_NAMED: Final = 3
 
 
 @dataclass(frozen=True, slots=True)
 class Disposal:
     """So many `percent` of a group's bytes are disposable, for a purge that names this `creator`.
 
-    `objection` keeps most of the rest.
+    `objection` keeps most of the rest. `certificates` are the few that have most of the disposable requests.
     """
 
     percent: int
     creator: str = ""
     objection: Objection | None = None
+    certificates: tuple[str, ...] = field(default=(), compare=False)
 
 
 def certificates_of(sample: Sequence[Traits]) -> set[Location]:
@@ -166,10 +169,23 @@ def _summed(
 ) -> Disposal:
     going = 0.0
     staying = Counter[Objection]()
+    certificates = Counter[str]()
     for each, objection in zip(sample, objections, strict=True):
         if objection:
             staying[objection] += round(each.weight)
         elif each.outline and creator in ("", each.outline.creator):
             going += each.weight
+            if (owner := each.outline.controller) and (owner.group, owner.kind) == CERTIFICATE:
+                certificates[escaped(f"{each.at.namespace}/{owner.name}")] += round(each.weight)
     percent = int(100 * going / sum(each.weight for each in sample))
-    return Disposal(percent, creator, max(staying, key=staying.__getitem__, default=None))
+    objection = max(staying, key=staying.__getitem__, default=None)
+    return Disposal(percent, creator, objection, _few_with_most(certificates))
+
+
+def _few_with_most(weights: Counter[str]) -> tuple[str, ...]:
+    """The fewest names that have over nine tenths of the weight; none if that takes too many."""
+    for number in range(1, _NAMED + 1):
+        first = dict(weights.most_common(number))
+        if 10 * sum(first.values()) > 9 * weights.total():
+            return tuple(sorted(first))
+    return ()

@@ -16,6 +16,7 @@ from dataclasses import replace
 from etcdmaint._purge.undeletable import Picks
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.diagnosis._model.deletions import Deletions
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd._link import Link
 from etcdmaint.etcd.client import MemberClient
@@ -65,6 +66,7 @@ class Inventory:
         self.picks = Picks(in_use, keyspace, decrypt_for)
         self.old: Weighted = []
         self.old_bytes = 0
+        self.deletions = Deletions(keyspace, decrypt_for)
         self.estimated = self.old_sampled = self.cut_short = self.mixed = False
         self.half_recounted = False
         """Whether a recount was cut short, so that a folder may have more keys than `live` gives it."""
@@ -223,6 +225,9 @@ class Inventory:
                     moments = _MOMENTS if 5 * _earlier_bytes(row) > self._rewritten_bytes else 1
                     looked_up += 2 * moments if moments > 1 else 1
                     typical = await self._earlier(entry, compacted, moments)
+                if entry.version == first + 1:
+                    for each in typical:
+                        self.deletions.add(each, entry, compacted)
                 found.extend(weighted(typical or [entry], number * (entry.version - first)))
 
         await self._link.each(add, taken)
@@ -249,6 +254,7 @@ class Inventory:
         async with self._client.watch(*EVERYTHING, start_revision=revision - number + 1) as batches:
             async for batch in batches:
                 seen = [event.kv for event in batch.events]
+                self.deletions.count(kv for kv in seen if kv.mod_revision <= revision)
                 changes += [kv for kv in seen if kv.version != 1 and kv.mod_revision <= revision]
                 if seen and seen[-1].mod_revision >= revision:
                     break
@@ -260,6 +266,7 @@ class Inventory:
         for change, replaced in zip(changes, before, strict=True):
             if replaced:
                 found.append((replaced, step))
+                self.deletions.add(replaced, change, oldest)
             if change.version == 0:
                 found.append((change, step))
         self._offer(found, kept / number, sampled=step > 1)

@@ -208,6 +208,7 @@ STEPS = {
     "purge_steps._deletion": [leak("Have the application"), CLIENT],
     "purge_steps._purge": [Followed("test_helms_history_is_deleted_and_its_release_stays", "superseded")],
     "deletion._lasting": [CLIENT, CLIENT],
+    "deletion.request_limit": [CLIENT],
     "space_steps._pruning": [CLIENT],
     "deletion._EVENT_TTL": [CLIENT],
     "deletion._HISTORY_MAX": [CLIENT],

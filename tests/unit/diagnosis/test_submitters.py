@@ -481,16 +481,36 @@ def test_without_a_sample_the_controller_is_known_by_its_name(resource, writer, 
             "Keep Certificate/loop in namespace etl from being",
         ),
         ("", "cert-manager.io", "Keep Certificates in namespace etl from being"),
-        ("", "", "Stop cert-manager-issuer,"),
+        ("", "", "Keep certificates in namespace etl from being"),
     ],
 )
-def test_cert_manager_is_left_running_if_it_works_for_certificates(owner, group, words):
+def test_cert_manager_is_left_running(owner, group, words):
     kin = Kin(99, owner, ("Issued",), owner_group=group)
     requests = "certificaterequests.cert-manager.io"
     most = Evidence(requests, "etl", "", "cert-manager-issuer", 500, 98 * MIB, 99, kin=kin)
     facts = replace(FACTS, alarms=FULL, live=99 * MIB, old=0, largest=(most,), kubernetes=True)
     (text,) = (each.text for each in steps_of(facts) if words in each.text)
-    assert ("Leave cert-manager running" in text) is bool(group)
+    assert "Leave cert-manager running" in text
+
+
+@pytest.mark.parametrize("is_deleted_by_us", [False, True])
+def test_what_goes_on_filling_etcd_is_stopped_before_a_purge(examined, is_deleted_by_us):
+    entries = flood("PipelineRun", creator="eventlistenersink", labels=LISTENER)
+    gone = [each._replace(value=b"", version=0) for each in entries]
+    facts = nearly_full(examined(entries, gone if is_deleted_by_us else entries))
+    pace = Pace(15 * MIB, 0, MIB / 6, 0, Kept(600, 600, ""))
+    texts = [each.text for each in steps_of(replace(facts, pace=pace, full_in=90.0))]
+    assert texts[0].startswith("Stop EventListener/github") is not is_deleted_by_us
+    assert not any("(deleted)" in each for each in texts)
+
+
+def test_scattered_writes_that_leave_an_hour_wait_for_the_purge(examined):
+    facts = nearly_full(examined(flood(creator="importer"), pods_of("Job")))
+    leases = (Evidence("leases", "", f"node-{n}", f"node-{n}", 1, None, 8) for n in range(3))
+    pace = replace(facts.pace, live_rate=15 * MIB / 4500)
+    steps = steps_of(replace(facts, growing=tuple(leases), pace=pace, full_in=4500.0))
+    assert "storage purge" in steps[0].command
+    assert any(each.text.startswith("Reduce the writes") for each in steps)
 
 
 def test_names_stay_text(examined):

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
+from etcdmaint.diagnosis._model.deletions import folder_of
 from etcdmaint.diagnosis._model.ties import ActivityWithTies
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._compacted import STALLED_SECONDS
@@ -46,8 +47,7 @@ class Watch(ActivityWithTies):
         """Count these changes."""
         super().add(entries := list(entries))
         for entry in (each for each in entries if each.version < 2):
-            depth = 2 if entry.key.startswith(self.keyspace.root) else 1  # Deeper ones may be IDs.
-            folder = tuple(entry.key.lstrip(b"/").split(b"/")[:-1][:depth])
+            folder = folder_of(entry.key, self.keyspace)
             (self._created if entry.version else self._deleted)[folder] += 1
             self._sizes[folder] += entry.version * (len(entry.key) + len(entry.value))
             self._leased[folder] += bool(entry.lease)

@@ -20,7 +20,12 @@ from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis._model.pace import HOUR
 from etcdmaint.diagnosis._planning.lossless import defragmentation_suffices
 from etcdmaint.diagnosis._remedies import cures, writers
-from etcdmaint.diagnosis._remedies.deletion import refusal, room_for_live_data, why_undeletable
+from etcdmaint.diagnosis._remedies.deletion import (
+    refusal,
+    request_limit,
+    room_for_live_data,
+    why_undeletable,
+)
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.quantities import format_size
@@ -175,7 +180,10 @@ _CAUSES = (
 def _by_part(fill: Fill) -> Cause:
     evidence = {LIVE: fill.facts.largest, OLD: fill.facts.rewritten}.get(fill.blamed, ())
     text = " ".join((_part_in_words(fill, evidence), *_remarks(fill)))
-    return Cause(text, evidence, tuple(_against_part(fill)), fill.blamed)
+    steps = list(_against_part(fill))
+    if fill.blamed == LIVE and evidence:
+        steps += [each for each in request_limit(fill.facts, evidence[0]) if each not in steps]
+    return Cause(text, evidence, tuple(steps), fill.blamed)
 
 
 def _part_in_words(fill: Fill, evidence: tuple[Evidence, ...]) -> str:

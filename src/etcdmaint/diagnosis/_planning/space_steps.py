@@ -114,19 +114,23 @@ def stop_now(facts: Facts, role: Role, otherwise: str = "") -> Iterator[Step]:
 
 def _stop(fill: Fill, cause: Cause, lasting: list[Step], *, is_urgent: bool) -> Iterator[Step]:
     facts, role = fill.facts, Role.FOLLOW_UP if fill.writer_can_wait else Role.CURE
+    is_flooded = fill.is_flooded and not writers.are_deletions(facts.growing)
     if not is_urgent:
-        yield from [writers.stop(facts, facts.growing, Role.DETAIL)] if fill.is_flooded else ()
+        yield from [writers.stop(facts, facts.growing, Role.DETAIL)] if is_flooded else ()
     elif facts.flood_reported:
         # The operator has watched for longer than these seconds, which may show only other writers.
         named = replace(facts, growing=fill.reported, rewriting=False)
         yield from stop_now(named, Role.CURE) if fill.reported else [_STOP_REPORTED]
-        yield from _stop_history(fill, lasting) if fill.is_flooded and fill.history_fills else ()
-    elif fill.is_flooded and fill.history_fills:
+        yield from _stop_history(fill, lasting) if is_flooded and fill.history_fills else ()
+    elif is_flooded and fill.history_fills:
         yield from _stop_history(fill, lasting)
-    elif fill.is_flooded:
-        yield from stop_now(facts, role)
-    elif cause.part == OLD and cause.evidence:
-        yield writers.stop(facts, cause.evidence, Role.FOLLOW_UP)
+    elif is_flooded:
+        # Beside too much live data, any writer would fill the rest. An hour suffices to make room.
+        can_wait = fill.excess and fill.left >= HOUR and not writers.can_be_stopped(facts.growing)
+        yield from stop_now(facts, Role.FOLLOW_UP if can_wait else role)
+    elif cause.part == OLD and cause.evidence and not cause.evidence[0].is_deleted:
+        written = tuple(each for each in cause.evidence if not each.is_deleted)
+        yield writers.stop(facts, written, Role.FOLLOW_UP)
     elif cause.part == LIVE and (adding := _adding(fill)):
         yield from stop_now(replace(facts, growing=adding), role if facts.pace else Role.CURE)
     elif cause.part == LIVE and submitters.may_be_added(facts):
@@ -153,11 +157,10 @@ def _stop_history(fill: Fill, lasting: list[Step]) -> Iterator[Step]:
     ):
         return stop_now(facts, Role.FOLLOW_UP, "unless history is kept shorter from now on.")
     # A compaction gains the time that it takes to find a writer.
-    can_wait |= not writers.stoppable(facts.growing) and 10 * droppable(fill) > fill.size
+    is_known = writers.can_be_stopped(facts.growing)
+    can_wait |= not is_known and 10 * droppable(fill) > fill.size
     # Beside too much live data, the history of any writer would fill the rest.
-    can_wait |= bool(fill.excess) and (
-        facts.full_in is None or not writers.stoppable(facts.growing)
-    )
+    can_wait |= bool(fill.excess) and (facts.full_in is None or not is_known)
     role = Role.FOLLOW_UP if can_wait else Role.CURE
     return stop_now(facts, role, "or etcd may fill up." if facts.full_in is None else "")
 
@@ -165,7 +168,8 @@ def _stop_history(fill: Fill, lasting: list[Step]) -> Iterator[Step]:
 def _lasting(fill: Fill, cause: Cause) -> Iterator[Step]:
     # History that has room may be kept on purpose.
     is_too_much = fill.has_much_history and not defragmentation_suffices(fill)
-    if fill.history_fills or (is_too_much and cause.part):
+    is_of_deletion = bool(cause.evidence) and cause.evidence[0].is_deleted
+    if fill.history_fills or (is_too_much and cause.part and not is_of_deletion):
         pressing = fill.history_fills and fill.left < HISTORY_SECONDS
         yield from cures.of_history(fill.facts, pressing=pressing)
     elif cause.part == FREE and fill.is_nearly_full and fill.member.role != "learner":

@@ -1,0 +1,156 @@
+"""What a plan says of deleted objects, from the writes to the steps. The member is a fake."""
+
+import json
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from etcdmaint._purge.disposal import disposal_by_references
+from etcdmaint._purge.kin import Kin, Traits
+from etcdmaint._purge.outline import outline_of
+from etcdmaint.cli.reports.conclusions import conclude
+from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.diagnosis._measuring.contents import ContentsReader
+from etcdmaint.diagnosis.findings import Evidence, Facts, Role
+from etcdmaint.etcd.types import KeyValue
+from tests.unit.storage.fake_etcd import FakeEtcd
+
+from .diagnosing import FULL, MIB, member
+
+NEARLY_FULL = Facts(members=(member(size=90, in_use=90, quota=100),), kubernetes=True)
+OLD, NEW = range(41), range(100, 141)
+
+
+class Reports(FakeEtcd):
+    """It has the `OLD` reports from before its compaction, and serves the changes since then."""
+
+    read_timeout = 5
+
+    def __init__(self):
+        super().__init__()
+        self.changes = []
+        self.create(OLD)
+        self.compacted = self.revision
+
+    def write(self, key, value, lease=0):
+        super().write(key, value, lease)
+        self.changes.append(self.entries.get(key) or KeyValue(key, b"", 0, 0, self.revision))
+
+    def create(self, numbers, **metadata):
+        managers = [{"manager": "scanner", "time": "2027-01-01T00:00:00Z"}]
+        value = {"metadata": metadata | {"managedFields": managers}, "spec": "x" * 9000}
+        for number in numbers:
+            self.write(b"/registry/a.io/reports/etl/r-%d" % number, json.dumps(value).encode())
+
+    def mark(self, numbers):
+        self.create(numbers, deletionTimestamp="2027-01-02T00:00:00Z")
+
+    def delete(self, numbers):
+        for number in numbers:
+            self.write(b"/registry/a.io/reports/etl/r-%d" % number, None)
+
+    async def range(self, key, *end, revision=0, **options):
+        if end or not revision:
+            return await super().range(key, *end, **options)
+        then = [each for each in self.changes if each.key == key and each.mod_revision <= revision]
+        return SimpleNamespace(kvs=[each for each in then[-1:] if each.version])
+
+    @asynccontextmanager
+    async def watch(self, *_, start_revision):
+        async def batches():
+            later = (each for each in self.changes if each.mod_revision >= start_revision)
+            yield SimpleNamespace(events=[SimpleNamespace(kv=each) for each in later])
+
+        yield batches()
+
+    async def lease_count(self, **_):
+        return 0
+
+
+async def told(changes, **facts):
+    """The cause and the steps. Sizes are scaled."""
+    etcd, unknown = Reports(), []
+    etcd.write(b"/registry/namespaces/etl", b"{}")
+    for change, numbers in changes:
+        getattr(etcd, change)(numbers)
+    reader = ContentsReader(etcd, etcd.in_use, Keyspace(), lambda *_: None, 10, unknown)
+    history = SimpleNamespace(compacted_revision=etcd.compacted, revision=etcd.revision)
+    found = await reader.add_to(NEARLY_FULL, history, None)
+    assert unknown == []
+    scaled = replace(NEARLY_FULL, live=MIB, old=89 * MIB, rewritten=found.rewritten, **facts)
+    diagnosis = conclude(scaled, 1.0)
+    return diagnosis.findings[0].cause, " ".join(each.text for each in diagnosis.plan.steps)
+
+
+DELETIONS = {
+    "at once": [("delete", OLD)],
+    "after a mark": [("mark", OLD), ("delete", OLD)],
+    "held by finalizers": [("mark", OLD)],
+}
+WRITES = {
+    "short lives": [("create", NEW), ("delete", NEW)],
+    "a queue": [("create", NEW), ("delete", OLD)],
+    "a batch that ends with its deletion": [
+        (change, range(100, 1300)) for change in ("create", "delete")
+    ],
+    "rewrites": [("create", OLD)],
+    "rewrites before a deletion": [("create", OLD)] * 4 + [("delete", OLD)],
+    "rewrites of marked objects": [("mark", OLD)] * 4,
+}
+
+
+@pytest.mark.parametrize("name", DELETIONS)
+async def test_a_deletion_is_no_write_of_the_former_writer(name):
+    cause, steps = await told(DELETIONS[name])
+    assert cause == "old revisions of deleted reports.a.io/etl/r-*."
+    assert "scanner" not in steps
+    assert "Keep history short" not in steps
+
+
+@pytest.mark.parametrize("name", WRITES)
+async def test_turnover_and_rewrites_are_the_work_of_their_writer(name):
+    cause, steps = await told(WRITES[name])
+    assert cause.endswith("written by scanner.")
+    assert "Stop scanner" in steps
+
+
+async def test_a_writer_that_nospace_may_hold_back_is_still_named():
+    assert "Stop scanner" in (await told(DELETIONS["at once"], alarms=FULL))[1]
+
+
+def request(number, certificate):
+    at = Location("cert-manager.io", "certificaterequests", "web", f"r-{number}")
+    owner = {"apiVersion": "cert-manager.io/v1", "kind": "Certificate", "name": certificate}
+    value = {
+        "metadata": {
+            "ownerReferences": [owner | {"controller": True, "uid": certificate}],
+            "annotations": {"cert-manager.io/certificate-revision": "1"},
+        },
+        "status": {
+            "certificate": "e30=",
+            "conditions": [{"type": "Ready", "status": "True", "reason": "Issued"}],
+        },
+    }
+    return Traits(at, 1000, outline_of(at, json.dumps(value).encode()))
+
+
+@pytest.mark.parametrize(("certificates", "is_named"), [(3, True), (30, False)])
+@pytest.mark.parametrize("is_order_first", [False, True])
+def test_old_requests_get_a_limit_and_their_few_certificates_are_named(
+    certificates, is_named, is_order_first
+):
+    sample = [request(n, f"c{n % certificates}") for n in range(60)]
+    definition = Location(
+        "apiextensions.k8s.io", "customresourcedefinitions", "", "certificates.cert-manager.io"
+    )
+    disposal = disposal_by_references(sample, {definition: sample[0].outline})
+    kin = Kin(99, phases=("Issued",), owner_group="cert-manager.io")
+    orders = Evidence("orders.acme.cert-manager.io", "web", "", "", 900, 44 * MIB, 49, kin=kin)
+    requests = replace(orders, resource="certificaterequests.cert-manager.io", disposal=disposal)
+    largest = (orders, requests) if is_order_first else (requests, orders)
+    steps = conclude(replace(NEARLY_FULL, live=89 * MIB, old=0, largest=largest), 1.0).plan.steps
+    (text,) = (each.text for each in steps if each.role is Role.PREVENTION)
+    assert "revisionHistoryLimit" in text
+    assert ("are for web/c0, web/c1, web/c2." in text) is is_named
