@@ -42,7 +42,10 @@ class Service:
     def config(self) -> str:
         """The file that it names instead of the usual config.yaml; "" if none."""
         words = [each.text for each in self.start.words]
-        named = self._variable("CONFIG_FILE") or _flag(words, _CONFIG_FLAGS)
+        # A script is taken to pass the flag on. Its `-c` may be that of a shell.
+        of_script = [word.strip("'\"") for each in self.start.unread for word in each.text.split()]
+        by_flag = _flag(words, _CONFIG_FLAGS) or _flag(of_script, ("--config",))
+        named = self._variable("CONFIG_FILE") or by_flag
         return named if named.startswith("/") else ""
 
     @property

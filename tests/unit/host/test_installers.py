@@ -133,6 +133,7 @@ def test_a_quota_on_the_command_line_is_changed_there(tmp_path, file):
     "files",
     [
         {UNIT: EXEC.format("--config", "/opt/k3s.yaml")},
+        {UNIT: "ExecStart=/opt/start.sh --config /opt/k3s.yaml"},
         {UNIT: "ExecStartPre=/bin/sh -c '/usr/bin/true'\nExecStart=k3s server -c /opt/k3s.yaml"},
         {
             UNIT: EXEC.format("-c", "/opt/a.yaml") + f"EnvironmentFile=-/{UNIT}.env",
