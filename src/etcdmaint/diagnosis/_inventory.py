@@ -21,7 +21,7 @@ from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd._link import Link
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.ranges import RangeReader
-from etcdmaint.etcd.types import KeyValue
+from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.storage._sampling.live_sample import LiveSample, Sampling
 from etcdmaint.storage._sampling.parts import Part, PartReader, add_resource, weighted
 from etcdmaint.storage.footprint import ByteRange, Footprint
@@ -200,6 +200,9 @@ class Inventory:
             await self._from_versions(compacted)
             if self.old_bytes < 0.8 * rest:
                 await self._from_latest(max(compacted, 1), revision, rest)
+                if prefix := self.deletions.most_deleted():
+                    lost = await self._keys(prefix, compacted) - await self._keys(prefix, revision)
+                    self.deletions.compare(prefix, lost)
 
     async def _from_versions(self, compacted: int) -> None:
         """A key's version counts its writes: those since the compaction have left old revisions."""
@@ -276,6 +279,12 @@ class Inventory:
         if size > self.old_bytes:
             self.old, self.old_bytes = found, size
             self.old_sampled = sampled or scale > 1
+
+    async def _keys(self, prefix: bytes, revision: int) -> int:
+        answer = await self._client.range(
+            prefix, prefix_end(prefix), revision=revision, count_only=True, serializable=True
+        )
+        return answer.count
 
     async def _at(self, key: bytes, revision: int) -> KeyValue | None:
         answer = await self._client.range(key, revision=revision, serializable=True)

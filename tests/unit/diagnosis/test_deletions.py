@@ -21,6 +21,7 @@ from .diagnosing import FULL, MIB, member
 
 NEARLY_FULL = Facts(members=(member(size=90, in_use=90, quota=100),), kubernetes=True)
 OLD, NEW = range(41), range(100, 141)
+MANY, NEXT = range(1000, 2100), range(3000, 4100)
 
 
 class Reports(FakeEtcd):
@@ -51,7 +52,19 @@ class Reports(FakeEtcd):
         for number in numbers:
             self.write(b"/registry/a.io/reports/etl/r-%d" % number, None)
 
+    def compact(self, _):
+        self.compacted = self.revision
+
+    def loop(self, numbers):
+        value = {"metadata": {"managedFields": [{"manager": "looper"}]}, "spec": "x" * 9000}
+        for _ in numbers:
+            self.write(b"/registry/b.io/locks/etl/lock", json.dumps(value).encode())
+
     async def range(self, key, *end, revision=0, **options):
+        if revision and options.get("count_only"):
+            then = {each.key: each for each in self.changes if each.mod_revision <= revision}
+            inside = [each for each in then.values() if key <= each.key < end[0] and each.version]
+            return SimpleNamespace(count=len(inside))
         if end or not revision:
             return await super().range(key, *end, **options)
         then = [each for each in self.changes if each.key == key and each.mod_revision <= revision]
@@ -87,6 +100,7 @@ async def told(changes, **facts):
 DELETIONS = {
     "at once": [("delete", OLD)],
     "after a mark": [("mark", OLD), ("delete", OLD)],
+    "of a part": [("create", MANY), ("create", NEXT), ("compact", ()), ("delete", MANY)],
     "held by finalizers": [("mark", OLD)],
 }
 WRITES = {
@@ -94,6 +108,12 @@ WRITES = {
     "a queue": [("create", NEW), ("delete", OLD)],
     "a batch that ends with its deletion": [
         (change, range(100, 1300)) for change in ("create", "delete")
+    ],
+    "a large set that replaces the last": [
+        ("create", MANY),
+        ("compact", ()),
+        ("create", NEXT),
+        ("delete", MANY),
     ],
     "rewrites": [("create", OLD)],
     "rewrites before a deletion": [("create", OLD)] * 4 + [("delete", OLD)],
@@ -114,6 +134,15 @@ async def test_turnover_and_rewrites_are_the_work_of_their_writer(name):
     cause, steps = await told(WRITES[name])
     assert cause.endswith("written by scanner.")
     assert "Stop scanner" in steps
+
+
+@pytest.mark.parametrize(("rewrites", "is_named"), [(35, True), (8, False)])
+async def test_a_deletion_hides_no_writer_of_a_large_share(rewrites, is_named):
+    _, steps = await told([("loop", range(rewrites)), ("delete", OLD)])
+    assert "scanner" not in steps
+    assert ("Stop looper," in steps) is is_named
+    assert ("Keep history short" in steps) is is_named
+    assert "Reduce the writes" not in steps
 
 
 async def test_a_writer_that_nospace_may_hold_back_is_still_named():

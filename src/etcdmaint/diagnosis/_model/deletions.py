@@ -33,6 +33,7 @@ class Deletions:
         self._decrypt_for = decrypt_for
         self._created = Counter[Folder]()
         self._deleted = Counter[Folder]()
+        self._refilled = set[Folder]()
         self._left: set[tuple[bytes, int]] = set()
 
     def count(self, changes: Iterable[KeyValue]) -> None:
@@ -49,11 +50,28 @@ class Deletions:
         if change.version == 0 or (self._is_marked(change) and not self._is_marked(old)):
             self._left.add((old.key, old.mod_revision))
 
+    def most_deleted(self) -> bytes:
+        """How the keys begin in the folder that has most of these revisions; empty if there is none."""
+        keys = (key for key, _ in self._left)
+        prefixes = Counter(self._prefix_of(key) for key in sorted(keys))
+        return max(prefixes, key=prefixes.__getitem__, default=b"")
+
+    def compare(self, prefix: bytes, lost: int) -> None:
+        """Note how many keys a folder has `lost` since the compaction: `count` sees only the latest."""
+        folder = folder_of(prefix, self._keyspace)
+        if 2 * lost < self._deleted[folder] > 0:
+            self._refilled.add(folder)
+
     def have_left(self, old: KeyValue) -> bool:
         """Whether this revision is one of them."""
         folder = folder_of(old.key, self._keyspace)
-        is_replaced = 2 * self._created[folder] > self._deleted[folder]
+        is_replaced = folder in self._refilled or 2 * self._created[folder] > self._deleted[folder]
         return (old.key, old.mod_revision) in self._left and not is_replaced
+
+    def _prefix_of(self, key: bytes) -> bytes:
+        folder = folder_of(key, self._keyspace)
+        slashes = key[: len(key) - len(key.lstrip(b"/"))]
+        return slashes + b"".join(name + b"/" for name in folder)
 
     def _is_marked(self, entry: KeyValue) -> bool:
         if (at := self._keyspace.locate(entry.key)) is None:

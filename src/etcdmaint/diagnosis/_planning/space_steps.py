@@ -128,8 +128,7 @@ def _stop(fill: Fill, cause: Cause, lasting: list[Step], *, is_urgent: bool) -> 
         # Beside too much live data, any writer would fill the rest. An hour suffices to make room.
         can_wait = fill.excess and fill.left >= HOUR and not writers.can_be_stopped(facts.growing)
         yield from stop_now(facts, Role.FOLLOW_UP if can_wait else role)
-    elif cause.part == OLD and cause.evidence and not cause.evidence[0].is_deleted:
-        written = tuple(each for each in cause.evidence if not each.is_deleted)
+    elif cause.part == OLD and (written := writers.beside_deletions(cause.evidence)):
         yield writers.stop(facts, written, Role.FOLLOW_UP)
     elif cause.part == LIVE and (adding := _adding(fill)):
         yield from stop_now(replace(facts, growing=adding), role if facts.pace else Role.CURE)
@@ -168,7 +167,7 @@ def _stop_history(fill: Fill, lasting: list[Step]) -> Iterator[Step]:
 def _lasting(fill: Fill, cause: Cause) -> Iterator[Step]:
     # History that has room may be kept on purpose.
     is_too_much = fill.has_much_history and not defragmentation_suffices(fill)
-    is_of_deletion = bool(cause.evidence) and cause.evidence[0].is_deleted
+    is_of_deletion = bool(cause.evidence) and not writers.beside_deletions(cause.evidence)
     if fill.history_fills or (is_too_much and cause.part and not is_of_deletion):
         pressing = fill.history_fills and fill.left < HISTORY_SECONDS
         yield from cures.of_history(fill.facts, pressing=pressing)
