@@ -71,13 +71,25 @@ def compaction_time(usage: QuotaUsage, objects: HeldBack, history: float) -> Com
     least = _seconds(usage, objects, history, 0.0)
     # A few large values, which a sample can miss, make all copies count.
     usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
-    most = _seconds(usage, objects, history, (usage.in_use - objects.freed) / objects.number)
+    beside = (usage.in_use - objects.freed) / objects.number
+    most = _seconds(usage, objects, history, beside, is_scattered=True)
     return CompactionTime(least, max(least, most))
 
 
-def _seconds(usage: QuotaUsage, objects: HeldBack, history: float, beside: float) -> float:
-    """`beside` is the bytes of other values that a compaction copies for each object."""
+def _seconds(
+    usage: QuotaUsage,
+    objects: HeldBack,
+    history: float,
+    beside: float,
+    *,
+    is_scattered: bool = False,
+) -> float:
+    """`beside` is the bytes of other values that a compaction copies for each object.
+
+    If the free space `is_scattered`, the first round takes its half of the file's room all the same.
+    """
     reserve = purge_reserve(usage)
+    spare = (usage.spare + reserve) // 2 if is_scattered else usage.spare
     seconds = _of_one(usage.in_use, history)
     left = objects.number
     before = 0
@@ -89,7 +101,7 @@ def _seconds(usage: QuotaUsage, objects: HeldBack, history: float, beside: float
             return seconds
         usage = _after_writing(usage, objects, deleted)
         gone = (objects.written + objects.freed) * deleted // objects.number
-        usage = replace(usage, in_use=max(0, usage.in_use - gone))
+        usage = replace(usage, in_use=max(0, usage.in_use - gone), spare=min(usage.spare, spare))
         if deleted <= before:
             smaller = smaller_purge_reserve(usage, reserve)
             if smaller == reserve:

@@ -152,6 +152,14 @@ def test_history_costs_one_compaction_and_lies_beside_no_object():
     assert round(time.most / DAY) == 1
 
 
+def test_the_longest_time_does_not_count_on_the_free_pages_of_the_beginning():
+    def most(in_use):
+        usage = QuotaUsage(in_use * SIZE, 4000 * SIZE, 560 * SIZE, ValueSizes.of([(SIZE, in_use)]))
+        return compaction_time(usage, HeldBack(1700, 1700 * SIZE, 1700 * SIZE), DAY).most / DAY
+
+    assert most(3200) >= 0.8 * most(3440)
+
+
 def test_no_end_is_announced_where_nothing_fits():
     usage = QuotaUsage(995, 1000, 5, ValueSizes.of([(100, 9.95)]))
     time = compaction_time(usage, HeldBack(9, 900, 900, are_owners=True), history=10)
