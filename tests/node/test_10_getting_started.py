@@ -167,7 +167,9 @@ def test_the_guide_makes_something_to_reclaim_where_no_page_is_free(connected):
     try:
         connected.run("kubectl", "delete", WHERE, "--ignore-not-found", "edf/first")
         connected.etcdctl("defrag", "--command-timeout=60s")
-        make_something_to_reclaim(lambda command: connected.run("sh", "-c", command).stdout)
+        make_something_to_reclaim(
+            lambda command: connected.run("sh", "-c", command, timeout=600.0).stdout
+        )
         connected.follow("Defragment")
         status = connected.get("edf", WHERE, "first")["status"]
     finally:
