@@ -19,6 +19,8 @@ _OPENRC_FOLDER = "/etc/init.d"
 _YAML = (".yaml", ".yml")
 _COMMENT = re.compile(r"(?m)^[ \t]*[#;].*\n?|[ \t]#.*")
 _CONFIG_FLAGS = ("--config", "-c")
+# Without a YAML file after it, `-c` may be that of a shell.
+_CONFIG_IN_TEXT = re.compile(r"""\s['"]?(?:--config|-c(?=\W+\S+\.ya?ml))['"=\s]+(/[^'"\s]+)""")
 _DATA_DIR_FLAGS = ("--data-dir", "-data-dir", "-d")
 
 
@@ -42,10 +44,11 @@ class Service:
     def config(self) -> str:
         """The file that it names instead of the usual config.yaml; "" if none."""
         words = [each.text for each in self.start.words]
-        # A script is taken to pass the flag on. Its `-c` may be that of a shell.
-        of_script = [word.strip("'\"") for each in self.start.unread for word in each.text.split()]
-        by_flag = _flag(words, _CONFIG_FLAGS) or _flag(of_script, ("--config",))
-        named = self._variable("CONFIG_FILE") or by_flag
+        named = self._variable("CONFIG_FILE") or _flag(words, _CONFIG_FLAGS)
+        if not (named or words):
+            # A script is taken to pass the flag on.
+            given = " ".join(each.text for each in self.start.possible_arguments)
+            named = "".join(_CONFIG_IN_TEXT.findall(f" {given}")[-1:])
         return named if named.startswith("/") else ""
 
     @property

@@ -134,6 +134,9 @@ def test_a_quota_on_the_command_line_is_changed_there(tmp_path, file):
     [
         {UNIT: EXEC.format("--config", "/opt/k3s.yaml")},
         {UNIT: "ExecStart=/opt/start.sh --config /opt/k3s.yaml"},
+        {UNIT: 'ExecStart=/opt/start.sh --config="/opt/k3s.yaml"'},
+        {UNIT: "ExecStart=/opt/start.sh -c /opt/k3s.yaml"},
+        {UNIT: 'Environment="A=--debug --config /opt/k3s.yaml"\nExecStart=/opt/start.sh $A'},
         {UNIT: "ExecStartPre=/bin/sh -c '/usr/bin/true'\nExecStart=k3s server -c /opt/k3s.yaml"},
         {
             UNIT: EXEC.format("-c", "/opt/a.yaml") + f"EnvironmentFile=-/{UNIT}.env",
