@@ -352,7 +352,7 @@ class Outages:
 async def restart_in_anothers_turn(world, away):
     """Restart member 1, and return how many turns have begun without it."""
     victim, *others = world.members.values()
-    while not any(each.busy for each in others):  # noqa: ASYNC110 - as above
+    while not any(each.busy for each in others):  # noqa: ASYNC110 - the model has no event for it
         await asyncio.sleep(0.1)
     before = sum(each.asked for each in others)
     await world.power_cut(victim, away)

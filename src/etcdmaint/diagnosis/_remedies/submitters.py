@@ -69,7 +69,8 @@ def client_of(most: Evidence) -> str:
 
 def last_writer(most: Evidence) -> str:
     """A sentence on a third client that wrote them last, or "". It may only add a label. A blank leads."""
-    runs, writer = most.runs, most.writer
+    runs = most.runs
+    writer = most.writer
     # Without managed fields, the writer is an owner, as KIND/NAME.
     if runs is None or "/" in writer or writer in ("", runs.submitter.manager):
         return ""
