@@ -88,7 +88,7 @@ def installer_on(host: HostConfiguration, member: Settings) -> Installer | None:
 
 def _with_settings(found: Installer, host: HostConfiguration, service: Service) -> Installer:
     """Set the quota where nothing overrides it. The service's command line comes after every file."""
-    config = service.config or host.profile.server_config
+    config = service.likely_config or host.profile.server_config
     first, *drop_ins = config_files(HostRoot(host.root.folder), config)
     texts = settings_in(host.root, (first, *drop_ins))
     in_effect = _REPLACES_ARGUMENTS.split("\n".join(texts.values()))[-1]

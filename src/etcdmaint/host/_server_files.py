@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import PurePath
@@ -43,13 +43,18 @@ class Service:
     @property
     def config(self) -> str:
         """The file that it names instead of the usual config.yaml; "" if none."""
-        words = [each.text for each in self.start.words]
-        named = self._variable("CONFIG_FILE") or _flag(words, _CONFIG_FLAGS)
-        if not (named or words):
-            # A script is taken to pass the flag on.
-            given = " ".join(each.text for each in self.start.possible_arguments)
-            named = "".join(_CONFIG_IN_TEXT.findall(f" {given}")[-1:])
+        # Unlike with other flags, the first counts.
+        by_flag = next(_values(self._arguments(), _CONFIG_FLAGS), "")
+        named = self._variable("CONFIG_FILE") or by_flag
         return named if named.startswith("/") else ""
+
+    @property
+    def likely_config(self) -> str:
+        """The same, or the file that a script is given. That may be the script's own."""
+        if self.start.words or self._variable("CONFIG_FILE"):
+            return self.config
+        given = " ".join(each.text for each in self.start.possible_arguments)
+        return "".join(_CONFIG_IN_TEXT.findall(f" {given}")[-1:])
 
     @property
     def data_dir(self) -> str:
@@ -82,15 +87,17 @@ class Service:
 
 def _flag(arguments: Sequence[str], names: Sequence[str]) -> str:
     """The last value of the flag with these names."""
-    found = ""
+    return ["", *_values(arguments, names)][-1]
+
+
+def _values(arguments: Sequence[str], names: Sequence[str]) -> Iterator[str]:
     words = iter(arguments)
     for word in words:
         flag, has_value, value = word.partition("=")
         if flag in names:
-            found = value if has_value else next(words, "")
+            yield value if has_value else next(words, "")
         elif flag.endswith("-arg") and not has_value:
             next(words, "")  # That is a flag of etcd, or of a part of Kubernetes.
-    return found
 
 
 def _if_absolute(path: str) -> str:

@@ -33,6 +33,7 @@ _IN_SYSTEMD = re.compile(r"\$\$|\$\{(\w+)\}")
 _IN_SHELL = re.compile(r"\$\{(\w+)\}|\$(\w+)")
 _OPERATORS = ";&|"
 _JOINS_OUTPUTS = re.compile(r"(?<!\S)\d?>&\d")
+_INNER_COMMAND = re.compile(r"\$\((?:[^()]|\([^()]*\))*\)|`[^`]*`")
 
 
 class Text(NamedTuple):
@@ -171,6 +172,8 @@ def _command_line(line: Text, variables: Mapping[str, Text]) -> list[Text]:
 def _in_shell(script: Text, variables: Mapping[str, Text]) -> list[Text]:
     """The command of a shell's line that has the word `server`. Other commands have flags too."""
     line = _JOINS_OUTPUTS.sub("", _CONTINUATION.sub(" ", script.text))
+    # What a command within the line prints is not known. Its flags and pipes are its own.
+    line = _INNER_COMMAND.sub("$(...)", line)
     lexer = shlex.shlex(line, posix=True, punctuation_chars=_OPERATORS)
     lexer.whitespace_split = True
     lexer.commenters = ""

@@ -284,6 +284,8 @@ STARTS = {
     "a vendor's drop-in": (SERVER, "", {DROP_IN: OLD, f"{VENDORS}/b.conf": SSD}, "/ssd"),
     "a hidden drop-in": (SERVER, "", {DROP_IN: "Nice=1", f"{VENDORS}/a.conf": OLD}, USUAL),
     "a shell's next command": ("ExecStart=/bin/sh -c '/bin/k3s server; test -d /old'", "", {}, USUAL),
+    "a command within": ("ExecStart=/bin/sh -c 'k3s server -t $(base64 -d /old)'", "", {}, USUAL),
+    "after one": ("ExecStart=/bin/sh -c 'k3s server -i $(a $(b) | c) -d /ssd -t $(d)'", "", {}, "/ssd"),
     "a shell's variable": ("ExecStart=/bin/sh -c 'test -d /old&&k3s server $A'", "A=-d /ssd", {}, "/ssd"),
 }  # fmt: skip
 
@@ -295,6 +297,21 @@ def test_only_what_systemd_gives_the_server_counts(tmp_path, name):
     files = {UNIT: WITH_VARIABLES + unit, f"{UNIT}.env": variables} | others
     files |= {"old/server/token": "x", "ssd/server/token": "x"}
     assert str(host_with(tmp_path, files).data_dir) == directory
+
+
+@pytest.mark.parametrize(
+    "unit",
+    [
+        "ExecStart=/opt/start.sh -c /etc/other.yaml",
+        'Environment="A=--config /etc/other.yaml"\nExecStart=/opt/start.sh',
+        "ExecStart=/bin/secrets -c /etc/other.yaml run -- k3s server",
+        f"{SERVER} --config /{CONFIG} --config /etc/other.yaml",
+    ],
+)
+def test_a_file_that_the_server_may_not_read_does_not_hide_its_data_directory(tmp_path, unit):
+    """Of several --config, pkg/configfilearg takes the first."""
+    files = {UNIT: unit, CONFIG: "data-dir: /ssd", "etc/other.yaml": "debug: true"}
+    assert str(host_with(tmp_path, files).data_dir) == "/ssd"
 
 
 @pytest.mark.parametrize(
@@ -332,6 +349,8 @@ QUOTA = f"--etcd-arg={LARGE}"
         ("ExecStart=/opt/start-k3s", f"A={QUOTA}"),
         (f"ExecStart=/bin/sh -c 'k3s server 2>&1 {QUOTA}'", ""),
         ("ExecStart=/bin/sh -c 'k3s server $${A:-}'", f"A={QUOTA}"),
+        (f"ExecStart=/bin/sh -c 'k3s server -i $$(hostname -I | cut -f1) {QUOTA}'", ""),
+        (f"ExecStart=/bin/sh -c 'k3s server -i `hostname -I | cut -f1` {QUOTA}'", ""),
         ("${A:-}", f"A={QUOTA}"),
         ("$A", f'A="{QUOTA}"\nA="$A --debug"'),
         ("$A", f'B="{QUOTA}"\nA="--debug $B"'),
