@@ -50,6 +50,7 @@ class Inventory:
     what it takes of the file. `old` has the larger estimate of old revisions so far, `old_bytes` their size,
     and `old_sampled` whether keys are missing. `cut_short`: whether the sample of live data has not ended.
     `mixed`: whether it has left folders of an application unexplored. The range then ends at the size in use.
+    `deletions` finds something only with the revision to which the member is `compacted`.
     """
 
     def __init__(
@@ -59,6 +60,7 @@ class Inventory:
         keyspace: Keyspace,
         decrypt_for: Callable[[str, str], Decrypt | None],
         link: Link | None = None,
+        compacted: int = 0,
     ) -> None:
         self.live = Usage(keyspace, decrypt_for)
         self.live_size = Footprint().estimate()
@@ -66,7 +68,7 @@ class Inventory:
         self.picks = Picks(in_use, keyspace, decrypt_for)
         self.old: Weighted = []
         self.old_bytes = 0
-        self.deletions = Deletions(keyspace, decrypt_for)
+        self.deletions = Deletions(keyspace, decrypt_for, compacted)
         self.estimated = self.old_sampled = self.cut_short = self.mixed = False
         self.half_recounted = False
         """Whether a recount was cut short, so that a folder may have more keys than `live` gives it."""
@@ -74,6 +76,7 @@ class Inventory:
         self._sampling = Sampling(PartReader(client, keep_values=True, link=self._link))
         self._client = client
         self._in_use = in_use
+        self._compacted = compacted
         self._reading = keyspace, decrypt_for
         self._rewritten: Weighted = []
         self._rewritten_bytes = 0
@@ -133,6 +136,7 @@ class Inventory:
         self.samples = sorted(found, key=lambda each: -each.bytes)
         self.live, self._rewritten, self._rewritten_bytes = Usage(*self._reading), [], 0
         self.picks = Picks(self._in_use, *self._reading)
+        self.deletions = Deletions(*self._reading, self._compacted)
         for each in self.samples:
             self._add(_counted(each, footprint), _among(each))
         self._estimate(footprint, self.samples)
@@ -184,6 +188,7 @@ class Inventory:
         for entry, number in entries:
             self.live.add(entry, number, among)
             self.picks.add((entry,), number)
+            self.deletions.add_live(entry, number)
             if entry.version > 1:
                 self._rewritten.append((entry, number))
                 self._rewritten_bytes += _earlier_bytes((entry, number))
@@ -200,9 +205,9 @@ class Inventory:
             await self._from_versions(compacted)
             if self.old_bytes < 0.8 * rest:
                 await self._from_latest(max(compacted, 1), revision, rest)
-                if prefix := self.deletions.most_deleted():
+                for prefix in self.deletions.prefixes():
                     lost = await self._keys(prefix, compacted) - await self._keys(prefix, revision)
-                    self.deletions.compare(prefix, lost)
+                    self.deletions.add_loss(prefix, lost)
 
     async def _from_versions(self, compacted: int) -> None:
         """A key's version counts its writes: those since the compaction have left old revisions."""
@@ -228,9 +233,8 @@ class Inventory:
                     moments = _MOMENTS if 5 * _earlier_bytes(row) > self._rewritten_bytes else 1
                     looked_up += 2 * moments if moments > 1 else 1
                     typical = await self._earlier(entry, compacted, moments)
-                if entry.version == first + 1:
-                    for each in typical:
-                        self.deletions.add(each, entry, compacted)
+                if typical and entry.version == first + 1:
+                    self.deletions.add_rewritten(typical[0], entry, number)
                 found.extend(weighted(typical or [entry], number * (entry.version - first)))
 
         await self._link.each(add, taken)
@@ -257,7 +261,6 @@ class Inventory:
         async with self._client.watch(*EVERYTHING, start_revision=revision - number + 1) as batches:
             async for batch in batches:
                 seen = [event.kv for event in batch.events]
-                self.deletions.count(kv for kv in seen if kv.mod_revision <= revision)
                 changes += [kv for kv in seen if kv.version != 1 and kv.mod_revision <= revision]
                 if seen and seen[-1].mod_revision >= revision:
                     break
@@ -269,7 +272,7 @@ class Inventory:
         for change, replaced in zip(changes, before, strict=True):
             if replaced:
                 found.append((replaced, step))
-                self.deletions.add(replaced, change, oldest)
+                self.deletions.add(replaced, change)
             if change.version == 0:
                 found.append((change, step))
         self._offer(found, kept / number, sampled=step > 1)
@@ -281,8 +284,9 @@ class Inventory:
             self.old_sampled = sampled or scale > 1
 
     async def _keys(self, prefix: bytes, revision: int) -> int:
+        span = (prefix, prefix_end(prefix)) if prefix else EVERYTHING
         answer = await self._client.range(
-            prefix, prefix_end(prefix), revision=revision, count_only=True, serializable=True
+            *span, revision=revision, count_only=True, serializable=True
         )
         return answer.count
 

@@ -29,8 +29,9 @@ class Reports(FakeEtcd):
 
     read_timeout = 5
 
-    def __init__(self):
+    def __init__(self, key):
         super().__init__()
+        self.key = key
         self.changes = []
         self.create(OLD)
         self.compacted = self.revision
@@ -43,14 +44,14 @@ class Reports(FakeEtcd):
         managers = [{"manager": "scanner", "time": "2027-01-01T00:00:00Z"}]
         value = {"metadata": metadata | {"managedFields": managers}, "spec": "x" * 9000}
         for number in numbers:
-            self.write(b"/registry/a.io/reports/etl/r-%d" % number, json.dumps(value).encode())
+            self.write(self.key % number, json.dumps(value).encode())
 
     def mark(self, numbers):
         self.create(numbers, deletionTimestamp="2027-01-02T00:00:00Z")
 
     def delete(self, numbers):
         for number in numbers:
-            self.write(b"/registry/a.io/reports/etl/r-%d" % number, None)
+            self.write(self.key % number, None)
 
     def compact(self, _):
         self.compacted = self.revision
@@ -63,7 +64,8 @@ class Reports(FakeEtcd):
     async def range(self, key, *end, revision=0, **options):
         if revision and options.get("count_only"):
             then = {each.key: each for each in self.changes if each.mod_revision <= revision}
-            inside = [each for each in then.values() if key <= each.key < end[0] and each.version]
+            last = b"\xff" if end[0] == b"\0" else end[0]
+            inside = [each for each in then.values() if key <= each.key < last and each.version]
             return SimpleNamespace(count=len(inside))
         if end or not revision:
             return await super().range(key, *end, **options)
@@ -82,9 +84,9 @@ class Reports(FakeEtcd):
         return 0
 
 
-async def told(changes, **facts):
+async def told(changes, key=b"/registry/a.io/reports/etl/r-%d", **facts):
     """The cause and the steps. Sizes are scaled."""
-    etcd, unknown = Reports(), []
+    etcd, unknown = Reports(key), []
     etcd.write(b"/registry/namespaces/etl", b"{}")
     for change, numbers in changes:
         getattr(etcd, change)(numbers)
@@ -115,6 +117,12 @@ WRITES = {
         ("create", NEXT),
         ("delete", MANY),
     ],
+    "a smaller set that replaces the last": [
+        ("create", range(10_000, 15_000)),
+        ("compact", ()),
+        ("create", range(20_000, 24_000)),
+        ("delete", range(10_000, 15_000)),
+    ],
     "rewrites": [("create", OLD)],
     "rewrites before a deletion": [("create", OLD)] * 4 + [("delete", OLD)],
     "rewrites of marked objects": [("mark", OLD)] * 4,
@@ -134,6 +142,14 @@ async def test_turnover_and_rewrites_are_the_work_of_their_writer(name):
     cause, steps = await told(WRITES[name])
     assert cause.endswith("written by scanner.")
     assert "Stop scanner" in steps
+
+
+@pytest.mark.parametrize("key", [b"r-%d", b"/r-%d", b"/mill/r-%d"])
+async def test_turnover_is_told_from_a_deletion_in_any_layout_of_keys(key):
+    turnover, _ = await told(WRITES["a large set that replaces the last"], key)
+    deletion, _ = await told(DELETIONS["of a part"], key)
+    assert "deleted" not in turnover
+    assert "deleted" in deletion
 
 
 @pytest.mark.parametrize(("rewrites", "is_named"), [(35, True), (8, False)])
