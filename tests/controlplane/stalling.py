@@ -18,6 +18,8 @@ from .processes import wait_until
 
 # As little as the kernel allows: what it buffers for us would let a small snapshot run to its end.
 _RECEIVE_BUFFER_BYTES = 4096
+# The sender's buffer grows with the segment size: on the loopback interface, to several megabytes.
+_SEGMENT_BYTES = 536
 _STALLING_BYTES = 4_000_000
 _STARTED = "grpc_server_started_total{"
 _HANDLED = "grpc_server_handled_total{"
@@ -35,6 +37,9 @@ def hold_snapshot(member: Member) -> Iterator[None]:
     A Defragment sent to it meanwhile stays in flight until the end of the ``with``, and then
     finishes. The database must be 4 MB or larger; see ``EtcdCluster.fill``.
     """
+    if member.status().db_size < _STALLING_BYTES:
+        # A follower may not have applied the data yet. A linearizable read waits for that.
+        member.gateway.get_value(b"caught-up")
     before, started = _open_snapshots(member), _snapshot_sum(member, _STARTED)
     with contextlib.closing(_connect(member.gateway)) as connection:
         connection.sendall(_request(member.gateway))
@@ -52,6 +57,7 @@ def hold_snapshot(member: Member) -> Iterator[None]:
 def _connect(gateway: Gateway) -> socket.socket:
     plain = socket.socket()
     plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BUFFER_BYTES)
+    plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, _SEGMENT_BYTES)
     plain.settimeout(30.0)
     plain.connect((gateway.host, gateway.port))
     context = gateway.context

@@ -296,7 +296,10 @@ def test_a_member_that_has_missed_the_rescue_is_defragmented(start):
     scene.write(rewrite(100_000, keys=2), 30)
     wait_until(lambda: scene.load.refused_at, "etcd is full", 120)
     scene.load.close()
-    (down := scene.cluster.followers()[-1]).stop()
+    # The files differ in size, and only the largest is sure to be at the quota.
+    down = max(scene.cluster.members, key=lambda member: member.status().db_size)
+    down.stop()
+    scene.cluster.leader()
     assert scene.diagnose() == "READ-ONLY"
     scene.step(f"rescue --accept-down={down.name}")
     down.start()
