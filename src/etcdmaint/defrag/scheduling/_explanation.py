@@ -48,30 +48,53 @@ def with_retry(status: EtcdDefragPolicyStatus, refused: str) -> str:
 def _present_reason(
     it: Situation, status: EtcdDefragPolicyStatus, found: Withheld | None, said: str
 ) -> Withheld | None:
+    """The reason to name: the first that applies. `said` is the message that stands."""
     if found is withheld.NO_PLACE:
         return found
     unfinished = [run for run in it.runs if not run.phase.terminal]
     if unfinished:
         return withheld.under_way(max(unfinished, key=lambda run: run.name == _newest(status)))
-    wait = back_off(it, status)
-    # It also counts if it will withhold the next tick, or outlasts a member's own wait.
-    ends = (status.next_schedule_time, found.until if found else None)
-    if wait and any(end and end <= withheld.end_of(wait) for end in ends):
+    if wait := _back_off_to_name(it, status, found):
         return wait
-    if wait and found is withheld.UNDECIDED and status.last_run != it.status.last_run:
-        return wait  # The result of the run is written anyway.
-    if found not in (None, withheld.UNDECIDED, withheld.LITTLE_TO_RECLAIM):
-        return found
     # Sizes cross a share at each compaction. What was said stays for as long as it is in force.
-    in_force = [wait] if wait else []
-    for member in it.samples[-1].members if it.samples else ():
-        in_force += member_waits(it, status, member)
-    if found is not withheld.LITTLE_TO_RECLAIM and status.last_schedule_time:
-        in_force.append(withheld.missed(status.last_schedule_time))
-    if found is not withheld.LITTLE_TO_RECLAIM:
+    if found is withheld.LITTLE_TO_RECLAIM:
+        return _first_said(_waits_in_force(it, status), said) or found
+    if found in (None, withheld.UNDECIDED):
+        in_force = _waits_in_force(it, status)
+        if status.last_schedule_time:
+            in_force.append(withheld.missed(status.last_schedule_time))
         # A share counts only from its second measurement. No run is promised for it meanwhile.
-        found = wait_of_all(it, status) or found
-    return next((each for each in in_force if each.text in said), found)
+        return _first_said(in_force, said) or wait_of_all(it, status) or found
+    return found
+
+
+def _back_off_to_name(
+    it: Situation, status: EtcdDefragPolicyStatus, found: Withheld | None
+) -> Withheld | None:
+    """The back-off, if it is in force and is named instead of what was `found`."""
+    wait = back_off(it, status)
+    if wait is None:
+        return None
+    # It counts if it will withhold the next tick, or outlasts a member's own wait.
+    ends = (status.next_schedule_time, found.until if found else None)
+    if any(end and end <= withheld.end_of(wait) for end in ends):
+        return wait
+    if found is withheld.UNDECIDED and status.last_run != it.status.last_run:
+        return wait  # The result of the run is written anyway.
+    return None
+
+
+def _waits_in_force(it: Situation, status: EtcdDefragPolicyStatus) -> list[Withheld]:
+    """The back-off, and then the waits of each member."""
+    wait = back_off(it, status)
+    waits = [wait] if wait else []
+    for member in it.samples[-1].members if it.samples else ():
+        waits += member_waits(it, status, member)
+    return waits
+
+
+def _first_said(reasons: list[Withheld], said: str) -> Withheld | None:
+    return next((each for each in reasons if each.text in said), None)
 
 
 def _newest(status: EtcdDefragPolicyStatus) -> str:
