@@ -45,7 +45,7 @@ def _by_shares(
     it: Situation, status: EtcdDefragPolicyStatus, when: WhenSpec, samples: Sequence[Sample]
 ) -> Cause | Withheld | None:
     """The share that a member exceeds in all samples. If each such member must wait, the first wait to end."""
-    waits: list[Withheld] = []
+    waits: list[list[Withheld]] = []
     for cause in (Cause.QUOTA_USAGE, Cause.FRAGMENTATION):
         rule = _rule(it, cause)
         over = [
@@ -56,9 +56,9 @@ def _by_shares(
             if all(member.member_id in each for each in over):
                 if not (own := member_waits(it, status, member)):
                     return cause
-                waits.append(max(own, key=withheld.end_of))
+                waits.append(own)
     if waits:
-        return min(waits, key=withheld.end_of)
+        return _first_to_end(waits)
     is_nearly_full = all(
         any(_exceeds(when, Cause.QUOTA_USAGE, Rule(all=True), each) for each in sample.members)
         for sample in samples
@@ -91,8 +91,11 @@ def wait_of_all(it: Situation, status: EtcdDefragPolicyStatus) -> Withheld | Non
         return None
     voters = [each for each in it.samples[-1].members if each.role is not Role.LEARNER]
     waits = [member_waits(it, status, each) for each in voters]
-    if not all(waits):
-        return None
+    return _first_to_end(waits) if all(waits) else None
+
+
+def _first_to_end(waits: Sequence[Sequence[Withheld]]) -> Withheld | None:
+    """The wait that frees a member first. `waits` has those of each member, of which the longest counts."""
     longest = [max(own, key=withheld.end_of) for own in waits]
     return min(longest, key=withheld.end_of, default=None)
 
