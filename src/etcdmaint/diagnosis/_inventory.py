@@ -188,7 +188,7 @@ class Inventory:
         for entry, number in entries:
             self.live.add(entry, number, among)
             self.picks.add((entry,), number)
-            self.deletions.add_live(entry, number)
+            self.deletions.count_live(entry, number)
             if entry.version > 1:
                 self._rewritten.append((entry, number))
                 self._rewritten_bytes += _earlier_bytes((entry, number))
@@ -207,7 +207,7 @@ class Inventory:
                 await self._from_latest(max(compacted, 1), revision, rest)
                 for prefix in self.deletions.prefixes():
                     lost = await self._keys(prefix, compacted) - await self._keys(prefix, revision)
-                    self.deletions.add_loss(prefix, lost)
+                    self.deletions.compare(prefix, lost)
 
     async def _from_versions(self, compacted: int) -> None:
         """A key's version counts its writes: those since the compaction have left old revisions."""
@@ -233,8 +233,9 @@ class Inventory:
                     moments = _MOMENTS if 5 * _earlier_bytes(row) > self._rewritten_bytes else 1
                     looked_up += 2 * moments if moments > 1 else 1
                     typical = await self._earlier(entry, compacted, moments)
-                if typical and entry.version == first + 1:
-                    self.deletions.add_rewritten(typical[0], entry, number)
+                if entry.version == first + 1:
+                    for each in typical:
+                        self.deletions.add(each, entry)
                 found.extend(weighted(typical or [entry], number * (entry.version - first)))
 
         await self._link.each(add, taken)
@@ -261,6 +262,7 @@ class Inventory:
         async with self._client.watch(*EVERYTHING, start_revision=revision - number + 1) as batches:
             async for batch in batches:
                 seen = [event.kv for event in batch.events]
+                self.deletions.count(kv for kv in seen if kv.mod_revision <= revision)
                 changes += [kv for kv in seen if kv.version != 1 and kv.mod_revision <= revision]
                 if seen and seen[-1].mod_revision >= revision:
                     break

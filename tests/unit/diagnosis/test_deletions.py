@@ -53,6 +53,19 @@ class Reports(FakeEtcd):
         for number in numbers:
             self.write(self.key % number, None)
 
+    def replace_in_turn(self, numbers):
+        for number in numbers:
+            self.create([number + 10_000])
+            self.delete([number])
+
+    def create_notes(self, numbers):
+        for number in numbers:
+            self.write(b"/registry/a.io/notes/web/n-%d" % number, b"{}")
+
+    def delete_notes(self, numbers):
+        for number in numbers:
+            self.write(b"/registry/a.io/notes/web/n-%d" % number, None)
+
     def compact(self, _):
         self.compacted = self.revision
 
@@ -104,10 +117,18 @@ DELETIONS = {
     "after a mark": [("mark", OLD), ("delete", OLD)],
     "of a part": [("create", MANY), ("create", NEXT), ("compact", ()), ("delete", MANY)],
     "held by finalizers": [("mark", OLD)],
+    "held beside new keys of others": [("create_notes", NEW), ("mark", OLD)],
 }
 WRITES = {
     "short lives": [("create", NEW), ("delete", NEW)],
     "a queue": [("create", NEW), ("delete", OLD)],
+    "a queue after another deletion": [
+        ("create", MANY),
+        ("create_notes", range(2000)),
+        ("compact", ()),
+        ("delete_notes", range(2000)),
+        ("replace_in_turn", MANY),
+    ],
     "a batch that ends with its deletion": [
         (change, range(100, 1300)) for change in ("create", "delete")
     ],
