@@ -1,7 +1,7 @@
 """Estimates how long a purge takes with its compactions, by the rules that choose its rounds. Pure.
 
-The objects count as alike. Rounds are largest if no other value lies between them, and smallest if all do.
-Which it is, only the purge finds out, so the estimate is a range.
+The objects count as alike. Rounds are largest if no other value lies between them. They are smallest if all
+do, and the file has no usable free page. Which it is, only the purge finds out, so the estimate is a range.
 """
 
 from __future__ import annotations
@@ -12,10 +12,12 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
+from etcdmaint.compaction._step_size import IDLE_WALK, PLANNING_SECONDS, STEP_SHARE, first_reserve
 from etcdmaint.health.room import (
     PurgeRound,
     QuotaUsage,
     ValueSizes,
+    deletable,
     has_room,
     purge_reserve,
     smaller_purge_reserve,
@@ -58,39 +60,58 @@ def _minutes(seconds: float) -> str:
     return format_duration(60 * round(seconds / 60) or max(1, round(seconds)))
 
 
+@dataclass(frozen=True, slots=True)
+class _Compactions:
+    """Each waits for `history` seconds. The store has these `values` at first."""
+
+    history: float
+    values: ValueSizes
+
+    def seconds(self, usage: QuotaUsage, deleted: int) -> float:
+        """Return what one takes after so many deletions, of which each leaves two old revisions."""
+        waiting = self.history + max(usage.in_use, 1) / _READ_A_SECOND
+        wanted = 2 * deleted
+        free = usage.spare - first_reserve(usage)
+        step = deletable(self.values, STEP_SHARE * free, wanted)
+        if step in (0, wanted):
+            return waiting
+        left = self.values.count * usage.in_use / max(self.values.bytes, usage.in_use, 1)
+        return waiting + wanted / step * (PLANNING_SECONDS + left * IDLE_WALK)
+
+
 def compaction_time(usage: QuotaUsage, objects: HeldBack, history: float) -> CompactionTime:
     """Estimate it, if each compaction waits for `history` seconds. `usage` needs its `values`."""
     if not objects.number or has_room(usage, objects.written, objects.number):
         return CompactionTime()
     # The first compaction frees all earlier history.
     usage = replace(usage, in_use=max(min(usage.in_use, usage.values.bytes), objects.freed, 1))
-    if objects.are_owners:
-        # Their dependents may lie beside any value.
-        seconds = _seconds(usage, objects, history, math.inf)
-        return CompactionTime(seconds, seconds)
-    least = _seconds(usage, objects, history, 0.0)
-    # A few large values, which a sample can miss, make all copies count.
-    usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
-    beside = (usage.in_use - objects.freed) / objects.number
-    most = _seconds(usage, objects, history, beside, is_scattered=True)
+    compactions = _Compactions(history, usage.values)
+    # The dependents of owners may lie beside any value.
+    least = _seconds(usage, objects, compactions, math.inf if objects.are_owners else 0.0)
+    beside = math.inf
+    if not objects.are_owners:
+        # A few large values, which a sample can miss, make all copies count.
+        usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
+        beside = (usage.in_use - objects.freed) / objects.number
+    most = _seconds(usage, objects, compactions, beside, is_scattered=True)
     return CompactionTime(least, max(least, most))
 
 
 def _seconds(
     usage: QuotaUsage,
     objects: HeldBack,
-    history: float,
+    compactions: _Compactions,
     beside: float,
     *,
     is_scattered: bool = False,
 ) -> float:
     """`beside` is the bytes of other values that a compaction copies for each object.
 
-    If the free space `is_scattered`, the first round takes its half of the file's room all the same.
+    If the free space `is_scattered`, the first round and its compaction grow the file up to the reserve.
     """
     reserve = purge_reserve(usage)
-    spare = (usage.spare + reserve) // 2 if is_scattered else usage.spare
-    seconds = _of_one(usage.in_use, history)
+    spare = reserve if is_scattered else usage.spare
+    seconds = compactions.seconds(usage, 0)
     left = objects.number
     before = 0
     while True:
@@ -107,16 +128,14 @@ def _seconds(
             if smaller == reserve:
                 # All further rounds are alike. Halfway through them, half of the rest is gone.
                 rounds = math.ceil(left / deleted) if deleted else math.inf
-                halfway = usage.in_use - objects.freed * left / objects.number / 2
-                return seconds + rounds * _of_one(halfway, history)
+                halfway = usage.in_use - objects.freed * left // objects.number // 2
+                return seconds + rounds * compactions.seconds(
+                    replace(usage, in_use=halfway), deleted
+                )
             reserve = smaller
         if deleted:
-            seconds += _of_one(usage.in_use, history)
+            seconds += compactions.seconds(usage, deleted)
         before = deleted
-
-
-def _of_one(in_use: float, history: float) -> float:
-    return history + max(in_use, 1) / _READ_A_SECOND
 
 
 def _after_writing(usage: QuotaUsage, objects: HeldBack, deleted: int) -> QuotaUsage:

@@ -7,13 +7,11 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdmaint.compaction._decision import Room, decide_room
-from etcdmaint.compaction._step_size import BUSY_WALK, Backlog
+from etcdmaint.compaction._step_size import BUSY_WALK, PLANNING_SECONDS, Backlog
 from etcdmaint.etcd.types import Member
 
 # Steps are slow if they take longer than the interval of kube-apiserver, which then compacts the rest itself.
 _SLOW_SECONDS: Final = 300.0
-# Before each step, the members commit and are measured.
-_PLANNING_SECONDS: Final = 0.5
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,5 +35,5 @@ def slow_steps(room: Room, backlog: Backlog) -> SlowSteps | None:
         return None
     steps = math.ceil(backlog.wanted / size)
     # Every step walks the live values, however few revisions it takes.
-    seconds = steps * (_PLANNING_SECONDS + room.values.count * BUSY_WALK)
+    seconds = steps * (PLANNING_SECONDS + room.values.count * BUSY_WALK)
     return SlowSteps(steps, seconds) if seconds > _SLOW_SECONDS else None

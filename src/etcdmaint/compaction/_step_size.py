@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.health.room import ValueSizes, deletable
+from etcdmaint.health.room import QuotaUsage, ValueSizes, deletable, purge_reserve
 
 ANY_BULK: Final = 1 << 32
 """More keys than a store holds."""
@@ -19,6 +19,10 @@ IDLE_WALK: Final = 12e-6
 """The seconds that a compaction takes for each revision in the file. etcd pauses for 10 ms after 1,000."""
 BUSY_WALK: Final = 25e-6
 """The same for a busy member."""
+PLANNING_SECONDS: Final = 0.5
+"""Before each step, the members commit and are measured."""
+STEP_SHARE: Final = 0.5
+"""What a command's step may take of the room. The rest is left for the work that follows."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +48,11 @@ class Backlog:
         """Return how many of the wanted revisions copy at most `free` bytes of these values."""
         fit = deletable(values, free, self.keys, snapshot=self.snapshot)
         return self.wanted if fit == self.keys else int(max(0, fit - self.bulk) / self.per_revision)
+
+
+def first_reserve(usage: QuotaUsage) -> int:
+    """As a purge, a compaction is the way to a smaller file, so it may use a part of the usual reserve."""
+    return min(purge_reserve(usage), max(0, usage.spare) // 2)
 
 
 def keys_per_revision(live: int, puts: int, head: int) -> float:

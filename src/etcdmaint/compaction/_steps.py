@@ -15,7 +15,14 @@ from typing import Final, Protocol
 
 from etcdmaint.compaction._decision import Limit, Room, Verdict, decide_room, only
 from etcdmaint.compaction._slow_steps import SlowSteps, slow_steps
-from etcdmaint.compaction._step_size import Backlog, halved_for_bulk, keys_lost, keys_per_revision
+from etcdmaint.compaction._step_size import (
+    STEP_SHARE,
+    Backlog,
+    first_reserve,
+    halved_for_bulk,
+    keys_lost,
+    keys_per_revision,
+)
 from etcdmaint.compaction.election import (
     ALWAYS_COMPACTED,
     PHYSICAL_TIMEOUT,
@@ -39,8 +46,6 @@ from etcdmaint.health.room import (
 _FEW_STEPS: Final = 10
 # With large values it takes longer: a reading at 20 MiB/s gets this far in a quick step of 0.1 s.
 _READ_IN_A_STEP: Final = 2 << 20
-# Half of the room is left for the work that follows a step.
-_STEP_SHARE: Final = 0.5
 # A backup that takes longer may never end, and `compact` has to.
 _BACKUP_WAIT_SECONDS: Final = 300.0
 
@@ -50,15 +55,10 @@ def needs_no_steps(usage: QuotaUsage) -> bool:
     return decide_room(Room(free=usage.spare - purge_reserve(usage), in_use=usage.in_use)).is_all
 
 
-def _first_reserve(usage: QuotaUsage) -> int:
-    """As a purge, a compaction is the way to a smaller file, so it may use a part of the usual reserve."""
-    return min(purge_reserve(usage), max(0, usage.spare) // 2)
-
-
 def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> Room:
     """`beside` has the values that lie beside the old revisions, where that is known."""
     return Room(
-        free=free, in_use=usage.in_use, values=usage.values, beside=beside, step_share=_STEP_SHARE
+        free=free, in_use=usage.in_use, values=usage.values, beside=beside, step_share=STEP_SHARE
     )
 
 
@@ -163,7 +163,7 @@ class SteppedCompaction:
         if history.revision < self._revision or self._is_done(history) or needs_no_steps(usage):
             return None
         voters = await self._answering_voters()
-        room = _room(usage, usage.spare - _first_reserve(usage), None)
+        room = _room(usage, usage.spare - first_reserve(usage), None)
         backlog = await self._backlog(history, usage, voters, Backup.UNKNOWN)
         if (slow := slow_steps(room, backlog)) is None:
             return None
@@ -231,7 +231,7 @@ class SteppedCompaction:
         usage = self._usage = await self._store.usage()
         if needs_no_steps(usage):
             return Verdict(wanted)
-        self._reserve = self._reserve or _first_reserve(usage)
+        self._reserve = self._reserve or first_reserve(usage)
         free = usage.spare - self._reserve
         backups = await self._backups(voters, None if is_preview else self._commit)
         backup = backup_of_any(backups.values())

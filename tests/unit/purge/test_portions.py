@@ -146,6 +146,16 @@ def test_the_estimate_is_near_the_compactions_that_the_purge_makes(mib, share, a
     assert estimate == pytest.approx(len(store.rounds) - 1, rel=0.3)
 
 
+def test_the_longest_time_is_near_what_the_steps_of_a_real_etcd_took():
+    """etcd 3.7 had 477 of 512 MiB, with a TaskRun beside each Pod. Its 18 compactions added 746 s."""
+    pods, pod, run = 14_904, 18_434, 14_336
+    values = ValueSizes.of([(pod, pods), (run, pods)])
+    usage = QuotaUsage(468 << 20, 512 << 20, 35 << 20, values)
+    time = compaction_time(usage, HeldBack(pods, pods * pod, pods * pod), history=10)
+    assert time.least < 746
+    assert time.most == pytest.approx(746, rel=0.15)
+
+
 def test_history_costs_one_compaction_and_lies_beside_no_object():
     usage = QuotaUsage(930 * SIZE, 1000 * SIZE, 70 * SIZE, ValueSizes.of([(SIZE, 200)]))
     time = compaction_time(usage, HeldBack(200, 200 * SIZE, 200 * SIZE), history=DAY)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from etcdmaint._purge.deletable import skipped_in_etcd
@@ -36,18 +37,22 @@ def if_slow(facts: Facts, most: Evidence) -> str:
 
 
 def _compacting(facts: Facts, most: Evidence, number: int) -> CompactionTime:
-    """Only live data counts: where history or free pages take much, the plan frees those first."""
+    """The plan may free history and free pages first. So the least is for a file of only live data."""
     # Without `kin`, it may only be that no sample could be read.
     have_finalizers = most.may_have_finalizers and most.kin is not None
     are_written = have_finalizers or plural_of(most) == "pods"
-    quota = facts.fullest.quota if facts.fullest else None
+    member = facts.fullest
     size = group_bytes(most)
     if AlarmKind.NOSPACE in facts.alarms or not (are_written and number and size and facts.live):
         return CompactionTime()
-    if quota is None or quota <= 0:
+    if member is None or member.quota is None or member.quota <= 0:
         return CompactionTime()
     # All other values count as being of the same size.
     each = max(1, size // number)
     values = ValueSizes.of([(each, facts.live / each)])
-    usage = QuotaUsage(facts.live, quota, quota - facts.live, values)
-    return compaction_time(usage, HeldBack(number, size, size), MIN_HISTORY_WHEN_CRITICAL)
+    held = HeldBack(number, size, size)
+    shrunk = QuotaUsage(facts.live, member.quota, member.quota - facts.live, values)
+    present = replace(shrunk, spare=member.quota - max(member.db_size or 0, facts.live))
+    least = compaction_time(shrunk, held, MIN_HISTORY_WHEN_CRITICAL).least
+    longest = compaction_time(present, held, MIN_HISTORY_WHEN_CRITICAL).most
+    return CompactionTime(least, max(least, longest))
