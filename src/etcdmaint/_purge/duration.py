@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
 
@@ -62,10 +62,10 @@ def _minutes(seconds: float) -> str:
 
 @dataclass(frozen=True, slots=True)
 class _Compactions:
-    """Each waits for `history` seconds. The store has these `values` at first."""
+    """Each waits for `history` seconds. Its steps must fit the copies of `values`; with none, one suffices."""
 
     history: float
-    values: ValueSizes
+    values: ValueSizes = field(default_factory=ValueSizes)
 
     def seconds(self, usage: QuotaUsage, deleted: int) -> float:
         """Return what one takes after so many deletions, of which each leaves two old revisions."""
@@ -85,15 +85,18 @@ def compaction_time(usage: QuotaUsage, objects: HeldBack, history: float) -> Com
         return CompactionTime()
     # The first compaction frees all earlier history.
     usage = replace(usage, in_use=max(min(usage.in_use, usage.values.bytes), objects.freed, 1))
-    compactions = _Compactions(history, usage.values)
-    # The dependents of owners may lie beside any value.
-    least = _seconds(usage, objects, compactions, math.inf if objects.are_owners else 0.0)
-    beside = math.inf
-    if not objects.are_owners:
-        # A few large values, which a sample can miss, make all copies count.
-        usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
-        beside = (usage.in_use - objects.freed) / objects.number
-    most = _seconds(usage, objects, compactions, beside, is_scattered=True)
+    if objects.are_owners:
+        # Their dependents may lie beside any value, so a round is sized for one step.
+        seconds = _seconds(usage, objects, _Compactions(history), math.inf)
+        return CompactionTime(seconds, seconds)
+    least = _seconds(usage, objects, _Compactions(history), 0.0)
+    # A few large values, which a sample can miss, make all copies count.
+    usage = replace(usage, values=ValueSizes.of([(usage.in_use, 1)]))
+    beside = (usage.in_use - objects.freed) / objects.number
+    # A compaction reads what lies beside the deleted objects, so large values elsewhere add few steps.
+    each = max(1, objects.freed // objects.number)
+    in_steps = _Compactions(history, ValueSizes.of([(each, usage.in_use / each)]))
+    most = _seconds(usage, objects, in_steps, beside, is_scattered=True)
     return CompactionTime(least, max(least, most))
 
 

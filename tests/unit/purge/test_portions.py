@@ -156,6 +156,15 @@ def test_the_longest_time_is_near_what_the_steps_of_a_real_etcd_took():
     assert time.most == pytest.approx(746, rel=0.15)
 
 
+def test_a_few_large_values_add_no_steps_to_the_estimate():
+    def time(large):
+        values = ValueSizes.of([(18_000, 60_000), (4000, 245_000), (1 << 20, large)])
+        usage = QuotaUsage(1966 << 20, 2048 << 20, 82 << 20, values)
+        return compaction_time(usage, HeldBack(60_000, 60_000 * 18_000, 60_000 * 18_000), 10)
+
+    assert time(20).most == pytest.approx(time(0).most, rel=0.1)
+
+
 def test_history_costs_one_compaction_and_lies_beside_no_object():
     usage = QuotaUsage(930 * SIZE, 1000 * SIZE, 70 * SIZE, ValueSizes.of([(SIZE, 200)]))
     time = compaction_time(usage, HeldBack(200, 200 * SIZE, 200 * SIZE), history=DAY)

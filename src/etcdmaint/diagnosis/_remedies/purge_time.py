@@ -52,7 +52,11 @@ def _compacting(facts: Facts, most: Evidence, number: int) -> CompactionTime:
     values = ValueSizes.of([(each, facts.live / each)])
     held = HeldBack(number, size, size)
     shrunk = QuotaUsage(facts.live, member.quota, member.quota - facts.live, values)
-    present = replace(shrunk, spare=member.quota - max(member.db_size or 0, facts.live))
-    least = compaction_time(shrunk, held, MIN_HISTORY_WHEN_CRITICAL).least
+    time = compaction_time(shrunk, held, MIN_HISTORY_WHEN_CRITICAL)
+    file = max(member.db_size or 0, facts.live)
+    # A full file is made smaller first.
+    if file >= member.quota or any(each.alarms for each in facts.members):
+        return time
+    present = replace(shrunk, spare=member.quota - file)
     longest = compaction_time(present, held, MIN_HISTORY_WHEN_CRITICAL).most
-    return CompactionTime(least, max(least, longest))
+    return CompactionTime(time.least, max(time.most, longest))
