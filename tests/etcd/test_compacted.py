@@ -2,7 +2,8 @@
 
 import pytest
 
-from etcdmaint.etcd._auth_status import is_auth_enabled
+from etcdmaint.diagnosis._measuring.compactor import with_roles
+from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.etcd.access import Access, Login, Tls
 from etcdmaint.etcd.cluster import voters_of
 from etcdmaint.health._compacted import CompactionWitness, told_by
@@ -42,19 +43,29 @@ async def test_reads_see_a_compaction_by_one_refusal_and_metrics_keep_it_over_a_
 
 
 @releases
-async def test_every_user_learns_whether_authentication_is_on(
+async def test_only_a_client_of_an_etcd_with_users_may_lack_the_role_root(
     etcd_cluster_factory, version, tmp_path
 ):
     tls = ClusterTls(tmp_path / "pki", client_certificates=False)
     cluster = etcd_cluster_factory(size=1, version=version, tls=tls)
 
-    async def is_on(login):
+    async def roles(login=None, *, metrics=True, kubernetes=True):
         access = Access(tls=Tls(ca=tls.ca_file.read_bytes()), login=login)
         async with await connect(cluster, access) as client:
-            (voter,) = voters_of(client).values()
-            return await is_auth_enabled(voter, 5.0)
+            ((member_id, voter),) = voters_of(client).items()
+            page = await client.metrics(member_id) if metrics else None
+            facts = Facts(members=(), majority=True, kubernetes=kubernetes)
+            facts = await with_roles(facts, voter, page)
+            return facts.may_lack_root, facts.is_denied
 
-    assert not await is_on(None)
+    assert await roles() == (False, False)
+    assert rpcs(cluster.members[0], "HashKV", "OutOfRange") == 0
+    assert await roles(metrics=False) == (False, False)
+    # A client with root's certificate sees no more than this.
+    cluster.etcdctl("role", "add", "reader")
+    assert await roles() == (True, False)
     cluster.enable_auth(users={"front": ("secret", ["writer"])})
-    assert await is_on(Login("root", "root"))
-    assert await is_on(Login("front", "secret"))
+    assert await roles(Login("root", "root"), metrics=False) == (True, False)
+    assert await roles(Login("front", "secret")) == (True, True)
+    assert await roles(Login("front", "secret"), kubernetes=False) == (False, True)
+    assert rpcs(cluster.members[0], "AuthStatus", "OK") == 0

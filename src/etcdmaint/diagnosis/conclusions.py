@@ -92,7 +92,7 @@ _EFFECTS = {
     CheckName.KNOWN_DEFECTS: Effect.RESTARTS_MEMBERS,
 }
 # No sentence of its own: a lesser finding is cut after its first.
-_MAY_LACK_ROOT = "; authentication is on, so its compactor may lack the role root"
+_MAY_LACK_ROOT = "; if authentication is on, its compactor may lack the role root"
 _GIVE_ROOT = Step(
     "Give the etcd user the role root, or use one that has it. etcd denies maintenance to this user.",
     role=Role.PREPARATION,
@@ -218,13 +218,13 @@ def _uncompacted(facts: Facts) -> Iterator[Finding]:
         )
     # Under an alarm, the rescue has its own warning about the user.
     first = (_GIVE_ROOT,) if facts.is_denied and not facts.alarms else ()
+    hint = _MAY_LACK_ROOT if facts.may_lack_root else ""
     if check.has_failed:
         steps = _compaction_steps(facts, urgent=check.urgent)
-        if facts.may_lack_root:
-            check = replace(check, message=check.message + _MAY_LACK_ROOT)
+        check = replace(check, message=check.message + hint)
         yield _finding(check, "", *first, *steps, space.lasting_compaction(facts))
-    elif facts.may_lack_root:
-        summary = f"this etcd shows no recent compaction{_MAY_LACK_ROOT}."
+    elif hint or first:
+        summary = f"this etcd shows no recent compaction{hint}."
         yield Finding(State.WORKS, summary, steps=first)
 
 

@@ -16,7 +16,7 @@ from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.defrag._locking.tickets import TICKETS_KEY, read_tickets
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis._meaning.snapshots import holders
-from etcdmaint.diagnosis._measuring.compactor import history_stays, is_authenticated, is_denied
+from etcdmaint.diagnosis._measuring.compactor import history_stays, with_roles
 from etcdmaint.diagnosis._measuring.contents import ContentsReader, trying
 from etcdmaint.diagnosis._model.growth import NOISE_BYTES, growth_since
 from etcdmaint.diagnosis._model.pace import HOUR, Signs, Watch, pace_of
@@ -133,9 +133,8 @@ class Examination:
             unknown=tuple(self._unknown),
         )
         if member_id is not None and facts.majority and history_stays(facts, self.survey):
-            client = self.cluster.client(member_id)
-            if await is_authenticated(client):
-                facts = replace(facts, may_lack_root=True, is_denied=await is_denied(client))
+            page = self.survey.latest.members.get(member_id)
+            facts = await with_roles(facts, self.cluster.client(member_id), page)
         return facts
 
     async def is_overtaken(self, facts: Facts) -> bool:

@@ -34,7 +34,7 @@ _SAMPLE = re.compile(
             | debugging_mvcc_(?:db_compaction_(?:last|total)|compact_revision|total_put|keys_total)
             | debugging_mvcc_(?:watch|slow_watcher|events_total|pending_events)
             | debugging_mvcc_index_compaction_pause_duration_milliseconds_count
-            | debugging_lease_(?:granted|revoked)
+            | debugging_lease_(?:granted|revoked) | debugging_auth_revision
             | server_feature_enabled | server_version | snap_fsync_duration_seconds_count
             | mvcc_(?:db_total|db_open_read|put_total|delete_total|range_total)
         )\w*
@@ -120,6 +120,7 @@ class MemberMetrics:
     `round_trips`: `peer_round_trip` by the ID of the peer. `log` is counted from `log_reading`, and from this
     process's earlier readings of the member. `hashes`: calls of Maintenance/Hash that have not ended.
     `open_reads`: the read transactions of the file at its last commit, of which etcd always keeps one.
+    `auth_revision` is 1 until the first user or role is added.
 
     A release that `misses_calls` counts only those of one client listener. There, `load.requests` are lower
     bounds, and `snapshot_streams`, `hashes` and `leader_transfers` are None instead of 0.
@@ -161,6 +162,7 @@ class MemberMetrics:
     hashes: int | None = None
     open_reads: int | None = None
     misses_calls: bool = False
+    auth_revision: int | None = None
 
     @property
     def has_snapshot(self) -> bool:
@@ -308,6 +310,7 @@ def parse_metrics(page: str) -> MemberMetrics | None:
         hashes=running("Hash"),
         open_reads=_whole(total("etcd_mvcc_db_open_read_transactions")),
         misses_calls=misses_calls,
+        auth_revision=_whole(total("etcd_debugging_auth_revision")),
         raft_snapshots_in_flight=int(
             (total("etcd_network_snapshot_send_inflights_total") or 0)
             + (total("etcd_network_snapshot_receive_inflights_total") or 0)

@@ -91,7 +91,7 @@ def test_history_is_dropped_before_a_look_only_if_that_is_urgent(urgent, beginni
 @pytest.mark.parametrize("check", [PASSED, FAILED, replace(FAILED, urgent=False)])
 @pytest.mark.parametrize("denied", [True, False])
 def test_a_user_that_etcd_has_denied_gets_the_role_root_first(check, denied):
-    steps = plan_of(findings_of(facts(check, may_lack_root=True, is_denied=denied))).steps
+    steps = plan_of(findings_of(facts(check, is_denied=denied))).steps
     giving = [each.number for each in steps if "Give the etcd user the role root" in each.text]
     assert giving == [1] * denied
 

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from etcdmaint.defrag._root import is_root
 from etcdmaint.diagnosis._model.pace import USUAL_INTERVAL
 from etcdmaint.diagnosis.findings import Facts
-from etcdmaint.diagnosis.summary import REFUSALS
-from etcdmaint.errors import EtcdError, RPCUnsupported
-from etcdmaint.etcd._auth_status import is_auth_enabled
+from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health._compacted import told_by
 from etcdmaint.health.result import CheckName
 from etcdmaint.health.survey import Survey
@@ -37,28 +37,24 @@ def history_stays(facts: Facts, survey: Survey) -> bool:
     return bool(never or is_late)
 
 
-async def is_authenticated(member: MemberClient) -> bool:
-    """Whether etcd shows that its authentication is on."""
-    try:
-        return await is_auth_enabled(member, _TIMEOUT)
-    except RPCUnsupported:
-        return await _shows_users(member)
-    except EtcdError:
-        return False
+async def with_roles(facts: Facts, member: MemberClient, page: MemberMetrics | None) -> Facts:
+    """Add who may lack the role root, where history stays.
+
+    Only AuthStatus tells whether authentication is on, and that call crashes members before 3.4.31.
+    """
+    auth_revision = page.auth_revision if page else None
+    if auth_revision == 1:
+        return facts
+    is_denied = await _is_denied(member)
+    has_users = is_denied or member.logs_in or bool(auth_revision)
+    # etcd's own compactor has no user.
+    is_client = facts.kubernetes or facts.only_announced
+    return replace(facts, may_lack_root=has_users and is_client, is_denied=is_denied)
 
 
-async def is_denied(member: MemberClient) -> bool:
+async def _is_denied(member: MemberClient) -> bool:
     """Whether etcd shows that our own user lacks the role root."""
     try:
         return not await is_root(member, _TIMEOUT)
     except EtcdError:
         return False
-
-
-async def _shows_users(member: MemberClient) -> bool:
-    """Etcd 3.4 has no AuthStatus. It accepts a password, or denies a read, only with authentication."""
-    try:
-        await member.range(b"compact_rev_key", count_only=True, timeout=_TIMEOUT)
-    except EtcdError as error:
-        return isinstance(error, REFUSALS)
-    return member.logs_in
