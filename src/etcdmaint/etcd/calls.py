@@ -25,6 +25,7 @@ from etcdmaint.errors import (
     TokenExpired,
     WrongMember,
 )
+from etcdmaint.etcd._effect import LogEffect, logged_since
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.channel import MemberConnection
 from etcdmaint.etcd.endpoint import Endpoint
@@ -58,6 +59,8 @@ class Rpc(NamedTuple):
     response: Any
     unary: bool = False
     """Send it as a unary call, which takes less CPU time than a stream but waits for the trailers too."""
+    log: LogEffect | None = None
+    """What it does to the raft log. Each call of etcdmaint states that."""
 
     @property
     def method(self) -> str:
@@ -65,7 +68,9 @@ class Rpc(NamedTuple):
         return self.path.rpartition("/")[2]
 
 
-_AUTHENTICATE = Rpc("/etcdserverpb.Auth/Authenticate", pb.AuthenticateResponse)
+_AUTHENTICATE = Rpc(
+    "/etcdserverpb.Auth/Authenticate", pb.AuthenticateResponse, log=logged_since(3, 0)
+)
 
 Accept = Callable[[Any], None]
 """Raises an EtcdError unless this answer is a good one."""

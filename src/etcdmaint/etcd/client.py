@@ -15,6 +15,7 @@ from typing import Any
 
 from etcdmaint import errors
 from etcdmaint.etcd import messages
+from etcdmaint.etcd._effect import NOT_LOGGED, logged_since
 from etcdmaint.etcd.calls import Answers, Caller, MemberIdentity, Rpc, RpcObserver
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.types import (
@@ -36,27 +37,39 @@ from etcdmaint.etcd.types import (
 
 __all__ = ["MemberClient", "MemberIdentity", "RpcObserver"]
 
-_RANGE = Rpc("/etcdserverpb.KV/Range", pb.RangeResponse, unary=True)
-_RANGE_STREAM = Rpc("/etcdserverpb.KV/RangeStream", pb.RangeStreamResponse)
-_PUT = Rpc("/etcdserverpb.KV/Put", pb.PutResponse)
-_DELETE_RANGE = Rpc("/etcdserverpb.KV/DeleteRange", pb.DeleteRangeResponse)
-_TXN = Rpc("/etcdserverpb.KV/Txn", pb.TxnResponse)
+_RANGE = Rpc("/etcdserverpb.KV/Range", pb.RangeResponse, unary=True, log=NOT_LOGGED)
+_RANGE_STREAM = Rpc("/etcdserverpb.KV/RangeStream", pb.RangeStreamResponse, log=NOT_LOGGED)
+_PUT = Rpc("/etcdserverpb.KV/Put", pb.PutResponse, log=logged_since(3, 0))
+_DELETE_RANGE = Rpc("/etcdserverpb.KV/DeleteRange", pb.DeleteRangeResponse, log=logged_since(3, 0))
+# Not logged if both branches only read. Comparisons of a range or a lease came with 3.3.
+_TXN = Rpc("/etcdserverpb.KV/Txn", pb.TxnResponse, log=logged_since(3, 3))
 _QUICK_TXN = _TXN._replace(unary=True)
-_COMPACT = Rpc("/etcdserverpb.KV/Compact", pb.CompactionResponse)
-_WATCH = Rpc("/etcdserverpb.Watch/Watch", pb.WatchResponse)
-_LEASE_GRANT = Rpc("/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantResponse)
-_LEASE_REVOKE = Rpc("/etcdserverpb.Lease/LeaseRevoke", pb.LeaseRevokeResponse)
-_LEASE_KEEP_ALIVE = Rpc("/etcdserverpb.Lease/LeaseKeepAlive", pb.LeaseKeepAliveResponse)
-_LEASE_LEASES = Rpc("/etcdserverpb.Lease/LeaseLeases", pb.LeaseLeasesResponse)
-_LEASE_TIME = Rpc("/etcdserverpb.Lease/LeaseTimeToLive", pb.LeaseTimeToLiveResponse, unary=True)
-_MEMBER_LIST = Rpc("/etcdserverpb.Cluster/MemberList", pb.MemberListResponse, unary=True)
-_ALARM = Rpc("/etcdserverpb.Maintenance/Alarm", pb.AlarmResponse)
-_STATUS = Rpc("/etcdserverpb.Maintenance/Status", pb.StatusResponse, unary=True)
-_DEFRAGMENT = Rpc("/etcdserverpb.Maintenance/Defragment", pb.DefragmentResponse)
+_COMPACT = Rpc("/etcdserverpb.KV/Compact", pb.CompactionResponse, log=logged_since(3, 0))
+_WATCH = Rpc("/etcdserverpb.Watch/Watch", pb.WatchResponse, log=NOT_LOGGED)
+_LEASE_GRANT = Rpc("/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantResponse, log=logged_since(3, 0))
+_LEASE_REVOKE = Rpc(
+    "/etcdserverpb.Lease/LeaseRevoke", pb.LeaseRevokeResponse, log=logged_since(3, 0)
+)
+# With lease checkpoints on, the leader can log a checkpoint of its own for it.
+_LEASE_KEEP_ALIVE = Rpc(
+    "/etcdserverpb.Lease/LeaseKeepAlive", pb.LeaseKeepAliveResponse, log=NOT_LOGGED
+)
+_LEASE_LEASES = Rpc("/etcdserverpb.Lease/LeaseLeases", pb.LeaseLeasesResponse, log=NOT_LOGGED)
+_LEASE_TIME = Rpc(
+    "/etcdserverpb.Lease/LeaseTimeToLive", pb.LeaseTimeToLiveResponse, unary=True, log=NOT_LOGGED
+)
+_MEMBER_LIST = Rpc(
+    "/etcdserverpb.Cluster/MemberList", pb.MemberListResponse, unary=True, log=NOT_LOGGED
+)
+# A read of the alarms is logged too.
+_ALARM = Rpc("/etcdserverpb.Maintenance/Alarm", pb.AlarmResponse, log=logged_since(3, 0))
+_STATUS = Rpc("/etcdserverpb.Maintenance/Status", pb.StatusResponse, unary=True, log=NOT_LOGGED)
+_DEFRAGMENT = Rpc("/etcdserverpb.Maintenance/Defragment", pb.DefragmentResponse, log=NOT_LOGGED)
 # Its request is empty, and its answer has the first two fields of HashKV's.
-_HASH = Rpc("/etcdserverpb.Maintenance/Hash", pb.HashKVResponse)
-_HASH_KV = Rpc("/etcdserverpb.Maintenance/HashKV", pb.HashKVResponse)
-_MOVE_LEADER = Rpc("/etcdserverpb.Maintenance/MoveLeader", pb.MoveLeaderResponse)
+_HASH = Rpc("/etcdserverpb.Maintenance/Hash", pb.HashKVResponse, log=NOT_LOGGED)
+_HASH_KV = Rpc("/etcdserverpb.Maintenance/HashKV", pb.HashKVResponse, log=NOT_LOGGED)
+# The new leader logs an empty entry, as after any election.
+_MOVE_LEADER = Rpc("/etcdserverpb.Maintenance/MoveLeader", pb.MoveLeaderResponse, log=NOT_LOGGED)
 
 
 class MemberClient(Caller):
@@ -410,6 +423,8 @@ class MemberClient(Caller):
         member cut off from the others ends it with NoLeader. `timeout` is for the start; there is none
         afterwards. RevisionCompacted (from here or from the iteration) has the `compact_revision`; to start
         again is the caller's part. With `fragment`, etcd splits a batch at about 2 MiB, even inside a revision.
+
+        etcd loads all that was written since `start_revision`, of every key: see `storage._watch_cost`.
         """
         wanted = pb.WatchCreateRequest(
             key=key, range_end=range_end, start_revision=start_revision, fragment=fragment
