@@ -131,6 +131,7 @@ nav:
       - benchmarks/protection.md
       - benchmarks/rescue.md
       - benchmarks/purge.md
+      - benchmarks/looks.md
       - benchmarks/operator.md
       - benchmarks/tunnel.md
       - benchmarks/forecast.md

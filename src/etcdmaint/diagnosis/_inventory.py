@@ -24,8 +24,10 @@ from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.storage._sampling.live_sample import LiveSample, Sampling
 from etcdmaint.storage._sampling.parts import Part, PartReader, add_resource, weighted
+from etcdmaint.storage._watch_cost import present_revision
 from etcdmaint.storage.footprint import ByteRange, Footprint
 from etcdmaint.storage.groups import By, Grouper
+from etcdmaint.storage.latest_changes import latest_changes
 from etcdmaint.storage.sample import ResourceSample
 from etcdmaint.storage.scan import EVERYTHING, Span
 from etcdmaint.storage.usage import Usage, file_bytes, size_of
@@ -33,8 +35,8 @@ from etcdmaint.storage.usage import Usage, file_bytes, size_of
 READ_WHOLE_BYTES = 128 << 20
 """Up to this size in use, every value is read, unless that takes too long."""
 _READ_SECONDS = 3.0
-# Of the latest history: etcd loads at once what a watch begins with.
-_MOST_REVISIONS, _MOST_BYTES = 1_000, 8 << 20
+# No further step back in history begins after this time.
+_STEPPING_SECONDS = 4.0
 _MOST_KEYS, _LOOKUPS, _LARGEST = 2_000, 60, 20
 # At so many times, the writers of a key with much history are looked up.
 _MOMENTS = 6
@@ -72,6 +74,8 @@ class Inventory:
         self.estimated = self.old_sampled = self.cut_short = self.mixed = False
         self.half_recounted = False
         """Whether a recount was cut short, so that a folder may have more keys than `live` gives it."""
+        self.has_unread_history = False
+        """Whether live keys do not explain the history, and the latest revisions were only a part of it."""
         self._link = link or Link()
         self._sampling = Sampling(PartReader(client, keep_values=True, link=self._link))
         self._client = client
@@ -204,7 +208,7 @@ class Inventory:
         with suppress(RevisionCompacted):
             await self._from_versions(compacted)
             if self.old_bytes < 0.8 * rest:
-                await self._from_latest(max(compacted, 1), revision, rest)
+                await self._from_latest(max(compacted, 1), revision)
                 for prefix in self.deletions.prefixes():
                     lost = await self._keys(prefix, compacted) - await self._keys(prefix, revision)
                     self.deletions.compare(prefix, lost)
@@ -254,30 +258,43 @@ class Inventory:
                     found += filter(None, [await self._at(entry.key, then.mod_revision - 1)])
         return found
 
-    async def _from_latest(self, oldest: int, revision: int, rest: int) -> None:
+    async def _from_latest(self, oldest: int, revision: int) -> None:
         """Each update or deletion makes one revision old: read some of those."""
-        kept = revision - oldest
-        number = min(_MOST_REVISIONS, _MOST_BYTES * kept // rest + 1, kept)
-        changes: list[KeyValue] = []
-        async with self._client.watch(*EVERYTHING, start_revision=revision - number + 1) as batches:
-            async for batch in batches:
-                seen = [event.kv for event in batch.events]
-                self.deletions.count(kv for kv in seen if kv.mod_revision <= revision)
-                changes += [kv for kv in seen if kv.version != 1 and kv.mod_revision <= revision]
-                if seen and seen[-1].mod_revision >= revision:
-                    break
-        found: Weighted = []
+        self.has_unread_history = True
+        latest = await self._latest(oldest)
+        if not latest:
+            return
+        self.deletions.count(latest)
+        known, unknown = _with_replaced(latest)
         # Odd, so that writes that alternate are all met.
-        step = len(changes) // _LOOKUPS | 1
-        changes = changes[::step]
-        before = await self._link.each(lambda kv: self._at(kv.key, kv.mod_revision - 1), changes)
-        for change, replaced in zip(changes, before, strict=True):
-            if replaced:
-                found.append((replaced, step))
-                self.deletions.add(replaced, change)
-            if change.version == 0:
-                found.append((change, step))
-        self._offer(found, kept / number, sampled=step > 1)
+        step = len(unknown) // _LOOKUPS | 1
+        drawn = unknown[::step]
+        before = await self._link.each(lambda kv: self._at(kv.key, kv.mod_revision - 1), drawn)
+        found: Weighted = []
+        for pairs, number in ((known, 1), (zip(drawn, before, strict=True), step)):
+            for change, replaced in pairs:
+                if replaced:
+                    found.append((replaced, number))
+                    self.deletions.add(replaced, change)
+                if change.version == 0:
+                    found.append((change, number))
+        first = latest[0].mod_revision
+        read = latest[-1].mod_revision - first + 1
+        self.has_unread_history = first > oldest + 1
+        self._offer(found, max((revision - oldest) / read, 1), sampled=step > 1)
+
+    async def _latest(self, oldest: int) -> list[KeyValue]:
+        """Read back from the present revision: a burst may have followed the survey."""
+        clock = asyncio.get_running_loop().time
+        deadline = clock() + _STEPPING_SECONDS
+        head = await present_revision(self._client)
+        changes: list[KeyValue] = []
+        windows = latest_changes(self._client, head, head - oldest, bounded=True)
+        async with aclosing(windows):
+            async for changes in windows:
+                if clock() > deadline:
+                    return changes
+        return changes
 
     def _offer(self, found: Weighted, scale: float, *, sampled: bool) -> None:
         size = round(scale * sum(size_of(entry) * number for entry, number in found))
@@ -295,6 +312,22 @@ class Inventory:
     async def _at(self, key: bytes, revision: int) -> KeyValue | None:
         answer = await self._client.range(key, revision=revision, serializable=True)
         return answer.kvs[0] if answer.kvs else None
+
+
+def _with_replaced(
+    changes: Iterable[KeyValue],
+) -> tuple[list[tuple[KeyValue, KeyValue]], list[KeyValue]]:
+    """Pair updates and deletions with the change that each replaces. Also return those that have none."""
+    pairs, others = [], []
+    last: dict[bytes, KeyValue] = {}
+    for change in changes:
+        if change.version != 1:
+            if replaced := last.get(change.key):
+                pairs.append((change, replaced))
+            else:
+                others.append(change)
+        last[change.key] = change
+    return pairs, others
 
 
 def _counted(resource: ResourceSample, footprint: Footprint) -> Weighted:

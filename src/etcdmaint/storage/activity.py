@@ -16,7 +16,9 @@ from typing import Final
 from etcdmaint.clock import Clock
 from etcdmaint.compression.resources import OTHERS, Keyspace, shown
 from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue, WatchBatch, common_prefix
+from etcdmaint.storage._watch_cost import affordable_revisions, present_revision
 from etcdmaint.storage.groups import By, Group, Grouper
 from etcdmaint.storage.scan import EVERYTHING, MOST_FAILURES, PASSING
 from etcdmaint.storage.source import ClusterSource
@@ -26,8 +28,6 @@ DELETED: Final = "(deleted)"
 
 # Of one core; gRPC takes part of it.
 _CPU_SHARE = 0.25
-# Bytes that are caught up with: etcd loads them at once.
-_MOST_MISSED = 8 << 20
 _MOST_GROUPS = 2_000
 _OTHERS: Final = Group(OTHERS)
 _MOST_KEYS = 50_000
@@ -89,7 +89,7 @@ class Activity:
         self.clock = clock
         self._since = clock.monotonic()
         self.last = 0
-        """The newest revision that was counted."""
+        """The newest revision that was counted or skipped."""
         self._keys = 0
         self._mean = 0.0
         self.counted = self._revisions = 0.0
@@ -123,7 +123,13 @@ class Activity:
     def next_revision(self, newest: int) -> int:
         """Where to go on, if `newest` is not too far ahead to catch up; 0 for now."""
         missed = newest - self.last
-        return self.last + 1 if self.last and missed * self._mean < _MOST_MISSED else 0
+        return self.last + 1 if self.last and missed <= affordable_revisions() else 0
+
+    def skip_to(self, revision: int) -> None:
+        """Note that the revisions up to this one were written, and will not be seen."""
+        if 0 < self.last < revision:
+            self._revisions += revision - self.last
+            self.last = revision
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these changes, of which deletions have version 0. Raises KmsUnavailable."""
@@ -187,10 +193,12 @@ async def follow(
                 async with reader.client.watch(*EVERYTHING, start_revision=start_revision) as found:
                     begun, failures, activity.fault = True, 0, ""
                     watching()
-                    rest = await _take(found, activity, last_revision)
+                    rest = await _take(reader.client, found, activity, last_revision)
                 await activity.clock.sleep(rest)
-                # What was missed comes in a few large messages, which cost less than one for each write.
-                start_revision = activity.next_revision(await reader.newest())
+                newest = await present_revision(reader.client)
+                start_revision = activity.next_revision(newest)
+                if not start_revision:
+                    activity.skip_to(int(min(newest, last_revision)))
         except PASSING as error:
             failures += 1
             # As a scan does: during an election no member is fit to be read from.
@@ -202,9 +210,15 @@ async def follow(
 
 
 async def _take(
-    changes: AsyncIterator[WatchBatch], activity: Activity, last_revision: float
+    member: MemberClient,
+    changes: AsyncIterator[WatchBatch],
+    activity: Activity,
+    last_revision: float,
 ) -> float:
-    """Count changes until that has taken its share of a second; return what is left of the second."""
+    """Count changes until that has taken its share of a second; return what is left of the second.
+
+    A watch that has fallen behind ends too, as on a narrow link or after Ctrl-Z. etcd would load all it missed.
+    """
     clock = activity.clock
     since, spent = clock.monotonic(), time.process_time()
     async for batch in changes:
@@ -215,5 +229,7 @@ async def _take(
         if time.process_time() - spent > _CPU_SHARE:
             return max(0.0, 1.0 - passed)
         if passed > 1.0:
+            if not activity.next_revision(await present_revision(member)):
+                return 0.0
             since, spent = clock.monotonic(), time.process_time()
     return 0.0

@@ -1,4 +1,4 @@
-"""Reads the latest revisions of a store without loading it: at most 1,000 of them, and about 8 MiB."""
+"""Reads the latest revisions of a store: at most 1,000 of them, and about 8 MiB."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import Final
 
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage._watch_cost import affordable_revisions
 from etcdmaint.storage.scan import EVERYTHING
 
 MOST_BYTES: Final = 8 << 20
@@ -17,20 +18,41 @@ _OVERHEAD_BYTES: Final = 200
 
 
 async def latest_changes(
-    member: MemberClient, head: int, revisions: int
+    member: MemberClient, head: int, revisions: int, *, bounded: bool = False
 ) -> AsyncGenerator[list[KeyValue]]:
     """Yield the changes of the last revisions up to `head`, each time of more, and of `revisions` at most.
 
     etcd loads at once all that a watch begins with, so the watches grow step by step. A deletion has
     version 0. Raises EtcdError.
+
+    A step takes etcd 0.1 s. Protection cannot wait, and takes five steps, of which the last can make etcd load
+    744 revisions of any size. A `bounded` reading takes over thirty steps that etcd can afford. It needs the
+    member's present `head`, and also yields what is written meanwhile, since etcd loads that too.
     """
     most, number = min(MOST_REVISIONS, revisions), _FIRST_REVISIONS
     while most > 0:
-        changes = await _read(member, head - min(number, most) + 1, head)
+        first = head - min(number, most) + 1
+        step = 3 * number
+        if bounded:
+            changes = await _read_at_once(member, first)
+            size = _bytes(changes)
+            step = min(step, affordable_revisions(size))
+            is_enough = size >= MOST_BYTES or changes[-1].mod_revision - first + 1 >= MOST_REVISIONS
+        else:
+            changes = await _read(member, first, head)
+            is_enough = 5 * _bytes(changes) > MOST_BYTES
         yield changes
-        if number >= most or 5 * _bytes(changes) > MOST_BYTES:
+        if is_enough or number >= most:
             return
-        number *= 4
+        number += step
+
+
+async def _read_at_once(member: MemberClient, first: int) -> list[KeyValue]:
+    """Read etcd's first batch, of up to 1,000 revisions. Fragments would cost it the square of their keys."""
+    async with member.watch(*EVERYTHING, start_revision=first) as batches:
+        while not (events := (await anext(batches)).events):
+            continue
+    return [event.kv for event in events]
 
 
 async def _read(member: MemberClient, first: int, last: int) -> list[KeyValue]:

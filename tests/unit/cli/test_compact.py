@@ -16,6 +16,7 @@ from etcdmaint.cli.commands.compact import _follow, result_of
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.compaction.election import Result, Round, State
 from etcdmaint.errors import ClusterNotHealthy, ConnectionLost
+from etcdmaint.etcd.types import KeyValue
 
 
 @pytest.mark.parametrize(
@@ -96,3 +97,33 @@ async def test_watch_goes_on_where_the_endpoints_lead_to_different_clusters_for_
     assert (
         "endpoints lead to different clusters; trying again every second" in capsys.readouterr().err
     )
+
+
+@pytest.mark.parametrize(
+    ("later", "shown"),
+    [
+        ([KeyValue(b"compact_rev_key", b"3", 2, 2, 5)], []),
+        ([KeyValue(b"compact_rev_key", b"400", 4, 2, 600)], ["round 4: compacts to revision 400"]),
+        ([], ["the key compact_rev_key was deleted"]),
+    ],
+)
+async def test_watch_resumes_from_now_and_shows_the_last_change_that_it_has_missed(
+    later, shown, capsys
+):
+    reads = [([KeyValue(b"compact_rev_key", b"3", 2, 2, 5)], 7), (later, 9000)]
+    starts = []
+
+    class Written(_Flaky):
+        async def range(self, *_, **__):
+            kvs, head = reads.pop(0)
+            return SimpleNamespace(kvs=kvs, header=SimpleNamespace(revision=head))
+
+        def watch(self, _, start_revision):
+            starts.append(start_revision)
+            return super().watch()
+
+    with pytest.raises(KeyboardInterrupt):
+        await _follow(_Connection(Written()), "table", pause=0.0)
+    assert starts == [8, 9001]
+    lines = capsys.readouterr().out.splitlines()
+    assert [line.split(maxsplit=1)[1].partition(",")[0] for line in lines] == shown

@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
+from typing import TYPE_CHECKING
 
 import click
 
@@ -19,8 +20,11 @@ from etcdmaint.cli.runs.compacting import hold_round
 from etcdmaint.cli.runs.compacting import result_of as result_of
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
-from etcdmaint.errors import ClusterNotHealthy, EtcdError, RevisionCompacted
+from etcdmaint.errors import ClusterNotHealthy, EtcdError
 from etcdmaint.quantities import format_count, format_duration
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.types import KeyValue
 
 
 @click.command("compact")
@@ -79,37 +83,64 @@ class SeenRound(CommandResult):
         print_line(text)
 
 
+class _Rounds:
+    """Shows the changes of the key, each once."""
+
+    def __init__(self, style: str) -> None:
+        self.has_begun = False
+        self._style = style
+        self._written_at = 0
+        self._seen_at: datetime | None = None
+
+    def on_read(self, kv: KeyValue | None, head: int) -> None:
+        """Take the key as it is before a watch. When it was changed is not known."""
+        written_at = kv.mod_revision if kv else 0
+        if self.has_begun and written_at != self._written_at:
+            self._seen_at = None
+            self.on_change(kv, head)
+            self._seen_at = None
+        elif kv and not self.has_begun:
+            print_note(f"the last round was {kv.version}; waiting for the next")
+        self.has_begun = True
+        self._written_at = written_at
+
+    def on_change(self, kv: KeyValue | None, head: int) -> None:
+        """Show a round, or for None that the key was deleted."""
+        from etcdmaint.compaction.election import advertised
+
+        now = datetime.now(UTC)
+        revision = advertised(kv, head) if kv else None
+        since = (now - self._seen_at).total_seconds() if self._seen_at else None
+        kept = head - (revision or 0)
+        show(SeenRound(now, kv.version if kv else 0, revision, kept, since), self._style)
+        self._written_at = kv.mod_revision if kv else 0
+        self._seen_at = now
+
+
 async def _follow(connection: ConnectionOptions, style: str, pause: float = 1.0) -> None:
     """Show each change of the key until Ctrl-C; watch again, after `pause` seconds, when a watch breaks."""
-    from etcdmaint.compaction.election import KEY, advertised
+    from etcdmaint.compaction.election import KEY
     from etcdmaint.etcd.cluster import ask_any
 
     timeout = connection.command_timeout
-    start, last, trouble = 0, None, ""
+    rounds = _Rounds(style)
+    trouble = ""
     async with await connection.open() as cluster:
         while True:
             try:
                 if trouble:
                     await cluster.refresh()
                 client, found = await ask_any(cluster, lambda one: one.range(KEY, timeout=timeout))
-                if found.kvs and not start:
-                    print_note(f"the last round was {found.kvs[0].version}; waiting for the next")
-                # A store that was restored has a newest revision below what was seen.
-                behind = found.header.revision + 1
-                start = min(start or behind, behind)
-                async with client.watch(KEY, start_revision=start) as changes:
+                head = found.header.revision
+                rounds.on_read(found.kvs[0] if found.kvs else None, head)
+                # From an earlier revision, etcd would load all that was written since, of every key.
+                async with client.watch(KEY, start_revision=head + 1) as changes:
                     async for batch in changes:
                         for event in batch.events:
-                            now, kv, head = datetime.now(UTC), event.kv, batch.header.revision
-                            revision = advertised(kv, head) if kv.version else None
-                            since = (now - last).total_seconds() if last else None
-                            kept = head - (revision or 0)
-                            show(SeenRound(now, kv.version, revision, kept, since), style)
-                            start, last = kv.mod_revision + 1, now
-            except RevisionCompacted as gone:
-                start = gone.compact_revision
+                            kv = event.kv if event.kv.version else None
+                            rounds.on_change(kv, batch.header.revision)
             except (EtcdError, ClusterNotHealthy) as error:
-                if not start:
+                if not rounds.has_begun:
                     raise
                 # Not the same again each second while no member answers.
                 if trouble != sentence(error):
