@@ -49,7 +49,10 @@ def etcd(etcd_cluster_factory, plane, namespace, old, new, upgraded):
     plane.api.request("POST", f"/api/v1/namespaces/{namespace}/configmaps", prices)
     plane.api.request("POST", f"/api/v1/namespaces/{namespace}/events", event)
     cluster = etcd_cluster_factory(
-        version=old, quota_backend_bytes=16 << 20, extra_arguments=["--bcrypt-cost=4"]
+        version=old,
+        quota_backend_bytes=16 << 20,
+        unsafe_no_fsync=old != "3.4",  # With it, 3.4.13 loses the end of its log when it stops.
+        extra_arguments=["--bcrypt-cost=4"],
     )
     writer = cluster.leader().gateway
     for folder in ("namespaces", f"configmaps/{namespace}", f"events/{namespace}"):

@@ -98,7 +98,7 @@ async def examined(member, meanwhile=lambda: None):
     meanwhile()
     facts = await reader.add_to(Facts(members=()), history, None)
     assert max(member.loads) <= 48 * MIB
-    return [each.resource for each in facts.rewritten], unknown
+    return [each.name for each in facts.rewritten], unknown
 
 
 @pytest.mark.parametrize("later", [0, 300, 900])
@@ -107,13 +107,13 @@ async def test_diagnose_names_a_burst_that_it_reaches(later):
     member.beat(5000)
     member.burst(80)
     member.beat(later)
-    assert await examined(member) == (["/shop/results/"], [])
+    assert await examined(member) == (["/shop/results/*"], [])
 
 
 async def test_diagnose_does_not_load_what_was_written_since_its_survey():
     member = Member()
     member.burst(80)
-    assert await examined(member, lambda: member.burst(80)) == (["/shop/results/"], [])
+    assert await examined(member, lambda: member.burst(80)) == (["/shop/results/*"], [])
 
 
 async def test_diagnose_names_nobody_if_the_latest_revisions_explain_little():
