@@ -1,24 +1,26 @@
-"""What each look costs a member: `python -m tests.bench.bench_looks [--etcd=3.6.5] [SCENE...]`. Linux only.
+"""What each look costs a member: `python -m tests.bench.bench_looks [--etcd=3.6.5] [SCENE...]`.
 
-A cell has the growth of the member's anonymous memory at its peak, in MiB, and the longest write of a client
-that writes twenty times a second, in ms. Before each look, the member is restarted. `etcdctl` lists
+A cell has the growth of the member's heap at its peak, in MiB, and the longest write of a client
+that writes twenty times a second, in ms. Before each look, the member restarts and collects its garbage. `etcdctl` lists
 all keys without their values. `ETCDMAINT_BEFORE=PYTHON` adds another version's `diagnose`.
 """
 
 import argparse
+import json
 import os
-import re
 import subprocess
 import sys
 import tempfile
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import grpc
 
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.etcd import EtcdCluster
+from tests.controlplane.gateway import UNANSWERED
 
 from .datasets import fill, stored
 from .page import table
@@ -102,16 +104,17 @@ SCENES = {
 }
 
 
-def resident(member):
-    status = Path(f"/proc/{member.pid}/status").read_text()
-    return int(re.search(r"RssAnon:\s+(\d+)", status)[1]) >> 10
+def heap(member):
+    """In MiB. The resident size would hide a growth in memory that Go has not given back yet."""
+    return json.loads(member.gateway.get("/debug/vars")[1])["memstats"]["HeapInuse"] >> 20
 
 
 def measure(member, command):
-    """Run a command beside a writer, on a member that has just started: it holds no unused memory."""
     member.stop()
     member.start()
-    before = resident(member)
+    for _ in range(2):  # The second collection empties the pools.
+        member.gateway.get("/debug/pprof/heap?gc=1&debug=1")
+    before = heap(member)
     sizes = [before]
     writes = []
     ended = threading.Event()
@@ -119,7 +122,8 @@ def measure(member, command):
     def write():
         while not ended.wait(0.05):
             began = time.monotonic()
-            member.gateway.put(b"/shop/heartbeat", b"x")
+            with suppress(*UNANSWERED):
+                member.gateway.put(b"/shop/heartbeat", b"x")
             writes.append(time.monotonic() - began)
 
     writer = threading.Thread(target=write)
@@ -127,8 +131,8 @@ def measure(member, command):
     end = time.monotonic() + (3 if "--watch" in command else 600)
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
         while process.poll() is None and time.monotonic() < end:
-            sizes.append(resident(member))
-            time.sleep(0.02)
+            sizes.append(heap(member))
+            time.sleep(0.05)
         code = process.poll()
         process.kill()
     ended.set()
@@ -142,7 +146,10 @@ def column(scene, version):
     with (
         tempfile.TemporaryDirectory() as folder,
         EtcdCluster(
-            Path(folder), size=1, version=version, extra_arguments=["--snapshot-count=100"]
+            Path(folder),
+            size=1,
+            version=version,
+            extra_arguments=["--enable-pprof", "--snapshot-count=100"],
         ) as cluster,
     ):
         scene(cluster)

@@ -163,9 +163,16 @@ def test_members_of_different_releases_are_maintained_and_start_again(
     run("rescue", "--yes")
     assert not is_full(etcd)
 
-    full_members.fill(etcd, full_members.history)
     objects.connect(plane, namespace, etcd, quotaProtection={"rescue": True})
     operator = start_operator()
+    path = objects.path_of("etcdconnections", namespace, "etcd")
+
+    def is_protected():
+        condition = objects.condition(plane.api.request("GET", path), "Protected")
+        return condition.get("status") == "True"
+
+    until(is_protected, "protection is ready")
+    full_members.fill(etcd, full_members.history)
     until(lambda: not is_full(etcd), "the operator has rescued it")
     objects.ask(plane, namespace)
     until(lambda: objects.phase_of(plane, namespace) == "Complete", "the run has ended")
