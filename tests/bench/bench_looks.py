@@ -1,8 +1,8 @@
 """What each look costs a member: `python -m tests.bench.bench_looks [--etcd=3.6.5] [SCENE...]`.
 
 A cell has the growth of the member's heap at its peak, in MiB, and the longest write of a client
-that writes twenty times a second, in ms. Before each look, the member restarts and collects its garbage. `etcdctl` lists
-all keys without their values. `ETCDMAINT_BEFORE=PYTHON` adds another version's `diagnose`.
+that writes twenty times a second, in ms. Before each look, the member restarts and collects its garbage.
+etcdctl lists all keys without their values. `ETCDMAINT_BEFORE=PYTHON` adds another version's `diagnose`.
 """
 
 import argparse

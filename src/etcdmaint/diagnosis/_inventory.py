@@ -16,6 +16,7 @@ from dataclasses import replace
 from etcdmaint._purge.undeletable import Picks
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
+from etcdmaint.diagnosis._measuring.burst import has_lasted
 from etcdmaint.diagnosis._model.deletions import Deletions
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd._link import Link
@@ -208,7 +209,7 @@ class Inventory:
         with suppress(RevisionCompacted):
             await self._from_versions(compacted)
             if self.old_bytes < 0.8 * rest:
-                await self._from_latest(max(compacted, 1), revision)
+                await self._from_latest(max(compacted, 1), revision, rest)
                 for prefix in self.deletions.prefixes():
                     lost = await self._keys(prefix, compacted) - await self._keys(prefix, revision)
                     self.deletions.compare(prefix, lost)
@@ -258,13 +259,30 @@ class Inventory:
                     found += filter(None, [await self._at(entry.key, then.mod_revision - 1)])
         return found
 
-    async def _from_latest(self, oldest: int, revision: int) -> None:
+    async def _from_latest(self, oldest: int, revision: int, rest: int) -> None:
         """Each update or deletion makes one revision old: read some of those."""
         self.has_unread_history = True
         latest = await self._latest(oldest)
         if not latest:
             return
         self.deletions.count(latest)
+        found = await self._made_old(latest)
+        first = latest[0].mod_revision
+        self.has_unread_history = first > oldest + 1
+        scale = max((revision - oldest) / (latest[-1].mod_revision - first + 1), 1)
+        if found and scale * sum(map(size_of, latest)) > 2 * self._in_use:
+            # These are larger than the others. Their writer must have had the time to make half of the rest.
+            times = rest / 2 / sum(size_of(entry) * number for entry, number in found)
+            reading = self._client, self._reading[0]
+            if times > 1 and not await has_lasted(
+                *reading, latest, found, times=times, oldest=oldest
+            ):
+                scale = 1
+        is_sample = self.has_unread_history or any(number > 1 for _, number in found)
+        self._offer(found, scale, sampled=is_sample)
+
+    async def _made_old(self, latest: list[KeyValue]) -> Weighted:
+        """Find the revisions that these changes have made old."""
         known, unknown = _with_replaced(latest)
         # Odd, so that writes that alternate are all met.
         step = len(unknown) // _LOOKUPS | 1
@@ -278,10 +296,7 @@ class Inventory:
                     self.deletions.add(replaced, change)
                 if change.version == 0:
                     found.append((change, number))
-        first = latest[0].mod_revision
-        read = latest[-1].mod_revision - first + 1
-        self.has_unread_history = first > oldest + 1
-        self._offer(found, max((revision - oldest) / read, 1), sampled=step > 1)
+        return found
 
     async def _latest(self, oldest: int) -> list[KeyValue]:
         """Read back from the present revision: a burst may have followed the survey."""

@@ -222,11 +222,7 @@ class MemberClient(Caller):
         if range_end and limit != 1:
             # What was too large may have been deleted since.
             return replace(whole, kvs=(await read(key, range_end, limit=1, revision=revision)).kvs)
-        # A transaction may have a larger answer. It is the last resort: etcd 3.4 checks its quota for it.
-        reading = pb.TxnRequest(success=[pb.RequestOp(request_range=request)])
-        answer = await self.unary(_TXN, reading, timeout)
-        answer.responses[0].response_range.header.CopyFrom(answer.header)
-        return messages.range_result(answer.responses[0].response_range)
+        return messages.range_result(await self._unary_unbounded(_RANGE, request, timeout))
 
     async def range_stream(
         self,

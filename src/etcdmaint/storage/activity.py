@@ -28,6 +28,8 @@ DELETED: Final = "(deleted)"
 
 # Of one core; gRPC takes part of it.
 _CPU_SHARE = 0.25
+# A shorter lag is made by large writes, which must not be left out.
+_LAG_SECONDS = 10.0
 _MOST_GROUPS = 2_000
 _OTHERS: Final = Group(OTHERS)
 _MOST_KEYS = 50_000
@@ -217,10 +219,12 @@ async def _take(
 ) -> float:
     """Count changes until that has taken its share of a second; return what is left of the second.
 
-    A watch that has fallen behind ends too, as on a narrow link or after Ctrl-Z. etcd would load all it missed.
+    A watch that stays behind ends too, as on a narrow link or after Ctrl-Z. etcd would load all it missed.
     """
     clock = activity.clock
     since, spent = clock.monotonic(), time.process_time()
+    asked_at = since
+    newest = 0
     async for batch in changes:
         activity.add(event.kv for event in batch.events)
         if activity.last >= last_revision:
@@ -228,8 +232,13 @@ async def _take(
         passed = clock.monotonic() - since
         if time.process_time() - spent > _CPU_SHARE:
             return max(0.0, 1.0 - passed)
-        if passed > 1.0:
-            if not activity.next_revision(await present_revision(member)):
+        if clock.monotonic() - asked_at > _LAG_SECONDS:
+            if activity.last < newest:
                 return 0.0
+            newest = await present_revision(member)
+            asked_at = clock.monotonic()
+            if passed > _LAG_SECONDS and not activity.next_revision(newest):
+                return 0.0
+        if passed > 1.0:
             since, spent = clock.monotonic(), time.process_time()
     return 0.0

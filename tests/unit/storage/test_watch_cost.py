@@ -40,10 +40,12 @@ class Member(FakeEtcd):
             self.write(b"/shop/results/%d" % number, None)
 
     async def range(self, key, *end, revision=0, **options):
-        if end or not revision:
+        if not revision:
             return await super().range(key, *end, **options)
-        then = [each for each in self.changes if each.key == key and each.mod_revision <= revision]
-        return SimpleNamespace(kvs=[each for each in then[-1:] if each.version])
+        (last,) = end or [key + b"\0"]
+        then = {each.key: each for each in self.changes if each.mod_revision <= revision}
+        kvs = sorted(each for each in then.values() if key <= each.key < last and each.version)
+        return SimpleNamespace(kvs=kvs[:1], count=len(kvs))
 
     @asynccontextmanager
     async def watch(self, *_, start_revision, **__):
@@ -122,11 +124,29 @@ async def test_diagnose_names_nobody_if_the_latest_revisions_explain_little():
     member.beat(1500)
     named, (why,) = await examined(member)
     assert named == []
-    assert why.startswith("Whose the old revisions are: the latest ones explain too little.")
+    assert why.startswith("Who wrote the old revisions: the latest ones explain too little.")
 
 
-@pytest.mark.parametrize(("missed", "watches", "seen"), [(30, 1, 33), (400, 2, 3)])
-async def test_top_skips_what_it_is_far_behind_and_says_so(missed, watches, seen):
+@pytest.mark.parametrize("deleted", [True, False])
+async def test_diagnose_does_not_blame_a_few_large_writes_for_the_history_of_a_queue(deleted):
+    member = Member()
+    for number in range(2000):
+        member.write(b"/queue/%d" % number, bytes(30_000))
+        member.write(b"/queue/%d" % number, None)
+    if deleted:
+        member.burst(8)
+    else:
+        for number in (*range(8), 0):
+            member.write(b"/models/%d" % number, LARGE)
+    named, why = await examined(member)
+    assert (named, len(why)) == ([], 1)
+
+
+@pytest.mark.parametrize(
+    ("missed", "waits", "watches", "seen"),
+    [(30, [60], 1, 33), (400, [60], 2, 3), (400, [6, 6], 1, 403), (400, [6, 6, 6, 6], 2, 6)],
+)
+async def test_top_skips_what_it_is_far_behind_for_long_and_says_so(missed, waits, watches, seen):
     member = Member()
     now = [0.0]
 
@@ -136,9 +156,10 @@ async def test_top_skips_what_it_is_far_behind_and_says_so(missed, watches, seen
             yield batch(member.changes)
             member.beat(1)
             member.beat(missed, LARGE)
-            now[0] += 60
-            yield batch(member.changes[1:2])
-            yield batch(member.changes[2:])
+            for change, seconds in zip(member.changes[1:], waits, strict=False):
+                now[0] += seconds
+                yield batch([change])
+            yield batch(member.changes[1 + len(waits) :])
         member.beat(1)
         yield batch(member.changes[-1:])
 

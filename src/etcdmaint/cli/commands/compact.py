@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 @click.option(
     "--watch",
     is_flag=True,
-    help="Only show when other clients compact, one line each time, until Ctrl-C.",
+    help="Only show the compactions that clients announce in compact_rev_key, until Ctrl-C.",
 )
 @output_option()
 def compact(connection: ConnectionOptions, interval: float, watch: bool, style: str) -> int:
