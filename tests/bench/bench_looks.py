@@ -36,7 +36,7 @@ LOOKS = (
     "storage export pods -n ns-01",
     "storage scan --history",
     "storage estimate",
-    "storage purge pods -n ns-01 --in-etcd --dry-run",
+    "storage purge pods -n ns-01 --finished --in-etcd --dry-run",
 )
 PROTECTION = """
 import asyncio, sys

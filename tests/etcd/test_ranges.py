@@ -196,6 +196,7 @@ async def test_one_value_may_be_larger_than_a_part(etcd_cluster_factory):
     async with reader_of(cluster, timeout=60) as reader:
         await reader.client.put(b"a", bytes(33 << 20), timeout=60)
         assert [len(each.value) for each in await read(reader)] == [33 << 20]
+    assert started_rpcs(cluster.members[0], "Txn") == 0
 
 
 async def test_a_range_that_has_shrunk_since_it_was_refused_needs_no_transaction(
