@@ -28,7 +28,7 @@ from etcdmaint.storage._sampling.parts import Part, PartReader, add_resource, we
 from etcdmaint.storage._watch_cost import present_revision
 from etcdmaint.storage.footprint import ByteRange, Footprint
 from etcdmaint.storage.groups import By, Grouper
-from etcdmaint.storage.latest_changes import latest_changes
+from etcdmaint.storage.latest_changes import MOST_BYTES, latest_changes
 from etcdmaint.storage.sample import ResourceSample
 from etcdmaint.storage.scan import EVERYTHING, Span
 from etcdmaint.storage.usage import Usage, file_bytes, size_of
@@ -262,7 +262,9 @@ class Inventory:
     async def _from_latest(self, oldest: int, revision: int, rest: int) -> None:
         """Each update or deletion makes one revision old: read some of those."""
         self.has_unread_history = True
-        latest = await self._latest(oldest)
+        # No more than a sample needs: any further revision may be the deletion of a million keys.
+        needed = MOST_BYTES * (revision - oldest) // rest + 1
+        latest = await self._latest(after=max(revision - needed, oldest))
         if not latest:
             return
         self.deletions.count(latest)
@@ -298,13 +300,13 @@ class Inventory:
                     found.append((change, number))
         return found
 
-    async def _latest(self, oldest: int) -> list[KeyValue]:
+    async def _latest(self, after: int) -> list[KeyValue]:
         """Read back from the present revision: a burst may have followed the survey."""
         clock = asyncio.get_running_loop().time
         deadline = clock() + _STEPPING_SECONDS
         head = await present_revision(self._client)
         changes: list[KeyValue] = []
-        windows = latest_changes(self._client, head, head - oldest, bounded=True)
+        windows = latest_changes(self._client, head, head - after, bounded=True)
         async with aclosing(windows):
             async for changes in windows:
                 if clock() > deadline:

@@ -106,7 +106,7 @@ async def examined(member, meanwhile=lambda: None):
 @pytest.mark.parametrize("later", [0, 300, 900])
 async def test_diagnose_names_a_burst_that_it_reaches(later):
     member = Member()
-    member.beat(5000)
+    member.beat(15_000)
     member.burst(80)
     member.beat(later)
     assert await examined(member) == (["/shop/results/*"], [])
@@ -124,6 +124,7 @@ async def test_diagnose_names_nobody_if_the_latest_revisions_explain_little():
     member.beat(1500)
     named, (why,) = await examined(member)
     assert named == []
+    assert max(member.loads) < 200, "a sample needs no more of these bytes"
     assert why.startswith("Who wrote the old revisions: the latest ones explain too little.")
 
 
