@@ -155,11 +155,12 @@ def column(scene, version):
         scene(cluster)
         (member,) = cluster.members
         at = f"--endpoints={member.client_url}"
-        commands = {"Protection's reading": [sys.executable, "-c", PROTECTION, member.client_url]}
+        commands = {}
         for look in SCENES[scene]:
             commands[f"`{look}`"] = [sys.executable, "-m", "etcdmaint", *look.split(), at]
         if before := os.environ.get("ETCDMAINT_BEFORE"):
             commands["`diagnose` before"] = [before, "-m", "etcdmaint", "diagnose", at]
+        commands["Protection's reading"] = [sys.executable, "-c", PROTECTION, member.client_url]
         listing = "get", "", "--prefix", "--keys-only", "--command-timeout=60s"
         commands["etcdctl"] = cluster.etcdctl_command(*listing)
         return {name: measure(member, command) for name, command in commands.items()}

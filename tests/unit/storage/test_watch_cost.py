@@ -34,10 +34,11 @@ class Member(FakeEtcd):
         for _ in range(times):
             self.write(b"/shop/heartbeat", value)
 
-    def burst(self, values):
+    def burst(self, values, between=0):
         for number in range(values):
             self.write(b"/shop/results/%d" % number, LARGE)
             self.write(b"/shop/results/%d" % number, None)
+            self.beat(between)
 
     async def range(self, key, *end, revision=0, **options):
         if not revision:
@@ -103,11 +104,11 @@ async def examined(member, meanwhile=lambda: None):
     return [each.name for each in facts.rewritten], unknown
 
 
-@pytest.mark.parametrize("later", [0, 300, 900])
-async def test_diagnose_names_a_burst_that_it_reaches(later):
+@pytest.mark.parametrize(("between", "later"), [(0, 0), (0, 300), (0, 900), (29, 0), (31, 0)])
+async def test_diagnose_names_a_burst_that_it_reaches(between, later):
     member = Member()
     member.beat(15_000)
-    member.burst(80)
+    member.burst(80, between)
     member.beat(later)
     assert await examined(member) == (["/shop/results/*"], [])
 

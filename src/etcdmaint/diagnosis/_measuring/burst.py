@@ -11,6 +11,9 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue, common_prefix, prefix_end
 from etcdmaint.storage.usage import size_of
 
+# A key may live for one revision, between many writes of other clients.
+_IN_A_ROW = 64
+
 
 async def has_lasted(
     member: MemberClient,
@@ -23,7 +26,7 @@ async def has_lasted(
 ) -> bool:
     """Whether the keys with most `old` bytes were changing so many `times` further back than `latest` shows.
 
-    It reads one key and a count at a few revisions. Raises EtcdError.
+    It reads one key and a count at some revisions, until two differ. Raises EtcdError.
     """
     sizes = Counter[Folder]()
     for entry, number in old:
@@ -38,7 +41,7 @@ async def has_lasted(
     span = last - latest[0].mod_revision + 1
     then = last - round(times * span)
     states = set()
-    for earlier in (0, 1, 2, 3, span // 2, span, 2 * span + 1):
+    for earlier in (span, 2 * span + 1, *range(min(span, _IN_A_ROW))):
         answer = await member.range(
             prefix or b"\0",
             prefix_end(prefix),
