@@ -16,7 +16,7 @@ from dataclasses import replace
 from etcdmaint._purge.undeletable import Picks
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
-from etcdmaint.diagnosis._measuring.burst import has_lasted
+from etcdmaint.diagnosis._burst import has_lasted
 from etcdmaint.diagnosis._model.deletions import Deletions
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd._link import Link
