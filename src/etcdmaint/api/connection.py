@@ -124,6 +124,13 @@ class ConnectionMember(Status):
     quota: Count | None = None
 
 
+class AwaitedCompaction(Status):
+    """Since when the operator waits for a compaction beyond a revision."""
+
+    since: Time
+    after_revision: Int64 = 0
+
+
 class CompactionStatus(Status):
     """What is known about compaction."""
 
@@ -131,6 +138,7 @@ class CompactionStatus(Status):
     clock: Count | None = None
     last_won_at: Time | None = None
     last_seen_at: Time | None = None
+    awaited: AwaitedCompaction | None = None
 
 
 class SizeSample(Status):

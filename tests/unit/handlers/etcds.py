@@ -126,9 +126,9 @@ class Policies:
 class World:
     """`lead_to` is where every object leads, or why it leads nowhere; `dialled` are the connections made."""
 
-    def __init__(self, api: FakeApi | None = None) -> None:
+    def __init__(self, api: FakeApi | None = None, clock: FakeClock | None = None) -> None:
         self.clock, self.api, self.etcd = (
-            FakeClock(stepped=True),
+            clock or FakeClock(stepped=True),
             api or FakeApi(),
             Etcd(revision=10),
         )
@@ -210,8 +210,8 @@ class World:
 
 
 @asynccontextmanager
-async def working(api: FakeApi | None = None) -> AsyncIterator[World]:
-    world = World(api)
+async def working(api: FakeApi | None = None, world: World | None = None) -> AsyncIterator[World]:
+    world = world or World(api)
     async with asyncio.TaskGroup() as group:
         work = (world.compactors, world.connections, world.clusters)
         tasks = [group.create_task(each.run()) for each in work]

@@ -6,20 +6,23 @@ EtcdConnections ask by their spec, EtcdClusters by an annotation. The election i
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from typing import Final
 
 from etcdmaint.api.conditions import Condition
-from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL
+from etcdmaint.api.connection import AwaitedCompaction
+from etcdmaint.api.fields import MIN_KUBERNETES_COMPACTION_INTERVAL, format_time
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.compaction.compactor import Compactor, Compactors, Participant
 from etcdmaint.compaction.progress import Progress, longest_gap
-from etcdmaint.errors import EtcdmaintError, NoDiskSpace, PermissionDenied, SpaceExceeded
+from etcdmaint.errors import EtcdError, EtcdmaintError, NoDiskSpace, PermissionDenied, SpaceExceeded
 from etcdmaint.etcd.cluster import ask_any
 from etcdmaint.etcd.types import format_id
 from etcdmaint.handlers.clusters._compaction_interval import wanted_interval
+from etcdmaint.handlers.clusters._compaction_wait import CompactionWait
 from etcdmaint.handlers.clusters.etcd_monitor import PROBE_TIMEOUT, EtcdMonitor
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.consistency import MembersDiffer
@@ -32,6 +35,7 @@ from etcdmaint.quantities import format_duration
 
 STALLED: Final = "CompactionStalled"
 TOO_SHORT: Final = "IntervalTooShort"
+_STARTING: Final = "Starting"
 
 
 class CompactionRequest:
@@ -65,12 +69,18 @@ class CompactionRequest:
         self._check = RoundCheck(deps.clock, PROBE_TIMEOUT)
         self._asked_at: float | None = None
         self._followed: Progress | None = None
+        self._wait: CompactionWait | None = None
         self._told = told if told in (STALLED, TOO_SHORT) else ""
 
     @property
     def stalled(self) -> bool | None:
         """Whether nothing was compacted for more than two intervals; None where the object asks for nothing."""
         return None if self._asked_at is None else self._told == STALLED
+
+    @property
+    def awaited(self) -> AwaitedCompaction | None:
+        """The wait for a compaction that the next leading replica has to continue."""
+        return self._wait.awaited if self._wait else None
 
     async def reconcile(self, obj: Json, interval: float) -> Condition | None:
         """Have the cluster compacted every `interval` seconds, 0 for never.
@@ -97,6 +107,7 @@ class CompactionRequest:
             self._join(interval)
             if self._posts_events:
                 await self._confirm()
+                await self._continue_wait(obj, interval)
             condition = self._condition(interval)
         if self._posts_events:
             self._tell(condition)
@@ -120,6 +131,7 @@ class CompactionRequest:
         if self._followed is not None:
             self._followed.outcome.unfollow()
         self.compactor = self._participant = self._asked_at = self._followed = None
+        self._wait = None
         self.is_withheld = False
 
     def _withhold(self) -> None:
@@ -156,18 +168,42 @@ class CompactionRequest:
         head = max(progress.key_revision, compactor.state.revision)
         await progress.outcome.confirm(etcd.witness, etcd.client, progress.interval, head)
 
+    async def _continue_wait(self, obj: Json, interval: float) -> None:
+        if self._wait is None:
+            self._wait = CompactionWait(obj, interval)
+        if self.compactor is None or self._etcd.client is None:
+            return
+        # The compactor reads the same key, and reports why that fails.
+        with suppress(EtcdError):
+            if await self._wait.update(self.compactor.progress, self._etcd.client):
+                self._tell(Condition(True, "Compacting", "etcd was compacted."))
+
     def _condition(self, interval: float) -> Condition:
         etcd = self._etcd
         if self.compactor is not None:
             closed = etcd.error if etcd.client is None else None
             if self.compactor.progress.stalled and closed is not None:
                 return _stalled(interval, closed, "")
-            return condition_of(self.compactor.progress, self.compactor.in_use.user)
+            return self._condition_across_restarts(self.compactor)
         assert etcd.error is not None
         assert self._asked_at is not None
         if self._deps.clock.monotonic() - self._asked_at > longest_gap(interval):
             return _stalled(interval, etcd.error, "")
         return Condition(False, etcd.error.reason, str(etcd.error))
+
+    def _condition_across_restarts(self, compactor: Compactor) -> Condition:
+        progress = compactor.progress
+        condition = condition_of(progress, compactor.in_use.user)
+        wait = self._wait
+        if condition.reason != _STARTING or wait is None or wait.awaited is None:
+            return condition
+        since = format_time(wait.awaited.since)
+        if not wait.is_overdue:
+            # A message that changes has the status written at once, and the record with it.
+            return Condition(None, _STARTING, f"{condition.message} They count from {since}.")
+        if progress.error is not None:
+            return _stalled(progress.interval, progress.error, compactor.in_use.user)
+        return _outrun_by_restarts(progress.interval, since)
 
     def _tell(self, condition: Condition) -> None:
         """One event when compaction stops, and one when it works again."""
@@ -226,7 +262,7 @@ def condition_of(progress: Progress, user: str) -> Condition:
         return Condition(None, error.reason, why)
     if not progress.outcome.is_current:
         return Condition(
-            None, "Starting", f"The first compaction takes up to two intervals of {every}."
+            None, _STARTING, f"The first compaction takes up to two intervals of {every}."
         )
     takes_part = f"This operator takes part in compaction every {every}."
     if progress.won_last is None:
@@ -242,6 +278,16 @@ def _stalled(interval: float, error: EtcdmaintError | None, user: str) -> Condit
     why = f": {error.reason}: {_explain(error, user)}" if error is not None else ""
     every = format_duration(interval)
     return Condition(False, STALLED, f"Nothing was compacted for two intervals of {every}{why}")
+
+
+def _outrun_by_restarts(interval: float, since: str) -> Condition:
+    return Condition(
+        False,
+        STALLED,
+        f"No compaction was seen since {since}. The operator has restarted meanwhile, and each restart "
+        f"begins the interval of {format_duration(interval)} again. Stop the restarts, or set a shorter "
+        "interval in spec.compaction.",
+    )
 
 
 def _only_announced(interval: float) -> Condition:

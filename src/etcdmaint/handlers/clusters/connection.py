@@ -88,7 +88,10 @@ class ConnectionController(ClusterObjectController):
                 clock=progress.key_version or None,
                 last_won_at=progress.last_won_at,
                 last_seen_at=progress.last_seen_at,
+                awaited=it.compaction.awaited,
             )
+        elif it.compaction.awaited is not None:
+            found.compaction = CompactionStatus(awaited=it.compaction.awaited)
 
 
 def _certificate(

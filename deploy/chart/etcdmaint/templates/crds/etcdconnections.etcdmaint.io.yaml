@@ -473,6 +473,18 @@ spec:
                       description: When any compactor was last seen to win a round.
                       type: string
                       format: date-time
+                    awaited:
+                      description: Present from a restart, a failover or the end of a pause until the next compaction.
+                      type: object
+                      properties:
+                        since:
+                          description: When the wait began. Further restarts do not change it.
+                          type: string
+                          format: date-time
+                        afterRevision:
+                          description: A compaction beyond this revision ends the wait.
+                          type: integer
+                          format: int64
                 forecast:
                   description: When the database fills its quota, or a smaller volume, if it keeps growing as in the last two days.
                   type: object
