@@ -22,6 +22,7 @@ The operator serves these on `/metrics` of its `--listen-address` (port 8080 in 
 `process_*`, `python_info` and `python_gc_*`.
 
 - Scrape with `honorLabels: true`, or `namespace` becomes `exported_namespace`, and so on.
+- Keep `etcd` out of [the name of the job](../how-to/alerts.md#the-name-of-the-job).
 - Timestamps are Unix time.
 - `member_id` and the `cluster` of the compaction metrics are etcd's IDs as 16 hex digits.
 - Gauges of clusters, members and runs are made at each scrape from what the leading replica
@@ -45,7 +46,8 @@ _OPERATOR = (
 _GATEWAY = """\
 `etcdmaint gateway run` serves these on `/metrics` of its `--listen-address`. Those that begin with
 `apiserver_` have the names and the meaning of KEP-6264. None tells how well values compress, because that
-would reveal their content."""
+would reveal their content. Keep `etcd` out of
+[the name of their scrape job](../how-to/alerts.md#the-name-of-the-job)."""
 _SAID_ONCE = {", as Unix time": "", "the etcd cluster behind this object": "the cluster"}
 
 

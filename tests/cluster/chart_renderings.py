@@ -43,14 +43,18 @@ def as_kept(text: str) -> str:
     return text
 
 
+def alerts_of_an_operator() -> str:
+    """The rule file without the line that the manual has people delete if they run an operator."""
+    lines = (CHART / "files/alerts.yaml").read_text().splitlines()
+    return "\n".join(each for each in lines if not each.endswith("# only without an operator"))
+
+
 def _embedded() -> Iterator[tuple[str, str]]:
     for path in sorted((ROOT / "crds").glob("*.yaml")):
         yield f"the spec of crds/{path.name}", path.read_text().partition("\nspec:\n")[2].rstrip()
-    dashboard, alerts = (
-        (CHART / "files" / name).read_text().rstrip() for name in ("dashboard.json", "alerts.yaml")
-    )
+    dashboard = (CHART / "files/dashboard.json").read_text().rstrip()
     yield "files/dashboard.json", textwrap.indent(dashboard, " " * 4)
-    alerts = textwrap.indent(alerts, " " * 2)
+    alerts = textwrap.indent(alerts_of_an_operator(), " " * 2)
     yield "files/alerts.yaml", alerts
     alerts = alerts.replace("runbook: docs/", "runbook_url: https://docs.example/")
     alerts = re.sub(r"\(cluster\b", "(k8s_cluster", alerts)

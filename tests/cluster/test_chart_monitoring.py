@@ -12,6 +12,8 @@ from tests.cluster.monitoring import CRDS
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.gosource import go_program
 from tests.controlplane.programs import MODULES
+from tests.unit.observability.causes import runs_protect
+from tests.unit.observability.stories import firing, page
 
 pytestmark = pytest.mark.cluster
 
@@ -100,9 +102,50 @@ def test_the_documented_command_meets_the_selectors_of_kube_prometheus_stack(tmp
 def test_alerts_can_keep_another_label_than_cluster(tmp_path):
     manifests = rendered(tmp_path, SERVED, "--set=prometheusRule.clusterLabel=site")
     (rule,) = of_kind(manifests, "PrometheusRule")
-    text = " ".join(each["expr"] for each in rule["spec"]["groups"][0]["rules"])
+    text = " ".join(each["expr"] for group in rule["spec"]["groups"] for each in group["rules"])
     assert set(re.findall(r"\b(?:by|on) \((\w*)", text)) == {"site"}
     assert "etcdmaint_cluster_alarm" in text
+
+
+def job_of(folder, value):
+    manifests = rendered(folder, SERVED, MONITORS, f"--set={value}")
+    (monitor,) = of_kind(manifests, "ServiceMonitor")
+    (relabelling,) = monitor["spec"]["endpoints"][0]["relabelings"]
+    assert relabelling["targetLabel"] == "job"
+    return relabelling["replacement"]
+
+
+def test_each_release_has_its_own_job_that_etcds_alerts_do_not_select(tmp_path):
+    names = "etcdmaint", "maint", "etcd-etcdmaint", "etetcdcd"
+    jobs = {job_of(tmp_path, f"fullnameOverride={name}") for name in names}
+    assert len(jobs) == len(names)
+    assert {"Etcdmaint-metrics", "maint-metrics"} < jobs
+    assert not any(re.fullmatch(".*etcd.*", job) for job in jobs)
+    assert job_of(tmp_path, "serviceMonitor.job=etcdmaint-metrics") == "etcdmaint-metrics"
+
+
+def groups_of(folder, *arguments):
+    (rule,) = of_kind(rendered(folder, SERVED, *arguments), "PrometheusRule")
+    return rule["spec"]["groups"]
+
+
+def test_excluded_alerts_and_their_empty_group_are_left_out_and_nothing_else_changes(tmp_path):
+    others = "--set=prometheusRule.clusterLabel=site,prometheusRule.runbooks=https://docs.example"
+    groups = groups_of(tmp_path, others)
+    excluded = [groups[0]["rules"].pop(), *groups.pop()["rules"]]
+    names = ",".join(each["alert"] for each in excluded)
+    assert groups_of(tmp_path, others, f"--set=prometheusRule.excludeAlerts={{{names}}}") == groups
+
+
+def test_an_unknown_alert_cannot_be_excluded(tmp_path):
+    with pytest.raises(AssertionError, match="there is no alert EtcdNot\\."):
+        groups_of(tmp_path, "--set=prometheusRule.excludeAlerts={EtcdNoSpace,EtcdNot}")
+
+
+async def test_protect_does_not_hide_that_the_charts_operator_was_never_scraped(tmp_path):
+    rules = [rule for group in groups_of(tmp_path) for rule in group["rules"]]
+    protect = await page(runs_protect)
+    assert firing(tmp_path, lambda _: protect, 40, rules=rules) == {"EtcdmaintNotScraped"}
 
 
 @pytest.mark.timeout(900)

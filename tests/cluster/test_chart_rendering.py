@@ -37,6 +37,7 @@ from tests.cluster.chart_renderings import (
     FOLDER,
     RENDERINGS,
     RULES_ARE_SERVED,
+    alerts_of_an_operator,
     arguments_of,
     as_kept,
     fixed_lines,
@@ -143,6 +144,8 @@ def test_each_switch_is_on_in_a_kept_rendering_and_each_other_option_is_changed_
         for name, default in options_in(CHART / "values.yaml").items()
         if default is not True and all(each.get(name, default) == default for each in given)
     }
+    # It has Helm rewrite all rules, so test_chart_monitoring.py compares them as data.
+    left.remove("prometheusRule.excludeAlerts")
     assert left == {"defaultsVersion"}, "set the others in renderings/*-values.yaml"
 
 
@@ -586,11 +589,11 @@ def test_alerts_are_made_where_their_kind_is_served_and_are_those_of_the_file(
         *of_kind(rendered(RULES_ARE_SERVED, "--set=prometheusRule.enabled=false"), "PrometheusRule")
     ]
     rule = named(rendered(*arguments_of("plain")), "PrometheusRule", "x-etcdmaint")
-    source = (CHART / "files" / "alerts.yaml").read_text()
+    source = alerts_of_an_operator()
     assert rule["spec"] == yaml.load(source, yaml.CSafeLoader)
     published = rendered(*EVERYTHING)
-    (group,) = named(published, "PrometheusRule", "x-etcdmaint")["spec"]["groups"]
-    urls = {each["annotations"]["runbook_url"] for each in group["rules"]}
+    groups = named(published, "PrometheusRule", "x-etcdmaint")["spec"]["groups"]
+    urls = {each["annotations"]["runbook_url"] for group in groups for each in group["rules"]}
     assert "https://docs.example/runbooks/NoSpaceAlarm.md" in urls
 
 

@@ -32,6 +32,7 @@ from tests.controlplane.fixtures import EtcdClusterFactory
 from tests.controlplane.ports import Ports
 from tests.controlplane.processes import Server
 from tests.etcd.protecting import is_full
+from tests.unit.observability.alerts import GROUPS
 
 pytestmark = [pytest.mark.cluster, pytest.mark.platform]
 
@@ -55,13 +56,15 @@ class Prometheus:
 
     def __init__(self, program: Path, port: int, folder: Path, operator: OperatorProcess) -> None:
         self._url = f"127.0.0.1:{port}"
+        groups = [group | {"interval": "1s"} for group in GROUPS]
+        (folder / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
         config: dict[str, Any] = {
             "global": {
                 "scrape_interval": "1s",
                 "scrape_timeout": "1s",
                 "evaluation_interval": "1s",
             },
-            "rule_files": [str(CHART / "files" / "alerts.yaml")],
+            "rule_files": [str(folder / "rules.yaml")],
             "scrape_configs": [
                 {
                     "job_name": "etcdmaint",
@@ -270,8 +273,8 @@ def test_the_dashboard_shows_an_early_compaction_a_rescue_and_a_brake(tmp_path):
 
 def check_alerts_and_panels(prometheus: Prometheus) -> None:
     def rules() -> dict[str, dict[str, Any]]:
-        (group,) = prometheus.get("rules")["groups"]
-        return {rule["name"]: rule for rule in group["rules"]}
+        groups = prometheus.get("rules")["groups"]
+        return {rule["name"]: rule for group in groups for rule in group["rules"]}
 
     until(lambda: all(rule["health"] == "ok" for rule in rules().values()), "evaluated")
     until(lambda: rules()["EtcdFullSoon"]["state"] == "pending", "full soon")

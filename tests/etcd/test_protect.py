@@ -65,6 +65,9 @@ def test_it_heals_names_the_cause_and_shows_metrics(etcd_cluster_factory, versio
     assert not is_full(cluster)
     assert "100 % of the latest bytes were /service/" in said
     assert "xxxx" not in said
+    # By these, the alerts tell it from an operator.
+    assert '\netcdmaint_quota_protection_enabled{kind="Standalone",name="patroni"' in shown
+    assert "\netcdmaint_build_info" not in shown
     assert re.findall(r"(\d) of 1 members? defragmented", said) == ["1"]
     assert said.count("the run has started") == 1
     reclaimed = re.search(r"^etcdmaint_member_reclaimed_bytes_total (.+)", shown, re.MULTILINE)

@@ -100,6 +100,10 @@ def _files(objects):
             "honor_labels": endpoint["honorLabels"],
             "scrape_interval": endpoint["interval"],
             "scrape_timeout": endpoint["scrapeTimeout"],
+            "relabel_configs": [
+                {key.replace("Label", "_label"): value for key, value in each.items()}
+                for each in endpoint.get("relabelings", ())
+            ],
             "static_configs": list(_targets(of_kind("EndpointSlice"), services, endpoint["port"])),
         }
         jobs.append(job)

@@ -15,11 +15,13 @@ from tests.node.steps import NAMESPACE, replicas, wait_for_rollout
 
 pytestmark = [pytest.mark.node, pytest.mark.soak, pytest.mark.timeout(3600)]
 
-RELEASE_0_9_0 = "85a96469"
+RELEASES = {"0.10.0": "a8717abd", "0.9.0": "85a96469"}
 WHERE = f"--namespace={NAMESPACE}"
 # These checks time the machine that runs the tests, so they are right to fail on a busy one.
 ALERTS = 'ALERTS{check!~"WalFsync|BackendCommit|SlowRequests"}'
 LEADER = "leader_election_master_status == 1"
+# What the alerts of etcd's mixin count as members.
+TAKEN_FOR_ETCD = 'up{job=~".*etcd.*"}'
 
 
 @pytest.fixture(autouse=True)
@@ -27,14 +29,19 @@ def _as_it_was_found():
     """This file does not use the shared node."""
 
 
-@pytest.fixture
-def released(tmp_path):
-    """The chart and the image of 0.9.0, from Git's history."""
+@pytest.fixture(autouse=True)
+def _present_image():
     if reason := machine.missing():
         (pytest.fail if machine.required() else pytest.skip)(reason)
+    image.archive()
+
+
+@pytest.fixture(params=RELEASES)
+def released(tmp_path, request):
+    """The chart and the image of a release, from Git's history."""
     source = tmp_path / "released"
     subprocess.run(["git", "clone", "-q", "--shared", "--no-checkout", ROOT, source], check=True)
-    subprocess.run(["git", "checkout", "-q", RELEASE_0_9_0], cwd=source, check=True)
+    subprocess.run(["git", "checkout", "-q", RELEASES[request.param]], cwd=source, check=True)
     build = [sys.executable, "-m", "scripts.distribution.image", "--archive"]
     archive = subprocess.check_output(build, cwd=source, text=True).strip()
     return source / "deploy/chart/etcdmaint", archive
@@ -57,12 +64,12 @@ def settle(node, prometheus, step, *, is_protected=True):
 
     # The series of a scrape job that is removed stay for five minutes.
     wait_until(is_scraped, f"{step}: etcd is scraped", 480.0, pause=3.0)
-    # The rules are evaluated every 20 s, and must have seen this state.
-    evaluated = f"vector(time()) > {time.time() + 25}"
+    # All rules but those over days are evaluated within a minute, and must have seen this state.
+    evaluated = f"vector(time()) > {time.time() + 65}"
     wait_until(
         lambda: prometheus.ask(evaluated) and not prometheus.ask(ALERTS),
         f"{step}: no alert is pending",
-        120.0,
+        180.0,
         pause=3.0,
     )
     assert not fired(prometheus), step
@@ -78,9 +85,28 @@ def fired(prometheus):
     return ever(prometheus, "firing")
 
 
-def test_only_an_operator_that_is_scaled_to_zero_raises_an_alert(tmp_path, released):
+def test_an_upgrade_renames_the_job_and_raises_no_alert(tmp_path, released):
     chart, archive = released
-    image.archive()
+    with Node(tmp_path / "node", control_planes=1) as node, Prometheus(node) as prometheus:
+        node.load_image(archive)
+        values = "--set=connect.profile=kubeadm,connect.mode=protect,serviceMonitor.enabled=true"
+        node.run("helm", "install", "etcdmaint", str(chart), WHERE, "--create-namespace", values)
+        wait_for_rollout(node)
+        settle(node, prometheus, "the release")
+        assert prometheus.ask(TAKEN_FOR_ETCD)
+        (before,) = prometheus.ask("count by (revision) (etcdmaint_build_info)")
+        registry = f"REGISTRY={node.start_registry(5000)}"
+        node.run("make", "deploy", registry, "YES=1", timeout=600.0)
+        wait_for_rollout(node)
+        settle(node, prometheus, "the upgrade")
+        assert before not in prometheus.ask("count by (revision) (etcdmaint_build_info)")
+        assert prometheus.ask("count by (job) (etcdmaint_build_info)") == [
+            {"job": "Etcdmaint-metrics"}
+        ]
+        assert not prometheus.ask(TAKEN_FOR_ETCD)
+
+
+def test_only_an_operator_that_is_scaled_to_zero_raises_an_alert(tmp_path):
     with Node(tmp_path / "node", control_planes=1) as node, Prometheus(node) as prometheus:
         assert "set serviceMonitor.labels.release" in node.follow("Install")
         settle(node, prometheus, "the guide's trial", is_protected=False)
@@ -91,19 +117,6 @@ def test_only_an_operator_that_is_scaled_to_zero_raises_an_alert(tmp_path, relea
         node.run("kubectl", "delete", "pod", WHERE, leader["pod"])
         wait_for_rollout(node)
         settle(node, prometheus, "a failover")
-
-        node.load_image(archive)
-        node.run("helm", "uninstall", "etcdmaint", WHERE)
-        values = "--set=connect.profile=kubeadm,connect.mode=protect,serviceMonitor.enabled=true"
-        node.run("helm", "install", "etcdmaint", str(chart), WHERE, values)
-        wait_for_rollout(node)
-        settle(node, prometheus, "0.9.0")
-        (before,) = prometheus.ask("count by (revision) (etcdmaint_build_info)")
-        registry = f"REGISTRY={node.start_registry(5000)}"
-        node.run("make", "deploy", registry, "YES=1", timeout=600.0)
-        wait_for_rollout(node)
-        settle(node, prometheus, "the upgrade")
-        assert before not in prometheus.ask("count by (revision) (etcdmaint_build_info)")
 
         node.run("kubectl", "scale", WHERE, "deployment/etcdmaint", "--replicas=0")
         found = wait_until(lambda: fired(prometheus), "an alert fires", 480.0, pause=5.0)

@@ -169,6 +169,9 @@ serviceMonitor:
   labels: {}
   interval: 30s
   scrapeTimeout: 10s
+  # -- The label job. Empty: the name of the Service with "Etcd" for "etcd", such as Etcdmaint-metrics.
+  # etcd's own alerts take every job that contains "etcd" for an etcd cluster.
+  job: ""
   # -- Store etcd's cluster ID in the label etcd_cluster, so that `cluster` is free for the Kubernetes cluster.
   renameClusterLabel: false
 
@@ -181,6 +184,8 @@ prometheusRule:
   clusterLabel: cluster
   # -- Where the folder docs/runbooks is published, as https://…; the alerts then have a runbook_url.
   runbooks: ""
+  # -- Alerts to leave out, such as [EtcdNotDefragmented]. Some rely on another: see docs/how-to/alerts.md.
+  excludeAlerts: []
 
 grafanaDashboard:
   # -- The dashboard of files/dashboard.json, in a ConfigMap for Grafana's sidecar.

@@ -398,6 +398,11 @@ PROTECTION_READY = StateGauge(
     "condition Protected. Unknown counts as 1. Floods and brakes have metrics of their own.",
     [*_CLUSTER, "reason"],
 )
+PROTECTION_MAJORITY = StateGauge(
+    "etcdmaint_quota_protection_reaches_majority",
+    "Whether a majority of the voters has answered this process, and has a leader: 1 or 0.",
+    _CLUSTER,
+)
 PROTECTION_HOLDS = StateGauge(
     "etcdmaint_quota_protection_holds",
     "Whether this process leaves a writer to NOSPACE, because the raft log of further writes could fill a "

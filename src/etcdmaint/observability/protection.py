@@ -27,6 +27,9 @@ def show_protection(protector: Protector, condition: Condition, *labels: str) ->
     metrics.PROTECTION_ENABLED.show(True, *labels)
     metrics.PROTECTION_READY.show(condition.status is not False, *labels, condition.reason)
     metrics.PROTECTION_HOLDS.show(protector.holds, *labels)
+    sampler = protector.sampler
+    has_majority = 2 * len(sampler.voters) > len(sampler.observation.voters)
+    metrics.PROTECTION_MAJORITY.show(has_majority, *labels)
     if labels in _last_brakes:
         scope, set_at = _last_brakes[labels]
         narrowing = scope.namespace, scope.user, scope.manager

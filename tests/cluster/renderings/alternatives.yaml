@@ -953,6 +953,10 @@ spec:
     scrapeTimeout: 10s
     # namespace and name are those of the etcd cluster, not of the Pod that is scraped.
     honorLabels: true
+    relabelings:
+    - action: replace
+      targetLabel: job
+      replacement: "full-metrics"
 ---
 # Source: etcdmaint/templates/brake.yaml
 apiVersion: admissionregistration.k8s.io/v1

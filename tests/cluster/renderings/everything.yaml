@@ -1313,6 +1313,10 @@ spec:
     scrapeTimeout: 20s
     # namespace and name are those of the etcd cluster, not of the Pod that is scraped.
     honorLabels: true
+    relabelings:
+    - action: replace
+      targetLabel: job
+      replacement: "maintenance"
     metricRelabelings:
     - action: replace
       sourceLabels: [__name__, cluster]

@@ -9,5 +9,5 @@ import yaml
 
 ROOT = Path(__file__).parents[3]
 ALERTS = ROOT / "deploy" / "chart" / "etcdmaint" / "files" / "alerts.yaml"
-(GROUP,) = yaml.safe_load(ALERTS.read_text())["groups"]
-RULES: list[dict[str, Any]] = GROUP["rules"]
+GROUPS = yaml.safe_load(ALERTS.read_text())["groups"]
+RULES: list[dict[str, Any]] = [rule for group in GROUPS for rule in group["rules"]]

@@ -12,6 +12,7 @@ from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.protection import Incident, IncidentType
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.compression.gateway_policy import GatewayRecord
+from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.errors import MemberUnreachable, NamespaceNotAllowed
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers import _ended_brakes
@@ -19,11 +20,15 @@ from etcdmaint.handlers.clusters import compaction
 from etcdmaint.handlers.clusters.compaction import STALLED
 from etcdmaint.handlers.runtime._kopf_loop import keep_kopf_running
 from etcdmaint.handlers.runtime.authority import Deferral
+from etcdmaint.health.measurement import measurement_of
+from etcdmaint.health.observation import Observation
 from etcdmaint.health.result import Check, CheckName, CheckResult
+from etcdmaint.health.survey import Survey
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.protection._floods.flood import Flood, Source
 from etcdmaint.protection._reasons import NotProtected
 from tests.unit.clock import FakeClock, settle
+from tests.unit.handlers.clusters import looks
 from tests.unit.observability.replica import GIB, MEMBER, NOW, WELL_FOR, stamp
 
 HOUR, DAY = 60, 24 * 60
@@ -127,6 +132,31 @@ def cut_off_without_a_leader(it):
     it.protected.etcd.client, it.protected.etcd.error = None, MemberUnreachable("no answer")
 
 
+def runs_protect(it):
+    it.is_protect = True
+
+
+def loses_members(count, *, is_full=False):
+    """So many of three members have been silent for over a minute."""
+
+    def happens(it):
+        error = MemberUnreachable("no answer")
+        answers = {n: looks.status(n) for n in range(1, 4 - count)}
+        seen = Observation(
+            members=looks.MEMBERS, statuses=dict.fromkeys((1, 2, 3), error) | answers
+        )
+        survey = Survey(cluster_id=9, observation=seen, read_error=error if count > 1 else None)
+        found = it.etcd.measurement = measurement_of(survey)
+        # These members differ in quota and release.
+        found.checks = tuple(each for each in found.checks if not each.name.startswith("Same"))
+        found.alarms = frozenset([AlarmKind.NOSPACE] * is_full)
+        it.protector.sampler.observation = seen
+        it.protector.sampler.sizes = dict.fromkeys(answers, MemberSizes(GIB // 8, GIB // 8, GIB))
+        it.protect(False, error.reason)
+
+    return happens
+
+
 def refused(it):
     it.etcd.etcd.error = NamespaceNotAllowed("not from this namespace")
 
@@ -215,6 +245,9 @@ OF_GATEWAYS = 'storage_gateway_condition{condition="%s", status="False"}'
 OBJECTS = 'kind_objects{kind="%s"}'
 ENABLED = "quota_protection_enabled"
 READY = 'quota_protection_ready{reason="%s"}'
+PROTECT = 'quota_protection_enabled{kind="Standalone"}'
+QUORUM = 'cluster_check{check="Quorum", result="%s"}'
+DOWN_AND_FULL = {NOSPACE: 1, "cluster_reachable": 0, QUORUM % "passed": 1}
 NOT_TRUE = "False", "Unknown"
 
 
@@ -232,6 +265,9 @@ CAUSES = {
             {'cluster_alarm{alarm="NOSPACE", kind="EtcdCluster"}': 1},
         ),
         "without a leader": Cause(lambda it: it.sample(AlarmKind.NOSPACE), {NOSPACE: 1}),
+        "for protect": Cause(
+            lambda it: it.sample(AlarmKind.NOSPACE), {NOSPACE: 1}, first=runs_protect
+        ),
     },
     "EtcdProtectionHolds": {
         "full": Cause(holds(is_full=True), {"quota_protection_holds": 1}),
@@ -297,6 +333,18 @@ CAUSES = {
         each: Cause(protection(False, each), {f'quota_protection_ready{{reason="{each}"}}': 0}, 2)
         for each in NotProtected
         if each is not NotProtected.PAUSED
+    }
+    | {
+        "no majority": Cause(
+            loses_members(2),
+            {
+                READY % "MemberUnreachable": 0,
+                "quota_protection_reaches_majority": 0,
+                QUORUM % "failed": 1,
+            },
+            2,
+        ),
+        "down and full": Cause(loses_members(1, is_full=True), DOWN_AND_FULL, 2, loses_members(1)),
     },
     "EtcdProtectionUnknown": {
         "a new spec": Cause(
@@ -321,8 +369,16 @@ CAUSES = {
         "all, without a leader": Cause(cut_off_without_a_leader, {"cluster_reachable": 0}, 10),
     },
     "EtcdConnectionRefused": {"namespace": Cause(refused, {"cluster_refused": 1}, 2)},
-    "EtcdmaintAbsent": {"gone": Cause(is_gone, {"build_info": None}, 5)},
+    "EtcdmaintAbsent": {
+        "gone": Cause(
+            is_gone,
+            {"build_info": None, 'build_info{namespace="a", service="s", instance="1"}': None},
+            5,
+        ),
+        "protect": Cause(is_gone, {PROTECT: None}, 5, runs_protect),
+    },
     "EtcdmaintNotScraped": {
+        "protect": Cause(is_gone, {PROTECT: None}, DAY, runs_protect),
         "gone": Cause(is_gone, {"build_info": None}, DAY),
         "a standby is gone": Cause(is_gone, {"build_info": None}, DAY, lambda it: it.lead(False)),
     },
@@ -382,7 +438,8 @@ CAUSES = {
         )
         for name in CheckName
         if name not in (CheckName.SAME_DATA, CheckName.ALARMS)
-    },
+    }
+    | {"down and full": Cause(loses_members(1, is_full=True), DOWN_AND_FULL, 30)},
     "EtcdFullSoon": {
         "in use": Cause(
             forecast, {'cluster_full_timestamp_seconds{size="in_use"}': WELL_FOR + 7200}, 30

@@ -16,12 +16,14 @@ from prometheus_client import REGISTRY
 from etcdmaint import operator
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ConnectionMember
+from etcdmaint.cli.runs.protecting import KIND
 from etcdmaint.clock import SystemClock
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.leases import LeaseTiming
 from etcdmaint.observability import gateway, metrics
+from etcdmaint.observability.protection import show_protection, show_sizes
 from etcdmaint.storage.gateway_keys import GatewayKeys
 from tests.unit.kube.fakes import FakeApi
 
@@ -59,6 +61,7 @@ class Replica:
         self.floods, _, self.configurations, self.frames = rest
         self.protections, self.contenders = self.operator._protections, self.operator._contenders
         self.gateway = gateway.GatewayMetrics()
+        self.is_protect = False
         self._begin_well()
 
     def _begin_well(self):
@@ -126,11 +129,21 @@ class Replica:
     def gateways(self, **keys):
         self.stored.keys = replace(self.stored.keys, **keys)
 
+    def _show_as_protect(self):
+        """`etcdmaint protect` shows only its protector."""
+        labels = "", "etcd", KIND
+        sampler = self.protector.sampler
+        show_protection(self.protector, self.protector.condition, *labels)
+        show_sizes(sampler, Mock(members=sampler.observation.members), *labels)
+
     def scrape(self):
         """The value of each series, by its name and its sorted labels."""
         if self.is_gone:
             return {}
         others = (family for each in (*_GLOBAL, gateway.VERIFIED) for family in each.collect())
+        if self.is_protect:
+            self._state._show = self._show_as_protect
+            others = ()
         return {
             (sample.name, tuple(sorted(sample.labels.items()))): sample.value
             for family in (*self._state.collect(), *others)

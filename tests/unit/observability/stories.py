@@ -29,9 +29,9 @@ def labelled(scrape, **more):
     }
 
 
-def firing(folder, story, end, *, since=0, only=None, every=_SCRAPE):
+def firing(folder, story, end, *, since=0, only=None, every=_SCRAPE, rules=RULES):
     """The alerts that fire at some time from minute `since` to `end`, each with its label `cluster` if any."""
-    rules = [each for each in RULES if only is None or each["alert"] in only]
+    rules = [each for each in rules if only is None or each["alert"] in only]
     read = set(re.findall(r"\w+", " ".join(each["expr"] for each in rules)))
     pages = [_with_a_job(story(minute)) for minute in range(0, end + 1, _SCRAPE)]
     series = []

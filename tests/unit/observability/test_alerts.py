@@ -13,7 +13,7 @@ import yaml
 
 from etcdmaint.observability import gateway
 from etcdmaint.observability.metrics import DECLARED, StateGauge
-from tests.unit.observability.alerts import ALERTS, ROOT, RULES
+from tests.unit.observability.alerts import ALERTS, GROUPS, ROOT, RULES
 from tests.unit.observability.promtool import promtool
 
 pytestmark = pytest.mark.slow
@@ -91,3 +91,10 @@ def test_two_clusters_in_one_prometheus_raise_two_alerts(tmp_path):
 def test_every_grouping_starts_with_the_label_that_the_chart_can_replace():
     for rule in RULES:
         assert set(re.findall(r"\b(?:by|on) ?\((\w*)", rule["expr"])) <= {"cluster"}, rule["alert"]
+
+
+@pytest.mark.parametrize("group", GROUPS, ids=lambda group: group["name"])
+def test_a_group_fits_mimirs_limit_and_delays_no_critical_alert(group):
+    assert len(group["rules"]) <= 20
+    if any(rule["labels"]["severity"] == "critical" for rule in group["rules"]):
+        assert group["interval"] == "20s"

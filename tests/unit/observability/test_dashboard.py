@@ -10,8 +10,10 @@ import pytest
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.protection import Incident, IncidentCause
+from etcdmaint.clock import SystemClock
 from etcdmaint.observability import metrics
 from etcdmaint.observability.protection import show_protection
+from etcdmaint.protection.sampler import Sampler
 from tests.unit.observability.alerts import ALERTS
 from tests.unit.observability.promtool import promtool
 
@@ -65,6 +67,7 @@ def test_an_outage_without_a_rescue_is_marked_and_another_applications_keys_are_
         return Incident(type="NoSpace", first_seen_at=at, last_seen_at=at, cause=cause)
 
     protector = SimpleNamespace(holds=False, acted_at={}, incidents=(outage(100), outage(900)))
+    protector.sampler = Sampler(SystemClock())
     metrics.PROTECTION_INCIDENT.samples.clear()
 
     show_protection(protector, Condition(False, "RescueOff", ""), "a", "etcd", "EtcdConnection")

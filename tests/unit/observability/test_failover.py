@@ -99,3 +99,20 @@ def test_the_free_space_of_a_deleted_connection_is_forgotten(tmp_path):
 @pytest.mark.slow
 def test_a_full_etcd_whose_connection_is_deleted_before_the_operator_stays_silent(tmp_path):
     check(tmp_path, "EtcdNoSpace", UNINSTALL | {ALARM: "1x57 stale"}, range(60), end=240)
+
+
+@pytest.mark.slow
+def test_the_last_report_of_a_full_etcd_counts_for_three_days(tmp_path):
+    check(tmp_path, "EtcdNoSpace", {ALARM: "0 1 stale"}, range(1, 219), end=230, step=20)
+
+
+@pytest.mark.slow
+def test_a_replica_that_ended_in_an_earlier_outage_revives_no_alert(tmp_path):
+    series = {ALARM: "1x9 stale", ALARM.replace("}", ', pod="next"}'): "_x10 0+0x9 stale"}
+    check(tmp_path, "EtcdNoSpace", series, range(12), end=180)
+
+
+@pytest.mark.slow
+def test_compressed_values_that_were_reported_for_a_minute_are_remembered(tmp_path):
+    series = {"etcdmaint_storage_gateway_resources": "0 0 0 1 stale"}
+    check(tmp_path, "EtcdCompressedValuesUnwatched", series, range(25, 120))

@@ -21,10 +21,12 @@ crds:
 operator:
   logLevel: info
 serviceMonitor:
+  job: ""
   renameClusterLabel: false
 prometheusRule:
   clusterLabel: cluster
   enabled: true
+  excludeAlerts: []
   labels: {}
   runbooks: ""
 grafanaDashboard:

@@ -3,9 +3,10 @@
 # Every `by` and `on` starts with `cluster`, the label that tells Kubernetes clusters apart in a central Prometheus.
 # It needs Prometheus 2.42. Most series come from the leading replica, and are absent for minutes when that is lost:
 # `keep_firing_for` bridges the gap.
+# A group has at most 20 rules, which is Mimir's default limit. tests/bench/bench_alerts.py measures their cost.
 groups:
 - name: etcdmaint
-  # NOSPACE pages within 90 s: 30 to measure, 30 to scrape, and these.
+  # All that is critical, or a matter of minutes. NOSPACE pages within 90 s: 30 to measure, 30 to scrape, and these.
   interval: 20s
   rules:
   - alert: EtcdNoSpace
@@ -15,7 +16,10 @@ groups:
     expr: |-
       max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 1
       or (
-        last_over_time((max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}))[3d:1m]) == 1
+        (
+          last_over_time((max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}))[1h:1m])
+          or max by (cluster, namespace, name, kind) (last_over_time(etcdmaint_cluster_alarm{alarm="NOSPACE"}[3d]))
+        ) == 1
         unless on (cluster, namespace, name, kind) etcdmaint_cluster_alarm
         unless on (cluster)
         max by (cluster) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 1
@@ -120,32 +124,23 @@ groups:
         because they were filling etcd.
       description: Stop the writer, delete its objects, and lift the brake. `etcdmaint brake` lists the brakes.
       runbook: docs/runbooks/Flood.md
-  - alert: EtcdEndedBrakesPileUp
-    expr: |-
-      max by (cluster, job) (max_over_time(etcdmaint_ended_brakes[15m])) >= 5
-    for: 1h
-    labels:
-      severity: warning
-    annotations:
-      summary: "{{ $value }} EtcdBrakes have ended, and each still slows the creation of objects."
-      description: Run `etcdmaint brake --delete-ended`.
-      runbook: docs/runbooks/EndedBrakes.md
-  - alert: EtcdProtectionKeepsActing
-    # Each action counts for five minutes.
-    expr: |-
-      count_over_time((
-        time() - max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_last_action_timestamp_seconds) < 300
-      )[1h:1m]) >= 19
-    keep_firing_for: 10m
-    labels:
-      severity: warning
-    annotations:
-      summary: Quota protection keeps having to act on etcd {{ $labels.namespace }}/{{ $labels.name }}.
-      description: A client writes more than regular compaction removes. The last incidents name it.
-      runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdProtectionCannotAct
+    # An absent member is left to EtcdUnreachable while a majority answers and etcd is not full.
+    # Each process tells whether it reaches a majority. Up to 0.10.0, only the leader's check Quorum does.
     expr: |-
-      max by (cluster, namespace, name, kind, reason) (etcdmaint_quota_protection_ready{reason!="Paused"}) == 0
+      max by (cluster, namespace, name, kind, reason) (
+        etcdmaint_quota_protection_ready{reason!="Paused"}
+        unless (
+          etcdmaint_quota_protection_ready{reason="MemberUnreachable"}
+          and on (cluster, namespace, name, kind) max by (cluster, namespace, name, kind) (etcdmaint_cluster_reachable) == 0
+          and on (cluster, namespace, name, kind)
+            max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 0
+          and on (cluster, namespace, name, kind) (
+            etcdmaint_quota_protection_reaches_majority or etcdmaint_cluster_check{check="Quorum", result="passed"})
+          unless ignoring (reason) etcdmaint_quota_protection_reaches_majority == 0
+          unless on (cluster, namespace, name, kind) etcdmaint_cluster_check{check="Quorum", result="failed"}
+        )
+      ) == 0
     for: 2m
     keep_firing_for: 10m
     labels:
@@ -153,18 +148,6 @@ groups:
     annotations:
       summary: Quota protection cannot act on etcd {{ $labels.namespace }}/{{ $labels.name }}.
       description: The label reason says why, and the log of etcdmaint has the details.
-      runbook: docs/runbooks/QuotaProtection.md
-  - alert: EtcdProtectionUnknown
-    # These are the reasons of Protected=Unknown outside an outage. A sample that has failed is repeated after five minutes.
-    expr: |-
-      max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_ready{reason=~"Starting|LiveDataUnknown"})
-    for: 30m
-    keep_firing_for: 10m
-    labels:
-      severity: warning
-    annotations:
-      summary: It is not known whether quota protection could rescue etcd {{ $labels.namespace }}/{{ $labels.name }}.
-      description: Run `etcdmaint diagnose` to see how much of the quota is live data.
       runbook: docs/runbooks/QuotaProtection.md
   - alert: EtcdUnreachable
     expr: |-
@@ -192,82 +175,28 @@ groups:
       runbook: docs/runbooks/ConnectionRefused.md
   - alert: EtcdmaintAbsent
     # Not absent(), which cannot tell which cluster lacks its operator.
+    # A job was only renamed if its Service or its targets are still scraped.
+    # The second half is for `etcdmaint protect`, whose copies share a name. It has no etcdmaint_build_info.
     expr: |-
-      max by (cluster, job) (last_over_time(etcdmaint_build_info[1d]))
-      unless on (cluster, job) etcdmaint_build_info
+      max by (cluster, job, namespace) (
+        last_over_time(etcdmaint_build_info[1d])
+        unless on (cluster, job, namespace) etcdmaint_build_info
+        unless on (cluster, namespace, service) etcdmaint_build_info{namespace!="", service!=""}
+        unless on (cluster, namespace, pod, instance) etcdmaint_build_info{instance!=""}
+      )
+      or max by (cluster, job, namespace, name, kind) (
+        last_over_time(etcdmaint_quota_protection_enabled{kind="Standalone"}[1d])
+        unless on (cluster, job, namespace, name) etcdmaint_quota_protection_enabled{kind="Standalone"}
+        unless on (cluster, namespace, name, instance) etcdmaint_quota_protection_enabled{kind="Standalone"}
+      )
     for: 5m
     labels:
       severity: critical
     annotations:
-      summary: No replica of etcdmaint is scraped.
+      summary: >-
+        No {{ with $labels.name }}copy of `etcdmaint protect` for {{ . }}{{ else }}replica of etcdmaint{{ end }} is scraped.
       description: etcd may be neither maintained nor protected, and most alerts on it cannot fire.
       runbook: docs/runbooks/OperatorDoesNotLead.md
-  - alert: EtcdmaintNotScraped
-    # It takes over before EtcdmaintAbsent ends. That alert's own series remembers the cluster, and is cheap to read.
-    # Any job of that cluster ends it, because another monitor or release name gives the operator another job.
-    expr: |-
-      max by (cluster, job) (last_over_time(ALERTS{alertname="EtcdmaintAbsent", alertstate="firing"}[30d]))
-      unless on (cluster) last_over_time(etcdmaint_build_info[23h])
-      or on (cluster) absent_over_time(etcdmaint_build_info[23h])
-    for: 30m
-    keep_firing_for: 10m
-    labels:
-      severity: warning
-    annotations:
-      summary: Prometheus has no metrics of etcdmaint, so its other alerts cannot fire.
-      description: Check that the operator runs, and that Prometheus selects its ServiceMonitor.
-      runbook: docs/runbooks/OperatorDoesNotLead.md
-  - alert: EtcdNotMeasured
-    # The operator knows more EtcdConnections than it measures, or it has nothing to work on.
-    # Other kinds need not be measured. They count as work while a replica leads for two thirds of the time.
-    expr: |-
-      max by (cluster, job) (last_over_time(etcdmaint_kind_objects{kind="EtcdConnection"}[15m])) > 0
-      unless max by (cluster, job) (last_over_time(etcdmaint_kind_objects{kind="EtcdConnection"}[15m]))
-      <= count by (cluster, job) (
-        max by (cluster, job, namespace, name) (last_over_time(etcdmaint_cluster_reachable{kind="EtcdConnection"}[15m])))
-      or max by (cluster, job) (last_over_time(etcdmaint_build_info[15m]))
-      unless on (cluster, job) last_over_time(etcdmaint_cluster_reachable[15m])
-      unless on (cluster, job) (
-        etcdmaint_kind_objects{kind=~"EtcdCluster|StorageCompressionConfiguration"} > 0
-        and on (cluster, job) count_over_time((max by (cluster, job) (leader_election_master_status) == 1)[30m:1m]) > 20)
-    for: 6h
-    keep_firing_for: 10m
-    labels:
-      severity: warning
-    annotations:
-      summary: etcdmaint measures no etcd, or leaves out an EtcdConnection.
-      description: No other alert can fire for that etcd. Run `kubectl get ec --all-namespaces`, and read the column MEASURED.
-      runbook: docs/runbooks/NotMaintained.md
-  - alert: EtcdNotMaintained
-    # The outcome, whatever the cause: etcd is not protected as asked, not reached, not compacted, or short of space.
-    # Restarts and changing reasons begin the delays of other alerts anew, so this one counts: a third of the last day,
-    # and, with the same expression, a third of the last half hour. The odd step keeps time with no crash loop.
-    expr: |-
-      count_over_time((max by (cluster, namespace, name, kind) (
-        last_over_time(etcdmaint_quota_protection_enabled[15m]) == 1 unless on (cluster, namespace, name, kind)
-          etcdmaint_quota_protection_ready{reason!~"Starting|LiveDataUnknown"} == 1
-        or last_over_time(etcdmaint_cluster_reachable[15m]) unless on (cluster, namespace, name, kind)
-          etcdmaint_cluster_reachable == 1
-        or etcdmaint_compaction_stalled == 1 or etcdmaint_compaction_withheld or etcdmaint_compaction_invalid_interval
-        or etcdmaint_cluster_check{check=~"Compaction|Space", urgent="true"}
-      ))[1d:433s]) > 66
-      and
-      count_over_time((max by (cluster, namespace, name, kind) (
-        last_over_time(etcdmaint_quota_protection_enabled[15m]) == 1 unless on (cluster, namespace, name, kind)
-          etcdmaint_quota_protection_ready{reason!~"Starting|LiveDataUnknown"} == 1
-        or last_over_time(etcdmaint_cluster_reachable[15m]) unless on (cluster, namespace, name, kind)
-          etcdmaint_cluster_reachable == 1
-        or etcdmaint_compaction_stalled == 1 or etcdmaint_compaction_withheld or etcdmaint_compaction_invalid_interval
-        or etcdmaint_cluster_check{check=~"Compaction|Space", urgent="true"}
-      ))[30m:1m]) > 10
-    keep_firing_for: 10m
-    labels:
-      severity: warning
-    annotations:
-      summary: etcd {{ $labels.namespace }}/{{ $labels.name }} has lacked protection or maintenance for 8 of the last 24 hours.
-      description: >-
-        It may be paused, or the operator may keep restarting. The conditions of this {{ $labels.kind }}, or its events, say why.
-      runbook: docs/runbooks/NotMaintained.md
   - alert: EtcdMembersDiffer
     expr: |-
       max by (cluster, namespace, name, kind) (
@@ -281,10 +210,158 @@ groups:
       summary: The members of etcd {{ $labels.namespace }}/{{ $labels.name }} do not hold the same data.
       description: Do not compact or defragment it. Run `etcdmaint diagnose` to see which member differs.
       runbook: docs/runbooks/CheckFailed.md
+  - alert: EtcdmaintDoesNotLead
+    # A full etcd behind the Kubernetes API looks like this: the operator cannot renew its Lease.
+    expr: |-
+      max by (cluster, job, namespace) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 0
+    for: 10m
+    labels:
+      severity: critical
+    annotations:
+      summary: No replica of etcdmaint leads, so etcd is not maintained.
+      description: >-
+        The operator cannot write its Lease. If `kubectl` cannot write either, the etcd of the Kubernetes API may
+        be full: run `etcdmaint status` on a control-plane host.
+      runbook: docs/runbooks/OperatorDoesNotLead.md
+  - alert: EtcdmaintCannotListConnections
+    # While the whole Kubernetes API is away, the alert before is enough. A standby raises EtcdmaintKeepsFailing.
+    expr: |-
+      max by (cluster, job) (
+        etcdmaint_controller_failing{kind="EtcdConnection", operation="list", reason!="NamespaceForbidden"}
+        and on (cluster, job, instance) leader_election_master_status == 1)
+    for: 5m
+    keep_firing_for: 10m
+    labels:
+      severity: critical
+    annotations:
+      summary: etcdmaint cannot list EtcdConnections, so etcd may be neither maintained nor protected.
+      description: Their status can be old. Check the permissions of the operator, and do not restart it.
+      runbook: docs/runbooks/OperatorFails.md
+  - alert: EtcdmaintCRDMissing
+    # Each CRD is optional. One is missing if it had objects, or if the operator has nothing to work on without it.
+    expr: |-
+      max by (cluster, job, kind) (etcdmaint_kind_installed{kind=~"EtcdConnection|EtcdDefrag|EtcdDefragPolicy"}) == 0
+      and on (cluster, job, kind) (
+        max_over_time(etcdmaint_kind_objects{kind=~"EtcdConnection|EtcdDefrag|EtcdDefragPolicy"}[1d]) > 0
+        or (
+          etcdmaint_kind_installed{kind="EtcdConnection"}
+          unless on (cluster, job) etcdmaint_kind_installed{kind="EtcdCluster"} == 1
+          unless on (cluster, job) etcdmaint_kind_objects{kind="StorageCompressionConfiguration"} > 0
+        )
+      )
+    # A CRD that is installed after the operator is seen within ten minutes.
+    for: 15m
+    keep_firing_for: 10m
+    labels:
+      severity: critical
+    annotations:
+      summary: The CRD of {{ $labels.kind }} is missing, so etcd may be neither maintained nor protected.
+      description: Deleting a CRD deletes its objects. Install it again, and then create them again.
+      runbook: docs/runbooks/OperatorFails.md
+  - alert: EtcdGatewayValueDamaged
+    # The value was stored uncompressed: nothing is lost.
+    expr: |-
+      sum by (cluster, resource) (increase(etcdmaint_gateway_verified_values_total{result="damaged"}[1h])) > 0
+      or time() - max by (cluster, resource) (
+        max_over_time(etcdmaint_storage_gateway_last_damage_timestamp_seconds[1h])) < 3600
+    labels:
+      severity: critical
+    annotations:
+      summary: A gateway found that compression would damage {{ $labels.resource }}.
+      description: >-
+        Nothing is lost: the gateway stored those values uncompressed. Stop compressing this resource with `etcdmaint
+        gateway disable {{ $labels.resource }}`, and report it.
+      runbook: docs/runbooks/Compression.md
+- name: etcdmaint-maintenance
+  interval: 1m
+  rules:
+  - alert: EtcdEndedBrakesPileUp
+    expr: |-
+      max by (cluster, job) (max_over_time(etcdmaint_ended_brakes[15m])) >= 5
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $value }} EtcdBrakes have ended, and each still slows the creation of objects."
+      description: Run `etcdmaint brake --delete-ended`.
+      runbook: docs/runbooks/EndedBrakes.md
+  - alert: EtcdProtectionKeepsActing
+    # Each action counts for five minutes.
+    expr: |-
+      count_over_time((
+        time() - max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_last_action_timestamp_seconds) < 300
+      )[1h:1m]) >= 19
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: Quota protection keeps having to act on etcd {{ $labels.namespace }}/{{ $labels.name }}.
+      description: A client writes more than regular compaction removes. The last incidents name it.
+      runbook: docs/runbooks/QuotaProtection.md
+  - alert: EtcdProtectionUnknown
+    # These are the reasons of Protected=Unknown outside an outage. A sample that has failed is repeated after five minutes.
+    expr: |-
+      max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_ready{reason=~"Starting|LiveDataUnknown"})
+    for: 30m
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: It is not known whether quota protection could rescue etcd {{ $labels.namespace }}/{{ $labels.name }}.
+      description: Run `etcdmaint diagnose` to see how much of the quota is live data.
+      runbook: docs/runbooks/QuotaProtection.md
+  - alert: EtcdmaintNotScraped
+    # It takes over before EtcdmaintAbsent ends. That alert's own series remembers the cluster, and is cheap to read.
+    # Any job of that cluster ends it, because another monitor or release name gives the operator another job.
+    # The label kind keeps the operator and `etcdmaint protect` from standing in for each other.
+    expr: |-
+      max by (cluster, job, kind) (last_over_time(ALERTS{alertname="EtcdmaintAbsent", alertstate="firing"}[30d]))
+      unless on (cluster, kind) max by (cluster) (last_over_time(etcdmaint_build_info[23h]))
+      unless on (cluster, kind) last_over_time(etcdmaint_quota_protection_enabled{kind="Standalone"}[23h])
+      or on (cluster) absent_over_time(etcdmaint_build_info[23h])
+      and on (cluster) absent_over_time(etcdmaint_quota_protection_enabled{kind="Standalone"}[23h]) # only without an operator
+    for: 30m
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: Prometheus has no metrics of etcdmaint, so its other alerts cannot fire.
+      description: >-
+        Check that {{ if $labels.kind }}`etcdmaint protect` runs, and that Prometheus scrapes it.
+        {{- else }}the operator runs, and that Prometheus selects its ServiceMonitor.{{ end }}
+      runbook: docs/runbooks/OperatorDoesNotLead.md
+  - alert: EtcdNotMeasured
+    # The operator knows more EtcdConnections than it measures, or it has nothing to work on.
+    # Other kinds need not be measured. They count as work while a replica leads for two thirds of the time.
+    expr: |-
+      max by (cluster, job) (last_over_time(etcdmaint_kind_objects{kind="EtcdConnection"}[15m])) > 0
+      unless max by (cluster, job) (last_over_time(etcdmaint_kind_objects{kind="EtcdConnection"}[15m]))
+      <= count by (cluster, job) (
+        max by (cluster, job, namespace, name) (last_over_time(etcdmaint_cluster_reachable{kind="EtcdConnection"}[15m])))
+      or max by (cluster, job) (last_over_time(etcdmaint_build_info[15m]))
+      unless on (cluster, job) last_over_time(etcdmaint_cluster_reachable{kind!="Standalone"}[15m])
+      unless on (cluster, job) (
+        etcdmaint_kind_objects{kind=~"EtcdCluster|StorageCompressionConfiguration"} > 0
+        and on (cluster, job) count_over_time((max by (cluster, job) (leader_election_master_status) == 1)[30m:1m]) > 20)
+    for: 6h
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: etcdmaint measures no etcd, or leaves out an EtcdConnection.
+      description: No other alert can fire for that etcd. Run `kubectl get ec --all-namespaces`, and read the column MEASURED.
+      runbook: docs/runbooks/NotMaintained.md
   - alert: EtcdCheckFailing
-    # Alarms and members that differ have alerts of their own.
+    # Alarms and members that differ have alerts of their own. So has an absent member, as in EtcdProtectionCannotAct.
     expr: |-
       max by (cluster, namespace, name, kind, check) (etcdmaint_cluster_check{urgent="true", check!~"SameData|Alarms"}) == 1
+      unless on (cluster, namespace, name, kind, check) (
+        etcdmaint_cluster_check{check="Members"}
+        and on (cluster, namespace, name, kind) max by (cluster, namespace, name, kind) (etcdmaint_cluster_reachable) == 0
+        and on (cluster, namespace, name, kind)
+          max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 0
+        and on (cluster, namespace, name, kind) etcdmaint_cluster_check{check="Quorum", result="passed"}
+      )
     for: 30m
     # A new leader needs more than one measurement to see it.
     keep_firing_for: 15m
@@ -310,43 +387,6 @@ groups:
         Data in use reaches the quota or fills the volume; defragmentation does not help. Run `etcdmaint storage scan --connection
         {{ $labels.namespace }}/{{ $labels.name }}` to see what fills it.
       runbook: docs/runbooks/FullSoon.md
-  - alert: EtcdNotDefragmented
-    # For nine tenths of a day, counted: a new leader of the operator leaves a gap, and `for` begins anew after one.
-    # A run can succeed and skip a member that is due by its rule. Then less than 45% is enough, and the run's success
-    # counts only where no member's time is known, as after an upgrade.
-    expr: |-
-      max by (cluster, namespace, name, kind) (
-        count_over_time((max by (cluster, namespace, name, kind, member_id) (
-          last_over_time(etcdmaint_member_db_size_bytes[10m]) - last_over_time(etcdmaint_member_db_size_in_use_bytes[10m])
-          > 100 * 1024 * 1024
-          and (
-            last_over_time(etcdmaint_member_db_size_in_use_bytes[10m]) < 0.55 * last_over_time(etcdmaint_member_db_size_bytes[10m])
-            or last_over_time(etcdmaint_member_last_success_timestamp_seconds[10m])
-            < ignoring (member_id, operation) group_left () last_over_time(etcdmaint_last_success_timestamp_seconds[10m])
-          )
-        ))[1d:10m]) > 130
-        and on (cluster, namespace, name, kind, member_id) etcdmaint_member_db_size_bytes
-        unless
-        time() - max by (cluster, namespace, name, kind, member_id) (
-          max_over_time(etcdmaint_member_last_success_timestamp_seconds[2d])
-        ) < 25 * 3600
-      )
-      unless (
-        time() - max by (cluster, namespace, name, kind) (
-          max_over_time(etcdmaint_last_success_timestamp_seconds[2d])
-        ) < 25 * 3600
-        unless
-        max by (cluster, namespace, name, kind) (max_over_time(etcdmaint_member_last_success_timestamp_seconds[2d]))
-      )
-    keep_firing_for: 10m
-    labels:
-      severity: warning
-    annotations:
-      summary: etcd {{ $labels.namespace }}/{{ $labels.name }} has had much space to reclaim for a day.
-      description: >-
-        No run has defragmented a member for a day. More than 45% of its file is free, or runs skip it. Check the
-        EtcdDefrags of this {{ $labels.kind }}.
-      runbook: docs/runbooks/NotDefragmented.md
   - alert: EtcdCompactionStalled
     expr: |-
       max by (cluster, namespace, name, kind) (etcdmaint_compaction_stalled) == 1
@@ -435,35 +475,8 @@ groups:
       description: >-
         After that the operator cannot reach this etcd. `etcdmaint connect --renew` on a control-plane host renews it.
       runbook: docs/runbooks/ClientCertificateEnds.md
-  - alert: EtcdmaintDoesNotLead
-    # A full etcd behind the Kubernetes API looks like this: the operator cannot renew its Lease.
-    expr: |-
-      max by (cluster, job, namespace) (leader_election_master_status and on (cluster, job, instance) etcdmaint_build_info) == 0
-    for: 10m
-    labels:
-      severity: critical
-    annotations:
-      summary: No replica of etcdmaint leads, so etcd is not maintained.
-      description: >-
-        The operator cannot write its Lease. If `kubectl` cannot write either, the etcd of the Kubernetes API may
-        be full: run `etcdmaint status` on a control-plane host.
-      runbook: docs/runbooks/OperatorDoesNotLead.md
-  - alert: EtcdmaintCannotListConnections
-    # While the whole Kubernetes API is away, the alert before is enough. A standby raises the next one.
-    expr: |-
-      max by (cluster, job) (
-        etcdmaint_controller_failing{kind="EtcdConnection", operation="list", reason!="NamespaceForbidden"}
-        and on (cluster, job, instance) leader_election_master_status == 1)
-    for: 5m
-    keep_firing_for: 10m
-    labels:
-      severity: critical
-    annotations:
-      summary: etcdmaint cannot list EtcdConnections, so etcd may be neither maintained nor protected.
-      description: Their status can be old. Check the permissions of the operator, and do not restart it.
-      runbook: docs/runbooks/OperatorFails.md
   - alert: EtcdmaintKeepsFailing
-    # An operator without any permission raises only the alert before.
+    # An operator without any permission raises only EtcdmaintCannotListConnections.
     expr: |-
       max by (cluster, job, kind) (etcdmaint_controller_failing)
       and on (cluster, job) leader_election_master_status == 1
@@ -490,41 +503,9 @@ groups:
       summary: etcdmaint keeps restarting its watches on the Kubernetes API.
       description: It can notice new and changed objects late. Its log has the error.
       runbook: docs/runbooks/OperatorFails.md
-  - alert: EtcdmaintCRDMissing
-    # Each CRD is optional. One is missing if it had objects, or if the operator has nothing to work on without it.
-    expr: |-
-      max by (cluster, job, kind) (etcdmaint_kind_installed{kind=~"EtcdConnection|EtcdDefrag|EtcdDefragPolicy"}) == 0
-      and on (cluster, job, kind) (
-        max_over_time(etcdmaint_kind_objects[1d]) > 0
-        or (
-          etcdmaint_kind_installed{kind="EtcdConnection"}
-          unless on (cluster, job) etcdmaint_kind_installed{kind="EtcdCluster"} == 1
-          unless on (cluster, job) etcdmaint_kind_objects{kind="StorageCompressionConfiguration"} > 0
-        )
-      )
-    # A CRD that is installed after the operator is seen within ten minutes.
-    for: 15m
-    keep_firing_for: 10m
-    labels:
-      severity: critical
-    annotations:
-      summary: The CRD of {{ $labels.kind }} is missing, so etcd may be neither maintained nor protected.
-      description: Deleting a CRD deletes its objects. Install it again, and then create them again.
-      runbook: docs/runbooks/OperatorFails.md
-  - alert: EtcdGatewayValueDamaged
-    # The value was stored uncompressed: nothing is lost.
-    expr: |-
-      sum by (cluster, resource) (increase(etcdmaint_gateway_verified_values_total{result="damaged"}[1h])) > 0
-      or time() - max by (cluster, resource) (
-        max_over_time(etcdmaint_storage_gateway_last_damage_timestamp_seconds[1h])) < 3600
-    labels:
-      severity: critical
-    annotations:
-      summary: A gateway found that compression would damage {{ $labels.resource }}.
-      description: >-
-        Nothing is lost: the gateway stored those values uncompressed. Stop compressing this resource with `etcdmaint
-        gateway disable {{ $labels.resource }}`, and report it.
-      runbook: docs/runbooks/Compression.md
+- name: etcdmaint-compression
+  interval: 1m
+  rules:
   - alert: EtcdCompressionNotConverged
     expr: |-
       sum by (cluster) (etcdmaint_storage_compression_configurations{condition="Converged", status!="True"}) > 0
@@ -565,20 +546,6 @@ groups:
       summary: An API server may be unable to read the compressed values in etcd.
       description: >-
         Do not delete objects that it calls corrupt. `etcdmaint diagnose` names the API server and the next step.
-      runbook: docs/runbooks/Compression.md
-  - alert: EtcdCompressedValuesUnwatched
-    expr: |-
-      max by (cluster) (
-        last_over_time((max by (cluster, namespace, name) (etcdmaint_storage_gateway_resources))[7d:1m]) > 0
-        unless on (cluster, namespace, name) etcdmaint_storage_gateway_resources)
-      unless on (cluster) (etcdmaint_storage_gateway_resources > 0)
-    for: 15m
-    labels:
-      severity: warning
-    annotations:
-      summary: No operator watches the compressed values in etcd.
-      description: >-
-        Gateways go on compressing, and nothing checks that every API server reads through them.
       runbook: docs/runbooks/Compression.md
   - alert: EtcdCompressionBehindGateway
     expr: |-
@@ -657,3 +624,89 @@ groups:
         `kubectl describe scconf -n {{ $labels.namespace }} {{ $labels.name }}` has the cause, in the condition
         {{ $labels.condition }}.
       runbook: docs/runbooks/CompressionRollout.md
+- name: etcdmaint-history
+  # These compute over days. From five minutes on, the series ALERTS would have gaps.
+  interval: 4m
+  rules:
+  - alert: EtcdNotMaintained
+    # The outcome, whatever the cause: etcd is not protected as asked, not reached, not compacted, or short of space.
+    # Restarts and changing reasons begin the delays of other alerts anew, so this one counts: a third of the last day,
+    # and, with the same expression, a third of the last half hour. The odd step keeps time with no crash loop.
+    expr: |-
+      count_over_time((max by (cluster, namespace, name, kind) (
+        last_over_time(etcdmaint_quota_protection_enabled[15m]) == 1 unless on (cluster, namespace, name, kind)
+          etcdmaint_quota_protection_ready{reason!~"Starting|LiveDataUnknown"} == 1
+        or last_over_time(etcdmaint_cluster_reachable[15m]) unless on (cluster, namespace, name, kind)
+          etcdmaint_cluster_reachable == 1
+        or etcdmaint_compaction_stalled == 1 or etcdmaint_compaction_withheld or etcdmaint_compaction_invalid_interval
+        or etcdmaint_cluster_check{check=~"Compaction|Space", urgent="true"}
+      ))[1d:433s]) > 66
+      and
+      count_over_time((max by (cluster, namespace, name, kind) (
+        last_over_time(etcdmaint_quota_protection_enabled[15m]) == 1 unless on (cluster, namespace, name, kind)
+          etcdmaint_quota_protection_ready{reason!~"Starting|LiveDataUnknown"} == 1
+        or last_over_time(etcdmaint_cluster_reachable[15m]) unless on (cluster, namespace, name, kind)
+          etcdmaint_cluster_reachable == 1
+        or etcdmaint_compaction_stalled == 1 or etcdmaint_compaction_withheld or etcdmaint_compaction_invalid_interval
+        or etcdmaint_cluster_check{check=~"Compaction|Space", urgent="true"}
+      ))[30m:1m]) > 10
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: etcd {{ $labels.namespace }}/{{ $labels.name }} has lacked protection or maintenance for 8 of the last 24 hours.
+      description: >-
+        It may be paused, or the operator may keep restarting. The conditions of this {{ $labels.kind }}, or its events, say why.
+      runbook: docs/runbooks/NotMaintained.md
+  - alert: EtcdNotDefragmented
+    # For nine tenths of a day, counted: a new leader of the operator leaves a gap, and `for` begins anew after one.
+    # A run can succeed and skip a member that is due by its rule. Then less than 45% is enough, and the run's success
+    # counts only where no member's time is known, as after an upgrade.
+    expr: |-
+      max by (cluster, namespace, name, kind) (
+        count_over_time((max by (cluster, namespace, name, kind, member_id) (
+          last_over_time(etcdmaint_member_db_size_bytes[10m]) - last_over_time(etcdmaint_member_db_size_in_use_bytes[10m])
+          > 100 * 1024 * 1024
+          and (
+            last_over_time(etcdmaint_member_db_size_in_use_bytes[10m]) < 0.55 * last_over_time(etcdmaint_member_db_size_bytes[10m])
+            or last_over_time(etcdmaint_member_last_success_timestamp_seconds[10m])
+            < ignoring (member_id, operation) group_left () last_over_time(etcdmaint_last_success_timestamp_seconds[10m])
+          )
+        ))[1d:10m]) > 130
+        and on (cluster, namespace, name, kind, member_id) etcdmaint_member_db_size_bytes
+        unless
+        time() - max by (cluster, namespace, name, kind, member_id) (
+          max_over_time(etcdmaint_member_last_success_timestamp_seconds[2d])
+        ) < 25 * 3600
+      )
+      unless (
+        time() - max by (cluster, namespace, name, kind) (
+          max_over_time(etcdmaint_last_success_timestamp_seconds[2d])
+        ) < 25 * 3600
+        unless
+        max by (cluster, namespace, name, kind) (max_over_time(etcdmaint_member_last_success_timestamp_seconds[2d]))
+      )
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: etcd {{ $labels.namespace }}/{{ $labels.name }} has had much space to reclaim for a day.
+      description: >-
+        No run has defragmented a member for a day. More than 45% of its file is free, or runs skip it. Check the
+        EtcdDefrags of this {{ $labels.kind }}.
+      runbook: docs/runbooks/NotDefragmented.md
+  - alert: EtcdCompressedValuesUnwatched
+    # The last report of a week. Each step takes the last sample of its ten minutes, so it misses none.
+    expr: |-
+      max by (cluster) (
+        last_over_time((max by (cluster, namespace, name) (last_over_time(etcdmaint_storage_gateway_resources[10m])))[7d:10m]) > 0
+        unless on (cluster, namespace, name) etcdmaint_storage_gateway_resources)
+      unless on (cluster) (etcdmaint_storage_gateway_resources > 0)
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: No operator watches the compressed values in etcd.
+      description: >-
+        Gateways go on compressing, and nothing checks that every API server reads through them.
+      runbook: docs/runbooks/Compression.md

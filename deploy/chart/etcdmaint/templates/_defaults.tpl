@@ -16,6 +16,9 @@ had is left alone: if it is missing, the user has removed it with null.
 {{- include "etcdmaint.checkSections" .Values -}}
 {{- /* No chart up to 0.5.0 has operator.logLevel, and null means its default. */ -}}
 {{- include "etcdmaint.fill" (list .Values.operator $added.operator) -}}
+{{- /* The same holds for these, up to 0.10.0. */ -}}
+{{- include "etcdmaint.fill" (list .Values.serviceMonitor (pick $added.serviceMonitor "job")) -}}
+{{- include "etcdmaint.fill" (list .Values.prometheusRule (pick $added.prometheusRule "excludeAlerts")) -}}
 {{- end -}}
 
 {{/* A key with only comments below it is null, and Helm then drops the defaults of that whole section. */}}

@@ -17,3 +17,30 @@ is not this release's is then left alone, because Helm would refuse the whole up
 {{- if or (not $found) $isOwn }}true{{ end -}}
 {{- end -}}
 {{- end -}}
+
+{{/*
+The label job. etcd's own alerts take every job that contains "etcd" for an etcd cluster. The name of a Service has no
+capitals, so two Services never get the same job.
+*/}}
+{{- define "etcdmaint.job" -}}
+{{- .Values.serviceMonitor.job | default (printf "%s-metrics" (include "etcdmaint.fullname" .) | replace "etcd" "Etcd") -}}
+{{- end -}}
+
+{{/* Takes the text of a rule file, and the names of the alerts to leave out. */}}
+{{- define "etcdmaint.withoutAlerts" -}}
+{{- $excluded := last . -}}
+{{- $unknown := $excluded -}}
+{{- $groups := list -}}
+{{- range $group := (first . | fromYaml).groups -}}
+{{- $rules := list -}}
+{{- range $group.rules -}}
+{{- $unknown = without $unknown .alert -}}
+{{- if not (has .alert $excluded) }}{{ $rules = append $rules . }}{{ end -}}
+{{- end -}}
+{{- if $rules }}{{ $groups = append $groups (set $group "rules" $rules) }}{{ end -}}
+{{- end -}}
+{{- with $unknown -}}
+{{- fail (printf "prometheusRule.excludeAlerts: there is no alert %s. The names are in files/alerts.yaml" (join ", " .)) -}}
+{{- end -}}
+{{- toYaml (dict "groups" $groups) -}}
+{{- end -}}

@@ -8,11 +8,16 @@ metadata:
   labels: {{- include "etcdmaint.labelsWith" (list . .Values.prometheusRule.labels) | nindent 4 }}
 spec:
   {{- $alerts := .Files.Get "files/alerts.yaml" }}
+  {{- /* This chart installs an operator, so it is not enough that `etcdmaint protect` is scraped. */}}
+  {{- $alerts = regexReplaceAll ".* # only without an operator\\r?\\n" $alerts "" }}
   {{- with .Values.prometheusRule.runbooks }}
   {{- $alerts = replace "runbook: docs/runbooks" (printf "runbook_url: %s" (trimSuffix "/" .)) $alerts }}
   {{- end }}
   {{- with .Values.prometheusRule.clusterLabel }}
   {{- $alerts = regexReplaceAll "\\b(by|on) \\(cluster\\b" $alerts (printf "${1} (%s" .) }}
+  {{- end }}
+  {{- with .Values.prometheusRule.excludeAlerts }}
+  {{- $alerts = include "etcdmaint.withoutAlerts" (list $alerts .) }}
   {{- end }}
   {{- $alerts | nindent 2 }}
 {{- end }}

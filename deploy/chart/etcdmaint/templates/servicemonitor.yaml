@@ -16,6 +16,10 @@ spec:
     scrapeTimeout: {{ .Values.serviceMonitor.scrapeTimeout }}
     # namespace and name are those of the etcd cluster, not of the Pod that is scraped.
     honorLabels: true
+    relabelings:
+    - action: replace
+      targetLabel: job
+      replacement: {{ include "etcdmaint.job" . | quote }}
     {{- if .Values.serviceMonitor.renameClusterLabel }}
     metricRelabelings:
     - action: replace
