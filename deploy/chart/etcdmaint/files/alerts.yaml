@@ -400,25 +400,6 @@ groups:
         More than two compaction intervals have passed, and old revisions fill the database. The condition
         Compacting of this {{ $labels.kind }}, or its events, say why.
       runbook: docs/runbooks/CompactionStalled.md
-  - alert: EtcdDefragFailed
-    # A run that succeeded may be deleted before one that failed.
-    expr: |-
-      max by (cluster, namespace, name, kind) (etcdmaint_last_failure_timestamp_seconds)
-      > (
-        max by (cluster, namespace, name, kind) (max_over_time(etcdmaint_last_success_timestamp_seconds[1w]))
-        or
-        0 * max by (cluster, namespace, name, kind) (etcdmaint_last_failure_timestamp_seconds)
-      )
-    for: 5m
-    keep_firing_for: 10m
-    labels:
-      severity: warning
-    annotations:
-      summary: The last defragmentation of etcd {{ $labels.namespace }}/{{ $labels.name }} failed.
-      description: >-
-        `kubectl get edf -n {{ $labels.namespace }} -o wide` shows the reason. The alert ends when a run
-        succeeds or the failed one is deleted.
-      runbook: docs/runbooks/run-waits-or-failed.md
   - alert: EtcdDefragStuck
     # Half of a run's shortest deadline, so that a person can act before the run fails.
     expr: |-
@@ -695,6 +676,25 @@ groups:
         No run has defragmented a member for a day. More than 45% of its file is free, or runs skip it. Check the
         EtcdDefrags of this {{ $labels.kind }}.
       runbook: docs/runbooks/NotDefragmented.md
+  - alert: EtcdDefragFailed
+    # A run that succeeded may be deleted before one that failed.
+    expr: |-
+      max by (cluster, namespace, name, kind) (etcdmaint_last_failure_timestamp_seconds)
+      > (
+        max by (cluster, namespace, name, kind) (max_over_time(etcdmaint_last_success_timestamp_seconds[1w]))
+        or
+        0 * max by (cluster, namespace, name, kind) (etcdmaint_last_failure_timestamp_seconds)
+      )
+    for: 4m
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: The last defragmentation of etcd {{ $labels.namespace }}/{{ $labels.name }} failed.
+      description: >-
+        `kubectl get edf -n {{ $labels.namespace }} -o wide` shows the reason. The alert ends when a run
+        succeeds or the failed one is deleted.
+      runbook: docs/runbooks/run-waits-or-failed.md
   - alert: EtcdCompressedValuesUnwatched
     # The last report of a week. Each step takes the last sample of its ten minutes, so it misses none.
     expr: |-
