@@ -111,6 +111,16 @@ async def test_a_central_prometheus_names_the_cluster_that_is_gone_and_keeps_doi
     assert at(5 * DAY) == {"EtcdmaintNotScraped east"}
 
 
+async def test_an_earlier_outage_adds_no_warning_to_the_first_day_of_the_next(tmp_path):
+    well = await page()
+
+    def story(minute):
+        return {} if HOUR < minute < 3 * HOUR or minute > 2 * DAY else well
+
+    found = firing(tmp_path, story, 3 * DAY - HOUR, only=OF_ABSENCE, every=10)
+    assert found == {"EtcdmaintAbsent"}
+
+
 async def test_another_cluster_hides_neither_a_pause_nor_a_missing_connection(tmp_path):
     clusters = {
         "well": await page(),

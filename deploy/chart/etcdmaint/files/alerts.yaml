@@ -197,6 +197,29 @@ groups:
         No {{ with $labels.name }}copy of `etcdmaint protect` for {{ . }}{{ else }}replica of etcdmaint{{ end }} is scraped.
       description: etcd may be neither maintained nor protected, and most alerts on it cannot fire.
       runbook: docs/runbooks/OperatorDoesNotLead.md
+  - alert: EtcdmaintNotScraped
+    # It takes over from EtcdmaintAbsent after 23 hours. That alert's series remembers the cluster, and is cheap to read.
+    # Any job of that cluster ends it, because another monitor or release name gives the operator another job.
+    # The label kind keeps the operator and `etcdmaint protect` from standing in for each other.
+    expr: |-
+      max by (cluster, job, kind) (last_over_time(ALERTS{alertname="EtcdmaintAbsent", alertstate="firing"}[30d]))
+      unless on (cluster, kind) max by (cluster) (last_over_time(etcdmaint_build_info[15m]))
+      unless on (cluster, kind) (
+        ALERTS{alertname="EtcdmaintAbsent"} unless ignoring (alertstate) ALERTS{alertname="EtcdmaintAbsent"} offset 23h)
+      unless on (cluster, kind) last_over_time(etcdmaint_quota_protection_enabled{kind="Standalone"}[23h])
+      or on (cluster) absent_over_time(etcdmaint_build_info[15m])
+      and on (cluster) absent(ALERTS{alertname="EtcdmaintAbsent", kind=""})
+      and on (cluster) absent_over_time(etcdmaint_quota_protection_enabled{kind="Standalone"}[23h]) # only without an operator
+    for: 30m
+    keep_firing_for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: Prometheus has no metrics of etcdmaint, so its other alerts cannot fire.
+      description: >-
+        Check that {{ if $labels.kind }}`etcdmaint protect` runs, and that Prometheus scrapes it.
+        {{- else }}the operator runs, and that Prometheus selects its ServiceMonitor.{{ end }}
+      runbook: docs/runbooks/OperatorDoesNotLead.md
   - alert: EtcdMembersDiffer
     expr: |-
       max by (cluster, namespace, name, kind) (
@@ -310,26 +333,6 @@ groups:
       summary: It is not known whether quota protection could rescue etcd {{ $labels.namespace }}/{{ $labels.name }}.
       description: Run `etcdmaint diagnose` to see how much of the quota is live data.
       runbook: docs/runbooks/QuotaProtection.md
-  - alert: EtcdmaintNotScraped
-    # It takes over before EtcdmaintAbsent ends. That alert's own series remembers the cluster, and is cheap to read.
-    # Any job of that cluster ends it, because another monitor or release name gives the operator another job.
-    # The label kind keeps the operator and `etcdmaint protect` from standing in for each other.
-    expr: |-
-      max by (cluster, job, kind) (last_over_time(ALERTS{alertname="EtcdmaintAbsent", alertstate="firing"}[30d]))
-      unless on (cluster, kind) max by (cluster) (last_over_time(etcdmaint_build_info[23h]))
-      unless on (cluster, kind) last_over_time(etcdmaint_quota_protection_enabled{kind="Standalone"}[23h])
-      or on (cluster) absent_over_time(etcdmaint_build_info[23h])
-      and on (cluster) absent_over_time(etcdmaint_quota_protection_enabled{kind="Standalone"}[23h]) # only without an operator
-    for: 30m
-    keep_firing_for: 10m
-    labels:
-      severity: warning
-    annotations:
-      summary: Prometheus has no metrics of etcdmaint, so its other alerts cannot fire.
-      description: >-
-        Check that {{ if $labels.kind }}`etcdmaint protect` runs, and that Prometheus scrapes it.
-        {{- else }}the operator runs, and that Prometheus selects its ServiceMonitor.{{ end }}
-      runbook: docs/runbooks/OperatorDoesNotLead.md
   - alert: EtcdNotMeasured
     # The operator knows more EtcdConnections than it measures, or it has nothing to work on.
     # Other kinds need not be measured. They count as work while a replica leads for two thirds of the time.
