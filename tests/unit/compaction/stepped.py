@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
 from etcdmaint.compaction.election import KEY
-from etcdmaint.errors import EtcdError, EtcdmaintError, NoLeader
+from etcdmaint.errors import EtcdError, EtcdmaintError, NoLeader, RevisionCompacted
 from etcdmaint.etcd.types import Event, EventKind, KeyValue, Member, WatchBatch
 
 from .kv import InMemoryStore
@@ -33,6 +33,8 @@ class WatchedStore(InMemoryStore):
         assert key == KEY
         if self.refuse_watch is not None:
             raise self.refuse_watch
+        if 0 < start_revision < self.compacted:
+            raise RevisionCompacted("compacted", compact_revision=self.compacted)
         self.started_at.append(start_revision)
         self._feed = asyncio.Queue()
         self.watches += 1

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import AwaitedCompaction, ConnectionCondition, EtcdConnectionStatus
-from etcdmaint.compaction.election import advertised, read_key
+from etcdmaint.compaction.manual import read_history
 from etcdmaint.compaction.progress import Progress, longest_gap
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.kube.client import Json
@@ -32,16 +32,20 @@ class CompactionWait:
     async def update(self, progress: Progress, cluster: ClusterClient) -> bool:
         """Return whether etcd shows a compaction that ends an overdue wait. Raises EtcdError."""
         now = progress.clock.now()
-        revision = max(progress.revision, progress.outcome.revision)
+        compacted = progress.outcome.revision
+        revision = max(progress.revision, compacted)
         if progress.outcome.is_current or progress.interval != self._interval:
             self.awaited = None
-        elif self._must_begin:
-            # The compactor may not have read the key yet, and another may have won between two leaders.
-            _, (key, head) = await ask_any(cluster, read_key)
-            revision = max(revision, advertised(key, head) or 0)
+        elif self._must_begin or self.is_overdue:
+            # Without /metrics, the progress has only a lower bound, which differs from process to process.
+            _, history = await ask_any(cluster, read_history)
+            compacted = history.compacted_revision
+            head = history.revision
+            revision = max(revision, compacted, history.key_revision or 0)
             # A store that has not reached the awaited revision was restored.
             if self.awaited is None or not revision <= self.awaited.after_revision <= head:
-                self.awaited = AwaitedCompaction(since=now, after_revision=revision)
+                begun = AwaitedCompaction(since=now, after_revision=revision)
+                self.awaited = begun if self._must_begin else None
         elif self.awaited is not None and revision > self.awaited.after_revision:
             self.awaited = None
         self._must_begin = False
@@ -49,7 +53,7 @@ class CompactionWait:
             return False
         is_late = (now - inherited.since).total_seconds() > longest_gap(self._interval)
         self.is_overdue = is_late and self.awaited is inherited
-        if progress.outcome.revision <= inherited.after_revision:
+        if compacted <= inherited.after_revision:
             return False
         self._inherited = None
         return is_late

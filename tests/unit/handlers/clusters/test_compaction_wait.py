@@ -87,7 +87,8 @@ async def test_the_end_of_a_pause_gets_fresh_intervals_once():
     assert await operator.live(2) == ["Starting", STALLED]
 
 
-@pytest.mark.parametrize(("pages", "by_the_key"), [(True, True), (False, True), (True, False)])
+@either
+@pytest.mark.parametrize("by_the_key", [True, False])
 async def test_compactions_between_two_processes_are_no_stall(pages, by_the_key):
     operator = Operator(pages)
     for _ in range(6):
@@ -98,8 +99,17 @@ async def test_compactions_between_two_processes_are_no_stall(pages, by_the_key)
     assert not operator.reasons
 
 
-async def test_a_compaction_by_hand_ends_the_stall():
-    operator = Operator()
+async def test_writes_to_an_aged_etcd_without_metrics_are_not_taken_for_compactions():
+    operator = Operator(pages=False)
+    operator.etcd.revision = 500_000
+    operator.etcd.compacted = 499_900
+    assert await operator.live(6) == ["Starting"] * 3 + [STALLED] * 3
+    assert operator.reasons == [STALLED]
+
+
+@either
+async def test_a_compaction_by_hand_ends_the_stall(pages):
+    operator = Operator(pages)
     await operator.live(4)
     async with operator.process() as world:
         await world.clock.advance(10)
