@@ -68,6 +68,12 @@ async def test_a_reboot_raises_nothing(tmp_path, lacks):
     assert not firing(tmp_path, lambda minute: down if 10 <= minute < 19 else well, HOUR)
 
 
+async def test_a_member_that_keeps_coming_back_warns(tmp_path):
+    well = await page()
+    down = await page(loses_members(1))
+    assert firing(tmp_path, lambda minute: down if minute % 8 else well, HOUR) == {CANNOT_ACT}
+
+
 async def test_a_standby_that_reaches_no_member_is_not_explained_by_one(tmp_path):
     def is_cut_off(it):
         it.lead(False)

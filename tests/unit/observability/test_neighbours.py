@@ -27,6 +27,23 @@ async def test_the_end_of_one_of_two_installations_pages(tmp_path, other):
     assert firing(tmp_path, lambda minute: both if minute < 10 else stays, 20) == {ABSENT}
 
 
+@pytest.mark.parametrize("happens", [lambda _: None, runs_protect], ids=["operator", "protect"])
+async def test_a_job_that_was_there_before_is_no_new_name_of_a_lost_one(tmp_path, happens):
+    stays = labelled(await page(happens), **TARGET)
+    both = stays | labelled(stays, job="k")
+
+    def story(minute):
+        return both if minute < DAY + HOUR else stays
+
+    assert firing(tmp_path, story, DAY + 2 * HOUR, only={ABSENT}, every=20) == {ABSENT}
+
+
+async def test_a_job_that_gains_the_label_namespace_does_not_page(tmp_path):
+    before = labelled(await page(), instance="1")
+    after = labelled(before, **TARGET)
+    assert not firing(tmp_path, lambda minute: before if minute < 10 else after, 30, only={ABSENT})
+
+
 @pytest.mark.parametrize(
     ("happens", "target", "change"),
     [

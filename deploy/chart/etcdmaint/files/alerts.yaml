@@ -126,6 +126,7 @@ groups:
       runbook: docs/runbooks/Flood.md
   - alert: EtcdProtectionCannotAct
     # An absent member is left to EtcdUnreachable while a majority answers and etcd is not full.
+    # That alert misses a member that keeps coming back, so this one waits for half an hour of absence at most.
     # Each process tells whether it reaches a majority. Up to 0.10.0, only the leader's check Quorum does.
     expr: |-
       max by (cluster, namespace, name, kind, reason) (
@@ -137,6 +138,11 @@ groups:
             max by (cluster, namespace, name, kind) (etcdmaint_cluster_alarm{alarm="NOSPACE"}) == 0
           and on (cluster, namespace, name, kind) (
             etcdmaint_quota_protection_reaches_majority or etcdmaint_cluster_check{check="Quorum", result="passed"})
+          unless on (cluster, namespace, name, kind) (
+            count_over_time((
+              max by (cluster, namespace, name, kind) (etcdmaint_quota_protection_ready{reason="MemberUnreachable"})
+            )[3h:1m]) > 30
+            unless on (cluster, namespace, name, kind) ALERTS{alertname="EtcdUnreachable", alertstate="firing"})
           unless ignoring (reason) etcdmaint_quota_protection_reaches_majority == 0
           unless on (cluster, namespace, name, kind) etcdmaint_cluster_check{check="Quorum", result="failed"}
         )
@@ -175,19 +181,24 @@ groups:
       runbook: docs/runbooks/ConnectionRefused.md
   - alert: EtcdmaintAbsent
     # Not absent(), which cannot tell which cluster lacks its operator.
-    # A job was only renamed if its Service or its targets are still scraped.
+    # A job was only renamed if its Service or its targets are scraped by a new job.
     # The second half is for `etcdmaint protect`, whose copies share a name. It has no etcdmaint_build_info.
     expr: |-
       max by (cluster, job, namespace) (
         last_over_time(etcdmaint_build_info[1d])
         unless on (cluster, job, namespace) etcdmaint_build_info
-        unless on (cluster, namespace, service) etcdmaint_build_info{namespace!="", service!=""}
-        unless on (cluster, namespace, pod, instance) etcdmaint_build_info{instance!=""}
+        unless on (cluster, job, namespace) max by (cluster, job) (etcdmaint_build_info)
+        unless on (cluster, namespace, service) (
+          etcdmaint_build_info{namespace!="", service!=""} unless on (cluster, job) etcdmaint_build_info offset 1d)
+        unless on (cluster, namespace, pod, instance) (
+          etcdmaint_build_info{instance!=""} unless on (cluster, job) etcdmaint_build_info offset 1d)
       )
       or max by (cluster, job, namespace, name, kind) (
         last_over_time(etcdmaint_quota_protection_enabled{kind="Standalone"}[1d])
         unless on (cluster, job, namespace, name) etcdmaint_quota_protection_enabled{kind="Standalone"}
-        unless on (cluster, namespace, name, instance) etcdmaint_quota_protection_enabled{kind="Standalone"}
+        unless on (cluster, namespace, name, instance) (
+          etcdmaint_quota_protection_enabled{kind="Standalone"}
+          unless on (cluster, job) etcdmaint_quota_protection_enabled{kind="Standalone"} offset 1d)
       )
     for: 5m
     labels:
