@@ -254,3 +254,61 @@ def test_a_deadline_from_a_handful_of_writes_is_doubted_first(writes, doubted):
     )  # fmt: skip
     assert found.state is State.AT_RISK
     assert ("short burst" in found.findings[0].steps[0].text) is doubted
+
+
+@pytest.mark.parametrize("kubernetes", [False, True])
+@pytest.mark.parametrize("ago", [2, 10, 40])
+@pytest.mark.parametrize("left", [0, 5], ids=["rescue", "compact"])
+@pytest.mark.parametrize("free", [0, 3, 8, 25], ids="{}s free".format)
+@pytest.mark.parametrize(("after", "count"), [(20, 2), (56, 2), (56, 30), (400, 12), (3600, 40)])
+def test_compactions_by_hand_are_not_taken_for_a_compactor(
+    after, count, free, left, ago, kubernetes
+):
+    found, _, advice = seen(
+        5, 5 * (left + ago), every=1, ago=ago, free=5 * free, uptime=after + ago, count=count,
+        put=5 * (20 + ago), kubernetes=kubernetes, rounds=count,
+    )  # fmt: skip
+    assert found.state is State.AT_RISK
+    assert f"its last compaction was {ago}s ago" in found.findings[0].summary
+    assert (
+        "--etcd-compaction-interval" if kubernetes else "--auto-compaction-retention="
+    ) in advice
+
+
+@pytest.mark.parametrize(
+    ("uptime", "count", "kubernetes"),
+    [(1200, 2, False), (DAY, 60, False), (DAY, 1, True), (DAY, 2, True)],
+)
+def test_compactions_by_hand_hide_no_writer_that_needs_two_hours(uptime, count, kubernetes):
+    found, _, _ = seen(
+        0.2, 13, every=1, ago=60, uptime=uptime, count=count, put=0.2 * uptime,
+        kubernetes=kubernetes, rounds=count,
+    )  # fmt: skip
+    assert found.state is State.AT_RISK
+
+
+@pytest.mark.parametrize("kubernetes", [False, True])
+@pytest.mark.parametrize("surge", [0.5, 1, 3, 10])
+@pytest.mark.parametrize("phase", [0.02, 0.5, 0.9])
+@pytest.mark.parametrize("every", [60, 300, 900])
+def test_a_compactor_is_seen_although_the_watched_writes_are_not_the_usual_ones(
+    every, phase, surge, kubernetes
+):
+    usual = 0.3 / surge
+    found, _, _ = seen(
+        0.3, round(usual * every * (1 + phase)), every=every, ago=phase * every,
+        put=usual * DAY, kubernetes=kubernetes,
+    )  # fmt: skip
+    assert found.state is State.WORKS
+
+
+@pytest.mark.parametrize("count", [2, 288])
+@pytest.mark.parametrize("ago", [5, 150, 290])
+def test_revision_mode_leaves_next_to_nothing_and_is_a_compactor(ago, count):
+    found, _, _ = seen(1, ago + 2, every=300, ago=ago, uptime=300 * count + ago + 3, count=count)
+    assert found.state is State.WORKS
+
+
+def test_a_compaction_by_hand_casts_no_doubt_on_an_api_server():
+    found, _, _ = seen(1, 15, every=300, ago=10, uptime=1000, count=9, kubernetes=True)
+    assert found.state is State.WORKS

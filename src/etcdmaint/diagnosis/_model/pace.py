@@ -1,7 +1,7 @@
 """Measures how fast live data and history grow, and how much history the compaction that runs keeps. Pure.
 
-etcd does not tell its retention. Its /metrics tell how often it was compacted, and when last. What they leave
-open is a range, and only what fills etcd at both ends of that range gets a deadline.
+etcd does not tell its retention. Its /metrics tell how often it was compacted, and when last, but not by whom.
+What they leave open is a range, and only what fills etcd at both ends of that range gets a deadline.
 """
 
 from __future__ import annotations
@@ -143,19 +143,31 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     history = max(signs.old, min(by_revisions, in_use - signs.live))
     # The history and the free pages, in seconds of the present writes.
     held, unused = (history / rate, free / rate) if rate else (0.0, 0.0)
-    kept = _regular(report, signs, held, unused) or _irregular(report, signs, held, unused)
+    put, uptime, surge = _since_start(signs, now.scale * size)
+    # A burst makes history look young. A member that has outlived its room has a usual rate to date it by.
+    age = held * max(surge, 1) if put > room else held
+    if interval := _interval(report, signs, held, unused, age=age, watched=now.seconds):
+        kept = _regular(report, signs, interval, held, unused)
+    else:
+        kept = _irregular(report, signs, held, unused)
     kept = replace(kept, least=0.0) if signs.may_be_protected else kept
-    put, start = signs.before.put_bytes or 0, signs.before.process_start
-    uptime = max(signs.at - start, 1) if start else math.inf
-    # The mean of a member that has just started is not its usual load.
-    known = put > 0 and start and (kept.regular or uptime > _USUAL_HISTORY)
-    surge = now.scale * size * uptime / put if known else 1.0
+    if not kept.regular and uptime <= _USUAL_HISTORY:
+        surge = 1.0  # The mean of a member that has just started is not its usual load.
     lasting, hourly = held > _USUAL_HISTORY, uptime > 0.9 * HOUR * (signs.before.compactions or 0)
     if kept.regular and lasting and hourly:  # What is kept for hours was written at the usual rate.
         kept = replace(kept, most=max(kept.most, held * surge))
     if not (report.history and report.history.compacted_revision):
         put = min(put, signs.old)
     return Pace(room, live_rate, rate, history, kept, put / uptime, surge > 3 and not lasting)
+
+
+def _since_start(signs: Signs, rate: float) -> tuple[int, float, float]:
+    """Return the bytes and the seconds since the member started, and `rate` as a multiple of their mean."""
+    put = signs.before.put_bytes or 0
+    if not signs.before.process_start:
+        return put, math.inf, 1.0
+    uptime = max(signs.at - signs.before.process_start, 1)
+    return put, uptime, rate * uptime / put if put else 1.0
 
 
 def _rates(now: Activity, signs: Signs, room: int) -> tuple[float, float, float, float]:
@@ -203,28 +215,68 @@ def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float)
         return Kept(math.inf, math.inf, seen)
     if never or last:
         due = signs.kubernetes and since and idle < (3 if elected else 1.5) * USUAL_INTERVAL
-        most = _USUAL_HISTORY if due else math.inf
+        # An API server is taken to have its default, unless there were too few compactions for that.
+        most = max(_USUAL_HISTORY, 2 * _mean_gap(report, signs)) if due else math.inf
     return Kept(min(least, most), most, seen)
 
 
-def _regular(report: ClusterSummary, signs: Signs, held: float, unused: float) -> Kept | None:
-    """Return what is kept if the member was compacted at intervals, and the next time is not overdue."""
-    before, history = signs.before, report.history
-    last, start, count = before.last_compaction, before.process_start, before.compactions
-    if not (last and start and count and history):
+def _is_elected(report: ClusterSummary) -> bool:
+    """Whether the last compaction was announced in compact_rev_key, as a person's can be too."""
+    history = report.history
+    if history is None:
+        return False
+    return history.key_version > 1 and history.key_revision == history.compacted_revision
+
+
+def _mean_gap(report: ClusterSummary, signs: Signs) -> float:
+    """Return the mean seconds between the compactions since the member started; 0 if that is not known."""
+    last = signs.before.last_compaction
+    start = signs.before.process_start
+    rounds = signs.before.compactions
+    if not (last and start and rounds and report.history):
+        return 0.0
+    if _is_elected(report) and report.history.key_version == rounds + 1:
+        rounds += 1  # The first round of an election compacts nothing.
+    return max(last - start, 0) / rounds
+
+
+def _interval(
+    report: ClusterSummary, signs: Signs, held: float, unused: float, *, age: float, watched: float
+) -> float | None:
+    """Return the longest interval of a compactor; None if the compactions may have been a person's.
+
+    A compactor leaves an interval of history, or comes every five minutes as etcd's revision mode does.
+    A person leaves a few seconds. `age` is that of the oldest revision, at most.
+    """
+    last = signs.before.last_compaction
+    count = signs.before.compactions
+    gap = _mean_gap(report, signs)
+    if not (last and count and gap):
         return None
-    idle = max(signs.at - last, 0)
+    idle = max(signs.at - last - 1, 0)  # etcd rounds the time down to a second.
+    left = held - idle
+    rounds_watched = (signs.after.compactions or 0) - count
+    if rounds_watched > 0 and signs.after.last_compaction:
+        gap = max((signs.after.last_compaction - last) / rounds_watched, 1)
+        watched = 0.0
+    elif idle + watched > 1.5 * gap:
+        return None
+    elif unused and 1.5 * watched < idle + unused < 2 * left:
+        # The file has been through a whole round at this rate. The watch would have shown a shorter one.
+        gap = min(gap, max(idle + unused, left))
+    # History that is no longer than the watch speaks for a compactor only if that came during the watch.
+    leaves_interval = 2 * (age - idle) >= gap + watched
+    is_by_clock = count > 1 and round(gap / 60) == USUAL_INTERVAL / 60
+    return gap if leaves_interval or is_by_clock else None
+
+
+def _regular(
+    report: ClusterSummary, signs: Signs, longest: float, held: float, unused: float
+) -> Kept:
+    """Return what a compactor keeps whose interval is at most `longest`."""
+    idle = max(signs.at - (signs.before.last_compaction or 0), 0)
     left = held - idle  # by the last compaction
-    elected = history.key_version > 1 and history.key_revision == history.compacted_revision
-    # The first round of an election compacts nothing.
-    longest = (last - start) / (count + (elected and history.key_version == count + 1))
-    if signs.after.compactions == count + 1 and signs.after.last_compaction:
-        longest = max(signs.after.last_compaction - last, 1)
-    elif idle > 1.5 * longest + 5 or (count == 1 and 2 * left < longest):
-        return None  # A single compaction that left nothing was a person's.
-    elif unused and idle + unused < 2 * left:
-        # The file has been through a whole round at this rate.
-        longest = min(longest, max(idle + unused, left))
+    elected = _is_elected(report)
     if not elected and left > HOUR and idle < STALLED_SECONDS:
         longest = min(longest, HOUR)  # etcd waits for one retention, and then compacts hourly.
     # The mean is only a bound: an idle etcd skips rounds, and an API server may have got a shorter interval.
