@@ -9,6 +9,12 @@ from __future__ import annotations
 import re
 
 _PREDICTION = re.compile(r"; a defragmentation of [^;]+ is expected[^;]*")
+_FORECASTS = (
+    "Every client stops during the defragmentation",
+    "Controllers may lose their leader election and exit",
+    "Nodes that use one API server alone may become NotReady",
+    "etcd may fill up during the defragmentation",
+)
 _NOTE_REASONS = {
     "NOSPACE stays armed": "AlarmKept",
     "NOSPACE was disarmed": "AlarmDisarmed",
@@ -23,6 +29,11 @@ _NOTE_REASONS = {
 def note_reason(note: str) -> str:
     """Return the reason of a run's note, or ""."""
     return next((reason for words, reason in _NOTE_REASONS.items() if words in note), "")
+
+
+def is_forecast(note: str) -> bool:
+    """Whether a run's note says what may happen during a member's turn."""
+    return note.startswith(_FORECASTS)
 
 
 def is_dry_run(message: str) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.defrag._alarm_warning import AlarmLeft, warning
 from etcdmaint.defrag.record import READING_FILE, MemberRow, Outcome, Phase, RunState
@@ -27,6 +28,7 @@ class RecordWriter:
         """Whether a write has failed: what it would have said is to be made durable before anything else."""
         self.alarm_left: AlarmLeft | None = None
         """Why NOSPACE stays armed. It is told once the run's end is durable."""
+        self._warned: set[str] = set()
 
     def resume(self, state: RunState) -> None:
         """Go on from a state that is durable."""
@@ -71,8 +73,13 @@ class RecordWriter:
 
     def warn(self, reason: str, what: str, why: str) -> None:
         """Keep a warning with the result, and tell it once if the run has begun."""
-        if self.note_once(what, why, reason) and self.state.begun:
+        if self.note_once(what, why, reason) and self.state.begun and what not in self._warned:
+            self._warned.add(what)
             self.event(Severity.WARNING, reason, f"{what}: {why}")
+
+    def end_forecasts(self) -> None:
+        """Drop the notes that predict a turn. It is over, or does not take place."""
+        self.amend(notes=tuple(n for n in self.state.notes if not stored_text.is_forecast(n)))
 
     async def save(self, **changes: Any) -> None:
         """Change the record, and return when it is durable. Raises what `Environment.record` raises."""

@@ -127,6 +127,7 @@ class Steps:
             if result.verdict is not Verdict.SKIP:
                 return await self._follow(result)
             self._record.amend_row(it.row)
+            self._record.end_forecasts()
         return None
 
     async def _follow(self, result: Result) -> None:
@@ -190,6 +191,7 @@ class Steps:
         over, now = self.over, self._deps.clock.now()
         why = str(over) if over else "a member before this one failed"
         self._record.amend(rows=stopped_rows(self._record.state, why, now))
+        self._record.end_forecasts()
         end = concluded(self._record.state, over, defragment=self._deps.request.defragment)
         if end["phase"] is Phase.FAILED and (left := self._record.alarm_left):
             self._record.alarm_left = left.after(end["reason"], *self._troubles())

@@ -48,8 +48,8 @@ def test_a_stacked_control_plane_is_warned_from_the_deadline_on(
     """D25."""
     state, events = run(seconds, probes, controllers, dry_run=dry_run)
     assert state.reason == "Complete"
-    assert ("leader election" in state.message) == warned
-    assert ("docs/how-to/keep-controllers-running.md" in state.message) == warned
+    assert ("leader election" in state.message) == (warned and dry_run)
+    assert ("docs/how-to/keep-controllers-running.md" in state.message) == (warned and dry_run)
     assert ("ControllersMayRestart" in events) == (warned and not dry_run)
 
 

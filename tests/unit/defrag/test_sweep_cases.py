@@ -1047,7 +1047,7 @@ class TestTheTimeThatATurnMayTake:
         process = Process(world, "1", liveness=Probes(found=(kubeadm,), api_server=True))
         result = timeless(process.sweep().run())
         assert "LongTurn" in process.events
-        assert any("NotReady" in note for note in result.state.notes)
+        assert "NotReady" not in result.state.message, "the turn took a second"
 
     def test_what_could_not_be_checked_is_said_with_the_field_that_would_tell(self) -> None:
         """D27: each once, and nothing is stopped by it."""

@@ -13,7 +13,7 @@ from etcdmaint.defrag.sweep import Sweep
 from .pretended import MIB, PretendedCluster, Process, Rival, World, now, timeless
 
 
-def play(*, rate=0, burst=(0, 0), until=600, nospace=False, **request):
+def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, **request):
     """Clients write `rate` MiB a second `until` a time. Return the record, the turns' times and the waits."""
     world, began, waits = World([30.0] * 3, nospace=nospace), [], set()
     for member in world.members.values():
@@ -29,6 +29,8 @@ def play(*, rate=0, burst=(0, 0), until=600, nospace=False, **request):
         process.on_turn = lambda turn: turn.row.in_flight and began.append(now())
 
         def on_record(state):
+            if notes is not None:
+                notes.extend(state.notes)
             if state.waiting:
                 assert world.lock() is None
                 waits.add((state.phase, state.reason))
@@ -80,9 +82,11 @@ def test_it_does_not_wait_if_etcd_is_full_or_no_member_would_be_touched(scene):
 
 @pytest.mark.parametrize("load", [{"rate": 16}, {"burst": (0, 600)}, {}])
 def test_a_persons_run_warns_and_goes_on(load):
-    state, _, waits = play(**load)
+    notes = []
+    state, _, waits = play(notes=notes, **load)
     assert (state.defragmented, waits) == (3, set())
-    assert ("etcd may fill up" in state.message) == bool(load)
+    assert ("etcd may fill up" in str(notes)) == bool(load)
+    assert "etcd may fill up" not in state.message
 
 
 def test_a_persons_run_goes_past_a_policys_run_that_waits_between_two_members():

@@ -12,6 +12,7 @@ from etcdmaint.defrag._duration.turn_limit import Turn
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._member.backups import Backups
 from etcdmaint.defrag._member.compactions import Compactions
+from etcdmaint.defrag._member.control_plane import ControlPlane
 from etcdmaint.defrag._member.leadership import Leadership
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.record import MemberRow, Outcome
@@ -51,7 +52,7 @@ class Candidate(Context):
         self.compactions = Compactions(self.deps, self.view)
         self.backups = Backups(lock)
         self.expected = 0.0
-        self.stores_kubernetes: bool | None = None
+        self.control_plane = ControlPlane(lock)
 
     def skip(self, reason: str, message: str) -> Result:
         """Leave the member out."""

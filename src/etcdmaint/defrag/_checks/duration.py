@@ -5,24 +5,17 @@ A limit that is not known stops nothing. The result names it, with the field tha
 
 from __future__ import annotations
 
-import asyncio
 import math
-from contextlib import suppress
 from dataclasses import replace
 
-from etcdmaint._control_plane.controllers import is_stacked
-from etcdmaint._prefixes import has_control_plane
-from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._checks.context import Candidate
 from etcdmaint.defrag._checks.reading import reads_first
 from etcdmaint.defrag._checks.result import GO, Result
 from etcdmaint.defrag._copy_room import unknown_disks
 from etcdmaint.defrag._duration import turn_limit
 from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes, unread
-from etcdmaint.errors import EtcdError, PermissionDenied
+from etcdmaint.defrag._member.control_plane import GUIDE
 from etcdmaint.quantities import rough_duration
-
-_GUIDE = "docs/how-to/keep-controllers-running.md"
 
 
 async def within_time_limit(it: Candidate) -> Result:
@@ -95,14 +88,14 @@ async def _warn_of_controllers(it: Candidate, probes: Probes, prediction: Predic
         return
     waits = f"kube-controller-manager waits {rough_duration(deadline)}"
     times = f"for about {rough_duration(it.expected)}, and {waits}"
-    if stated or probes.api_server or await _is_stacked(it):
+    if stated or probes.api_server or await it.control_plane.is_beside(it.row.member_id):
         why = f"the API server beside {name} does not answer {times}. On k3s, etcd exits with it"
-    elif await _stores_kubernetes(it):
+    elif await it.control_plane.is_stored():
         why = f"API servers keep sending requests to {name}. It does not answer {times} by default"
     else:
         return
     what = "Controllers may lose their leader election and exit"
-    it.record.warn("ControllersMayRestart", what, f"{why}. See {_GUIDE}")
+    it.record.warn("ControllersMayRestart", what, f"{why}. See {GUIDE}")
 
 
 async def _note_assumption(it: Candidate, deadline: float, *, known: bool) -> None:
@@ -111,29 +104,9 @@ async def _note_assumption(it: Candidate, deadline: float, *, known: bool) -> No
     # The rate of a smaller member is never recorded, so the note would stay for ever.
     if size < turn_limit.TELLING_SIZE or deadline == math.inf:
         return
-    if known or await _stores_kubernetes(it):
+    if known or await it.control_plane.is_stored():
         it.record.note_once(
             "The disk is not measured yet",
             f"below {size / deadline / 1e6:.0f} MB/s, {it.row.name} is blocked for more than "
             f"{rough_duration(deadline)}, and kube-controller-manager may exit",
         )
-
-
-async def _is_stacked(it: Candidate) -> bool:
-    member = next(each for each in it.seen.members if each.id == it.row.member_id)
-    prefix, timeout = it.view.target.kubernetes_prefix, it.deps.timing.rpc_timeout
-    try:
-        return await is_stacked(it.lock.client(), member, prefix, timeout=timeout)
-    except PermissionDenied:
-        return False
-
-
-async def _stores_kubernetes(it: Candidate) -> bool:
-    if it.stores_kubernetes is None:
-        # A search that only serves a warning must not hold up the run, so it is tried once.
-        it.stores_kubernetes = False
-        keyspace = Keyspace(it.view.target.kubernetes_prefix.encode())
-        with suppress(EtcdError, TimeoutError):
-            async with asyncio.timeout(it.deps.timing.rpc_timeout):
-                it.stores_kubernetes = await has_control_plane(it.lock.client(), keyspace)
-    return it.stores_kubernetes

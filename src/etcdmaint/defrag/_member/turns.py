@@ -121,6 +121,8 @@ class Turns:
         self.own: list[Turn] = []
         self.reads: dict[int, float] = {}
         """For how many seconds each member was seen to read its file."""
+        self.last_probes: dict[int, Probes] = {}
+        """What `probes` has last found for each member."""
         self.full = False
         """Whether NOSPACE was armed at the last decision: no controller can renew a Lease then."""
 
@@ -205,7 +207,9 @@ class Turns:
         member = next((m for m in cluster.members if m.id == member_id), None)
         if member is None:
             return Probes()
-        return await self._deps.environment.probes(self._view.target, cluster, member)
+        probes = await self._deps.environment.probes(self._view.target, cluster, member)
+        self.last_probes[member_id] = probes
+        return probes
 
     @property
     def _max_turn(self) -> float | None:
