@@ -65,7 +65,7 @@ P21: NOSPACE triggers a run at once, and a percentage when two consecutive measu
 P22: The threshold that triggered a run is added to its rule, so the run selects the member that caused it.
 P23: A trigger creates no run while the cluster has an unfinished one or a fault other than NOSPACE. NOSPACE does not wait for a paused run.
 P24: A percentage does not trigger again for a member within `minIntervalSeconds` of its defragmentation.
-P25: A policy backs off exponentially after runs that failed or did not clear their trigger.
+P25: A policy backs off exponentially after runs that failed or did not clear their trigger. One run that had nothing to do delays no other.
 P30: A policy creates no run while its cluster is missing or paused.
 P31: Several policies can refer to the same cluster.
 P32: Deleting a policy deletes its runs.

@@ -166,6 +166,7 @@ class _Term:
         measured = (deps, compactors, policies, options.connection_intervals)
         connections, clusters = ConnectionController(*measured), ClusterController(*measured)
         policies.know_clusters(connections, clusters)
+        policies.after_run += (connections.note_run, clusters.note_run)
         self.defrags.clusters = protections
         floods = ConnectionFloods(deps, protections[0])
         connections.protection = floods

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.connection import ETCD_CONNECTIONS, ConnectionCondition
-from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefragStatus
 from etcdmaint.api.metadata import allowed_unsafe_version, generation_of
 from etcdmaint.api.objects import ClusterKey, part_of
 from etcdmaint.api.policy import (
@@ -92,6 +92,10 @@ class PolicyState(SharedObject):
     """The UIDs of the runs in its namespace that another controller has given up. They hold up no other."""
     cluster: ClusterKey | None = None
     """The one that its samples and decisions are about."""
+    outdated_at: datetime | None = None
+    """As in `Situation`."""
+    was_paused: bool = False
+    """Whether the policy or its cluster was paused at the last decision."""
 
 
 class PolicyController(Controller[PolicyState]):
@@ -102,6 +106,8 @@ class PolicyController(Controller[PolicyState]):
 
     def __init__(self, deps: Dependencies, defrags: Controller[Any]) -> None:
         super().__init__(deps)
+        self.after_run: list[Callable[[ClusterKey], None]] = []
+        """Each is called with the cluster of any EtcdDefrag that ends."""
         self._defrags = defrags
         self._cluster_of = deps.resolver.key
         self._runs = RunIndex()
@@ -209,6 +215,7 @@ class PolicyController(Controller[PolicyState]):
         """An EtcdDefrag has changed, or is gone."""
         it = self._tracked.get(controller_of(run.obj))
         self._left.pop(run.ref.uid, None)
+        cluster = self._runs.unfinished.get(run.ref.uid)
         # A deleted one without our finalizer is not carried on, whoever else holds the object.
         if exists and (has_finalizer(run.obj) or not run.deleting):
             self._runs.put(run.obj, self._cluster_of(run.obj))
@@ -223,9 +230,26 @@ class PolicyController(Controller[PolicyState]):
         if it is not None:
             it.changed.set()
         if run.ref.uid not in self._runs.unfinished:
+            if cluster is not None:
+                self._on_run_end(run, cluster)
             waiting = sorted((each for each in self if each.waits), key=_since)
             for each in waiting[: max(0, self._free)]:
                 each.changed.set()
+
+    def _on_run_end(self, run: Tracked, cluster: ClusterKey) -> None:
+        """Outdate what was measured before, whoever has created the run."""
+        for listener in self.after_run:
+            listener(cluster)
+        if EtcdDefragStatus.of(run.obj).defragmented:
+            for it in self:
+                if it.cluster and self._is_same_etcd(it.cluster, cluster):
+                    it.outdated_at = self._deps.clock.now()
+
+    def _is_same_etcd(self, one: ClusterKey, other: ClusterKey) -> bool:
+        """Two etcds can have the same ID, so it counts only within a namespace."""
+        cluster_id = self._cluster_ids.get(one)
+        has_same_id = cluster_id is not None and self._cluster_ids.get(other) == cluster_id
+        return one == other or (has_same_id and one[0] == other[0])
 
     @property
     def _free(self) -> int:
@@ -272,6 +296,11 @@ class PolicyController(Controller[PolicyState]):
         }
         if it.since_generation != it.generation:
             it.since_generation, it.since = it.generation, self._deps.clock.monotonic()
+        obstacle, _ = self._cluster_fault(cluster) or (None, "")
+        is_paused = policy.suspended or obstacle is PolicyResult.CLUSTER_PAUSED
+        if it.was_paused and not is_paused:
+            it.outdated_at = self._deps.clock.now()  # People pause to defragment by hand.
+        it.was_paused = is_paused
         try:
             return await self._act(it, policy)
         finally:
@@ -324,7 +353,6 @@ class PolicyController(Controller[PolicyState]):
         attempt: Attempt | None,
     ) -> Situation:
         now, key = self._deps.api.server_now(), self._cluster_of(it.obj)
-        cluster_id = self._cluster_ids.get(key)
         coming = [
             other.ref.namespace
             for other in self
@@ -340,10 +368,7 @@ class PolicyController(Controller[PolicyState]):
         unfinished = {
             uid
             for uid, other in (self._runs.unfinished | self._claims).items()
-            if other == key
-            or (cluster_id is not None and self._cluster_ids.get(other) == cluster_id)
-            # Two etcds can have the same ID.
-            if other[0] == it.ref.namespace and uid not in it.abandoned
+            if self._is_same_etcd(key, other) and uid not in it.abandoned
         }
         awaited = self._deps.clock.monotonic() - max(it.sampled, it.since)
         return Situation(
@@ -365,6 +390,7 @@ class PolicyController(Controller[PolicyState]):
             hint=it.hint,
             connection_healthy=self._is_healthy_connection(key),
             unmeasured=awaited >= _STALE.total_seconds(),
+            outdated_at=it.outdated_at,
         )
 
     async def _refusal(self, it: PolicyState) -> Condition | None:

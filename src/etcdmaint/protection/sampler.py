@@ -17,6 +17,7 @@ from etcdmaint.errors import EtcdError, MemberUnreachable
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
 from etcdmaint.health._history import RestoreDetector, answers_in
+from etcdmaint.health._outdated import may_have_restarted
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size
@@ -127,7 +128,7 @@ class Sampler:
         if fullest and self._samples % _ALL_EVERY and not ask_all:
             with contextlib.suppress(EtcdError):
                 status = await cluster.client(self._fullest).status(timeout=_TIMEOUT)
-                if not status.errors:
+                if not (status.errors or self._may_have_new_quota(self._fullest, status)):
                     statuses = {**self.observation.statuses, self._fullest: status}
                     self.observation = replace(self.observation, statuses=statuses)
                     self.sizes[self._fullest] = member_sizes(
@@ -146,7 +147,8 @@ class Sampler:
         if due := now - self._scraped_at >= interval:
             self._scraped_at = now
         for member_id, status in answers.items():
-            if not status.db_size_quota and (due or member_id not in self.sizes):
+            is_unknown = member_id not in self.sizes or self._may_have_new_quota(member_id, status)
+            if not status.db_size_quota and (due or is_unknown):
                 found = await cluster.metrics(member_id, timeout=_TIMEOUT)
                 metrics[member_id] = found or metrics.get(member_id)
         seen = self.observation = Observation(
@@ -168,6 +170,12 @@ class Sampler:
         # A member without a leader is cut off, and its figures stand still.
         self._fullest = max(voters, key=lambda i: (answers[i].leader != 0, self._share(i)))
         return answers[self._fullest]
+
+    def _may_have_new_quota(self, member_id: int, status: MemberStatus) -> bool:
+        """Whether a member whose quota comes from its /metrics may have restarted since the last sample."""
+        if status.db_size_quota or not self.observation.metrics.get(member_id):
+            return False
+        return may_have_restarted(self.observation.status(member_id), status)
 
     def _share(self, member_id: int) -> float:
         sizes = self.sizes[member_id]

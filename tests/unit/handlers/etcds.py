@@ -69,6 +69,8 @@ class Cluster(FakeCluster):
     """Whether Status has the store's revision, and /metrics how far it is compacted."""
     lagging: int | None = None
     """The compacted revision in the voter's /metrics, if that is an old one."""
+    changed: Json = field(default_factory=dict)
+    """Fields of every member's status."""
 
     async def statuses(self, timeout: float) -> dict[int, MemberStatus]:
         self.measured += 1
@@ -77,6 +79,7 @@ class Cluster(FakeCluster):
             each.id: status(each.id, leader=0, **log, **_ROOMY if each.is_learner else {})
             for each in self.members
         }
+        found = {n: replace(each, **self.changed) for n, each in found.items()}
         if self.tells_history:
             head = self.stores[0].revision
             found = {

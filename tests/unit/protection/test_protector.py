@@ -35,6 +35,16 @@ async def test_a_quota_that_the_first_scrape_missed_is_known_at_the_next_sample(
     assert (sampler.sizes[1].quota, cluster.metrics.await_count) == (QUOTA, 2)
 
 
+async def test_a_quota_that_a_quick_restart_has_raised_is_known_at_the_next_sample():
+    sampler = Sampler(FakeClock())
+    for term, quota in (7, QUOTA), (8, 2 * QUOTA):
+        cluster = cluster_of(using(10, db_size_quota=0, raft_term=term))
+        cluster.metrics.return_value = MemberMetrics(quota=quota)
+        for _ in range(10):
+            await sampler.sample(cluster, TARGET)
+            assert (sampler.sizes[1].quota, cluster.metrics.await_count) == (quota, 1)
+
+
 @pytest.mark.parametrize(("percent", "followed"), [(50, 2), (60, 1)])
 async def test_the_leader_is_followed_unless_another_member_is_fuller(percent, followed):
     cluster = cluster_of(using(percent, 1, leader=2), using(50, 2, leader=2))

@@ -57,7 +57,7 @@ def _present_reason(
     if wait := _back_off_to_name(it, status, found):
         return wait
     # Sizes cross a share at each compaction. What was said stays for as long as it is in force.
-    if found is withheld.LITTLE_TO_RECLAIM:
+    if found in withheld.LITTLE_TO_RECLAIM.values():
         return _first_said(_waits_in_force(it, status), said) or found
     if found in (None, withheld.UNDECIDED):
         in_force = _waits_in_force(it, status)

@@ -12,6 +12,7 @@ from etcdmaint.api.policy import EtcdDefragPolicyStatus, WhenSpec
 from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, evaluate
 from etcdmaint.defrag.scheduling import _withheld as withheld
+from etcdmaint.defrag.scheduling._empty_runs import SHARES, doubted_until
 from etcdmaint.defrag.scheduling._skipped_leader import skipped_until
 from etcdmaint.defrag.scheduling._withheld import Withheld
 from etcdmaint.defrag.scheduling.policy_record import Sample, Situation, exceeds_share, was_before
@@ -30,7 +31,11 @@ def trigger(it: Situation, status: EtcdDefragPolicyStatus) -> Cause | Withheld |
         return withheld.UNHEALTHY if lasts else withheld.UNDECIDED
     unfinished = it.busy or any(not own.phase.terminal for own in it.runs)
     last = status.last_run.completed_at if status.last_run else None
-    samples = [sample for sample in it.samples if not was_before(sample, last)]
+    samples = [
+        sample
+        for sample in it.samples
+        if not (was_before(sample, last) or was_before(sample, it.outdated_at))
+    ]
     if when.no_space and samples and samples[-1].no_space:
         is_free = not unfinished or _passes_paused_runs(it, status)
         return Cause.NO_SPACE if is_free else withheld.OTHER_RUN
@@ -46,7 +51,7 @@ def _by_shares(
 ) -> Cause | Withheld | None:
     """The share that a member exceeds in all samples. If each such member must wait, the first wait to end."""
     waits: list[list[Withheld]] = []
-    for cause in (Cause.QUOTA_USAGE, Cause.FRAGMENTATION):
+    for cause in SHARES:
         rule = _rule(it, cause)
         over = [
             {member.member_id for member in sample.members if _exceeds(when, cause, rule, member)}
@@ -59,11 +64,13 @@ def _by_shares(
                 waits.append(own)
     if waits:
         return _first_to_end(waits)
-    is_nearly_full = all(
-        any(_exceeds(when, Cause.QUOTA_USAGE, Rule(all=True), each) for each in sample.members)
-        for sample in samples
-    )
-    return withheld.LITTLE_TO_RECLAIM if is_nearly_full else None
+    for cause in SHARES:
+        if all(
+            any(_exceeds(when, cause, Rule(all=True), each) for each in sample.members)
+            for sample in samples
+        ):
+            return withheld.LITTLE_TO_RECLAIM[cause]
+    return None
 
 
 def member_waits(
@@ -79,6 +86,8 @@ def member_waits(
     ]
     if until := skipped_until(status, member, it.now):
         waits.append(withheld.leader_skipped(until))
+    if until := doubted_until(status.empty_runs, member, it.now):
+        waits.append(withheld.found_nothing(until))
     return waits
 
 

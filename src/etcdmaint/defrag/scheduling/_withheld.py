@@ -15,6 +15,7 @@ from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus
 from etcdmaint.api.metadata import is_paused
 from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
+from etcdmaint.api.vocabulary import Cause
 from etcdmaint.defrag._cluster.view import PAUSED
 from etcdmaint.defrag._hold import HOLDS
 from etcdmaint.defrag.scheduling.policy_record import OwnRun
@@ -41,10 +42,16 @@ UNMEASURED: Final = Withheld(
 )
 UNHEALTHY: Final = Withheld("spec.when triggers no run until etcd is reachable and healthy again.")
 OTHER_RUN: Final = Withheld("A run is due, and waits until another EtcdDefrag for this etcd ends.")
-LITTLE_TO_RECLAIM: Final = Withheld(
-    "A member is above spec.when.quotaUsageAbove, but has too little to reclaim for spec.rule. A run "
-    "follows when deletions or a compaction have freed more."
-)
+LITTLE_TO_RECLAIM: Final = {
+    Cause.QUOTA_USAGE: Withheld(
+        "A member is above spec.when.quotaUsageAbove, but has too little to reclaim for "
+        "spec.rule.minReclaim. A run follows when deletions or a compaction have freed more."
+    ),
+    Cause.FRAGMENTATION: Withheld(
+        "A member is above spec.when.fragmentationAbove, but has too little to reclaim for "
+        "spec.rule.minReclaim. For a run, lower that and set spec.rule.fragmentationAbove."
+    ),
+}
 FIRST_DRY_RUN: Final = Withheld("The first dry run waits until the EtcdConnection is Healthy.")
 DRY_RUNS: Final = "The policy makes only dry runs, which change nothing."
 
@@ -100,6 +107,15 @@ def leader_skipped(until: datetime) -> Withheld:
     text = (
         f"The leader triggers no run until {moment(until)}, unless its size changes much. The last run "
         "skipped it, because moving the leadership would delay the expiry of keys."
+    )
+    return Withheld(text, until)
+
+
+def found_nothing(until: datetime) -> Withheld:
+    """Several runs in a row have contradicted the measurements that triggered them (P25)."""
+    text = (
+        f"The last runs found nothing to do. spec.when triggers no other until {moment(until)}, unless a "
+        "file grows much or etcd is full."
     )
     return Withheld(text, until)
 

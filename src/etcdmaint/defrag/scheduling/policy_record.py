@@ -27,6 +27,7 @@ from etcdmaint.api.policy import (
 from etcdmaint.api.vocabulary import Cause, Outcome, Phase, PolicyCondition, PolicyResult, Role
 from etcdmaint.defrag._checks.quota import EXPIRING_KEYS
 from etcdmaint.defrag.rule import MemberSizes, is_fragmented, is_over_quota_share
+from etcdmaint.defrag.scheduling._empty_runs import SHARES, is_empty, one_more
 from etcdmaint.defrag.scheduling._skipped_leader import skipped_leader, with_low
 from etcdmaint.errors import SpaceExceeded, UnsafeEtcdVersion
 
@@ -109,6 +110,8 @@ class Situation:
     """Whether the cluster is an EtcdConnection whose present spec was found Healthy."""
     unmeasured: bool = False
     """Whether a measurement is overdue. Without samples and without this, the first is awaited."""
+    outdated_at: datetime | None = None
+    """Earlier samples trigger nothing: any run has defragmented the cluster then, or a pause has ended."""
 
 
 def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
@@ -118,6 +121,7 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
     unsuccessful_ticks = None if edited else status.unsuccessful_ticks
     successful = status.last_successful_time
     skipped = None if edited else status.skipped_leader
+    empty = None if edited else status.empty_runs
     members = {member.member_id: member.defragmented_at for member in status.members}
     awaited = {run.name for run in status.active}
     if attempt is not None and attempt.result is PolicyResult.CREATED:
@@ -139,8 +143,10 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
             continue
         found = EtcdDefragStatus.of(run.obj)
         cause = last.cause if last and last.name == run.name else None
-        in_vain = run.phase is Phase.FAILED or _left_standing(it, cause, run)
-        if in_vain:
+        if cause in SHARES and is_empty(found):
+            empty = one_more(empty, it.samples[-1].members if it.samples else (), it.now)
+            failures = 0
+        elif run.phase is Phase.FAILED or _left_standing(it, cause, run):
             failures += 1
         elif cause is Cause.NO_SPACE or (cause in (None, Cause.SCHEDULE) and run.dry):
             pass  # the next measurement tells, or nothing does
@@ -156,6 +162,7 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
                 and row.finished_at
             ):
                 members[row.member_id] = row.finished_at
+                empty = None
         end = find_condition(found.conditions, run.phase) or {}
         last = LastRun(
             name=run.name,
@@ -191,6 +198,7 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
             "failures": failures or None,
             "unsuccessful_ticks": unsuccessful_ticks,
             "skipped_leader": skipped,
+            "empty_runs": empty,
             "members": tuple(
                 DefragmentedMember(member_id=member_id, defragmented_at=at)
                 for member_id, at in sorted(members.items())

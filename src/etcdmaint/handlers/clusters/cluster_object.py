@@ -9,7 +9,7 @@ from functools import partial
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus, ForecastStatus
 from etcdmaint.api.metadata import is_paused
-from etcdmaint.api.objects import part_of
+from etcdmaint.api.objects import ClusterKey, part_of
 from etcdmaint.compaction.compactor import Compactors
 from etcdmaint.compaction.election import wait_for_compaction
 from etcdmaint.compaction.progress import longest_gap
@@ -73,7 +73,15 @@ class ClusterObjectController(CompactingController[ClusterObject]):
         """Measure the cluster of one object; at most 32 of a namespace are measured at the same time."""
         async with self._limit.place(it.ref.namespace):
             await self._refresh_sizes(it)
+            if compactor := it.compaction.compactor:
+                it.etcd.note_compaction(compactor.progress.outcome.revision)
             return await it.etcd.measure(it.generation, compaction_gap=self._compaction_gap(it))
+
+    def note_run(self, cluster: ClusterKey) -> None:
+        """A run has ended, and may have seen another quota: the next measurement reads /metrics too."""
+        for it in self:
+            if it.ref.key == cluster:
+                it.etcd.reread_metrics()
 
     def _compaction_gap(self, it: ClusterObject) -> float:
         """An API server compacts at its own interval, however long the object's is."""

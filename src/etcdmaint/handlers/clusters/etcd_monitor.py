@@ -29,9 +29,10 @@ from etcdmaint.handlers.runtime.connection_pool import SharedConnection
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health._compacted import CompactionWitness, told_by
 from etcdmaint.health._history import RestoreDetector, answers_in
+from etcdmaint.health._outdated import is_scrape_outdated
 from etcdmaint.health.measurement import Measurement, measurement_of, unreachable
 from etcdmaint.health.result import Check
-from etcdmaint.health.survey import Survey, take_survey
+from etcdmaint.health.survey import Survey, scrape, take_survey
 from etcdmaint.kube.client import KubeError
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.target import Target
@@ -85,6 +86,8 @@ class EtcdMonitor:
         self._scrapes = ScrapeHistory()
         self._detector = RestoreDetector()
         self._compaction_gap = 0.0
+        self._compacted_to = 0
+        self._was_compacted = False
 
     async def open(self, generation: int, *, urgent: bool = False) -> ClusterClient | None:
         """Connect, and again where the spec (by its generation) or a Secret has changed.
@@ -133,6 +136,15 @@ class EtcdMonitor:
         self._read_at = self._scraped_at = -math.inf
         self.reread_members()
 
+    def reread_metrics(self) -> None:
+        """Have the next measurement read /metrics. It comes no sooner for that."""
+        self._scraped_at = -math.inf
+
+    def note_compaction(self, revision: int) -> None:
+        """Tell the next measurement how far history is known to be compacted."""
+        self._was_compacted |= revision > self._compacted_to
+        self._compacted_to = revision
+
     def reread_members(self) -> None:
         """Have `open` read the member list again, which needs no Kubernetes API."""
         # Only this user waits for a silent member: protection may have no seconds to spare.
@@ -178,7 +190,7 @@ class EtcdMonitor:
         """One Status RPC a member and a read of one key; the rest as `open`.
 
         Metrics are read and the members compared as often as the member list is read, and after a failure.
-        `compaction_gap` is as in `Survey`.
+        Metrics are also read when they are seen to be outdated. `compaction_gap` is as in `Survey`.
         """
         self._compaction_gap = compaction_gap
         client = await self._open(generation, urgent=False, check_seeds=True)
@@ -219,7 +231,17 @@ class EtcdMonitor:
             count_keys=count,
             previous=None if whole else self._survey,
         )
+        if not whole and self._is_outdated(survey):
+            whole = True
+            pages = await scrape(
+                client,
+                survey.observation.statuses,
+                now=self._deps.clock.now().timestamp(),
+                timeout=self._intervals.rpc_timeout,
+            )
+            survey = replace(survey, latest=pages)
         if whole:
+            self._was_compacted = False
             self._scraped_at = now
             earlier, latest = self._scrapes.add(survey.latest)
             survey = replace(survey, latest=latest, earlier=earlier)
@@ -236,6 +258,11 @@ class EtcdMonitor:
         found = measurement_of(survey, of_same_metrics=self._checks if same else ())
         self._checks = found.checks
         return survey, found
+
+    def _is_outdated(self, survey: Survey) -> bool:
+        return self._survey is not None and is_scrape_outdated(
+            self._survey, self._checks, survey, was_compacted=self._was_compacted
+        )
 
     async def _see_compaction(self, client: ClusterClient, survey: Survey, prefix: str) -> None:
         """Show the witness a new scrape, or have it read where that does not tell."""

@@ -118,14 +118,70 @@ def test_a_run_that_leaves_its_condition_standing_counts_as_in_vain() -> None:
     assert PolicyResult.BACKING_OFF in world.told
 
 
-def test_a_run_that_has_skipped_every_member_was_in_vain() -> None:
-    """P25: it has read another quota than was measured."""
+def test_a_run_that_could_not_take_a_due_member_was_in_vain() -> None:
+    """P25."""
     world = World(when={**FULL, "minIntervalSeconds": 0})
-    world.result = rows(outcome="Skipped", dbSizeBefore=1900 * MIB, quotaBytes=8192 * MIB)
+    world.result = rows(outcome="Skipped", reason="RestartCountTooHigh")
     for _ in range(8):
         look(world, db=1900, used=1000)
     assert len(world.made) == 1
     assert world.status.failures == 1
+
+
+def after_empty_runs(count, **spec):
+    """The runs read another quota than is measured."""
+    world = World(when=FULL, historyLimit=0, **spec)
+    world.result = rows(outcome="Skipped", reason="BelowThreshold", quotaBytes=4096 * MIB)
+    while len(world.made) < count or world.ends:
+        look(world, db=1700, used=1600)
+    return world
+
+
+def test_a_run_that_had_nothing_to_do_delays_no_other():
+    """P25."""
+    world = after_empty_runs(1)
+    assert (world.status.failures, world.message()[:13]) == (None, "No run is due")
+    world.result = rows(dbSizeAfter=MIB, finishedAt=format_time(world.now))
+    for _ in range(2):
+        look(world, db=1700, used=100)
+    assert len(world.made) == 2
+    look(world, 200, db=100)
+    assert world.status.empty_runs is None
+
+
+def test_runs_that_keep_finding_nothing_become_rare():
+    """P25: with pauses of 0, 5, 10, 20, 40, 80 and 160 minutes."""
+    world = after_empty_runs(8)
+    assert 315 < world.elapsed / 60 < 345
+    assert "found nothing to do" in world.message()
+
+
+@pytest.mark.parametrize("need", [{"db": 1800}, {"db": 1700, "no_space": True}])
+def test_empty_runs_hold_back_no_file_that_grows_or_is_full(need):
+    """P25."""
+    world = after_empty_runs(5)
+    for _ in range(2):
+        look(world, used=1000, **need)
+    assert len(world.made) == 6
+
+
+def test_empty_runs_do_not_hold_back_the_schedule():
+    """P25."""
+    world = after_empty_runs(5, schedule={"cron": "0 1 * * *"})
+    look(world, 3600 - world.elapsed, db=1700, used=1600)
+    assert world.made[-1].cause is Cause.SCHEDULE
+
+
+@pytest.mark.parametrize("when", [FRAGMENTED, FULL])
+def test_a_share_that_is_met_with_too_little_to_reclaim_names_both_fields(when):
+    world = World(when=when)
+    for _ in range(2):
+        look(world, db=40, used=16, quota=48)
+    assert f"spec.when.{list(when)[-1]}, but" in world.message()
+    assert "spec.rule.minReclaim" in world.message()
+    world.edit(rule={"minReclaim": "8Mi", "fragmentationAbove": "45%"})
+    look(world, db=40, used=16, quota=48)
+    assert len(world.made) == 1
 
 
 def test_a_dry_run_for_an_alarm_counts_once() -> None:
