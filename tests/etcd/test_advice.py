@@ -115,6 +115,17 @@ def test_a_healthy_cluster_gets_no_deadline_and_no_harm(start, shape):
     assert (scene.deadline, scene.load.refused_at) == (None, None)
 
 
+def test_compactions_by_hand_do_not_end_the_warning(start):
+    scene = start(quota=64)
+    scene.write(rewrite(50_000), 10)
+    for _ in range(2):
+        wait_until(lambda: scene.first.status().db_size_in_use > 3 * MIB, "history has grown", 60)
+        scene.cluster.etcdctl("compact", "--physical", str(scene.first.status().revision))
+        wait_until(lambda: scene.first.status().db_size_in_use < 2 * MIB, "it is dropped", 60)
+    assert scene.diagnose() == "AT RISK"
+    assert "its last compaction was" in scene.text
+
+
 @pytest.mark.parametrize("shape", soak(*FILLING))
 def test_a_filling_cluster_gets_its_deadline_and_a_cure(start, shape):
     """It is left to fill first, which shows the true time, and that the cure is needed.

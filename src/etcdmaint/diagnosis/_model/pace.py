@@ -245,8 +245,9 @@ def _interval(
 ) -> float | None:
     """Return the longest interval of a compactor; None if the compactions may have been a person's.
 
-    A compactor leaves an interval of history, or comes every five minutes as etcd's revision mode does.
-    A person leaves a few seconds. `age` is that of the oldest revision, at most.
+    A compactor leaves an interval of history, or keeps one of etcd's fixed times: five minutes in revision
+    mode, and an hour for a long retention. A person leaves a few seconds.
+    `age` is that of the oldest revision, at most.
     """
     last = signs.before.last_compaction
     count = signs.before.compactions
@@ -266,7 +267,7 @@ def _interval(
         gap = min(gap, max(idle + unused, left))
     # History that is no longer than the watch speaks for a compactor only if that came during the watch.
     leaves_interval = 2 * (age - idle) >= gap + watched
-    is_by_clock = count > 1 and round(gap / 60) == USUAL_INTERVAL / 60
+    is_by_clock = count > 1 and 60 * round(gap / 60) in (USUAL_INTERVAL, HOUR)
     return gap if leaves_interval or is_by_clock else None
 
 
