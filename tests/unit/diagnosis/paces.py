@@ -22,7 +22,7 @@ class Stopwatch:
 
 def seen(
     rate, old, *, every=None, ago=0, free=0, uptime=DAY, count=None, kubernetes=False,
-    put=0, rounds=1000, timed=True, **facts,
+    put=0, rounds=1000, timed=True, defragmented=0, **facts,
 ):  # fmt: skip
     """Diagnose 500 MiB of live data and `old` MiB, while `rate` MiB a second replace values."""
     now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
@@ -42,7 +42,7 @@ def seen(
     count = (uptime // every if every else 0) if count is None else count
     metrics = MemberMetrics(
         process_start=NOW - uptime, last_compaction=NOW - ago if count and timed else None,
-        compactions=count, put_bytes=round(put * MIB),
+        compactions=count, put_bytes=round(put * MIB), defrag_count=defragmented,
     )  # fmt: skip
     signs = Signs(
         before=metrics, after=metrics, at=NOW, live=500 * MIB, old=old * MIB, kubernetes=kubernetes,

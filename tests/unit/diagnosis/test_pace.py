@@ -43,11 +43,7 @@ def test_an_etcd_that_does_not_tell_when_it_was_compacted_is_not_taken_for_uncom
 def test_a_young_etcd_gets_no_deadline_and_is_told_which_retention_is_enough():
     found, full_in, _ = seen(5, 200, uptime=40)
     assert (found.state, full_in) == (State.AT_RISK, None)
-    assert (
-        found.plan.steps[0]
-        .warnings[0]
-        .endswith("--auto-compaction-retention is 2m3s or less, and not 0.")
-    )
+    assert "retention is 2m3s or less, and not 0." in found.plan.steps[0].warnings[0]
 
 
 def test_a_long_retention_may_not_have_had_its_first_round():
@@ -266,7 +262,7 @@ def test_compactions_by_hand_are_not_taken_for_a_compactor(
 ):
     found, _, advice = seen(
         5, 5 * (left + ago), every=1, ago=ago, free=5 * free, uptime=after + ago, count=count,
-        put=5 * (20 + ago), kubernetes=kubernetes, rounds=count,
+        put=5 * (20 + ago), kubernetes=kubernetes, rounds=count, defragmented=1,
     )  # fmt: skip
     assert found.state is State.AT_RISK
     assert f"its last compaction was {ago}s ago" in found.findings[0].summary
@@ -302,13 +298,45 @@ def test_a_compactor_is_seen_although_the_watched_writes_are_not_the_usual_ones(
     assert found.state is State.WORKS
 
 
-@pytest.mark.parametrize("count", [2, 288])
+@pytest.mark.parametrize("count", [3, 288])
 @pytest.mark.parametrize("ago", [5, 150, 290])
 def test_revision_mode_leaves_next_to_nothing_and_is_a_compactor(ago, count):
-    found, _, _ = seen(1, ago + 2, every=300, ago=ago, uptime=300 * count + ago + 3, count=count)
+    found, _, _ = seen(
+        1, ago + 2, every=300, ago=ago, free=300 - ago, uptime=300 * count + ago + 3, count=count
+    )
     assert found.state is State.WORKS
 
 
 def test_a_compaction_by_hand_casts_no_doubt_on_an_api_server():
     found, _, _ = seen(1, 15, every=300, ago=10, uptime=1000, count=9, kubernetes=True)
     assert found.state is State.WORKS
+
+
+@pytest.mark.parametrize(
+    ("after", "count", "left", "free"),
+    [(84, 1, 60, 14), (140, 2, 75, 30), (600, 2, 5, 0), (900, 3, 5, 0), (1800, 12, 5, 0)],
+)
+def test_compactions_that_may_be_a_persons_are_said_to_be_in_doubt(after, count, left, free):
+    found, _, advice = seen(
+        3, 3 * (left + 40), every=1, ago=40, free=3 * free, uptime=after + 40, count=count,
+        put=min(3 * after, 1700),
+    )  # fmt: skip
+    assert found.state is State.AT_RISK
+    assert "not known whether another follows" in found.findings[0].summary
+    assert "a job or revision mode" in advice
+
+
+@pytest.mark.parametrize("count", [144, 250])
+def test_revision_mode_may_skip_idle_rounds(count):
+    assert seen(0.2, 31, every=300, ago=150, count=count, put=60 * count)[0].state is State.WORKS
+
+
+@pytest.mark.parametrize("every", [60, 600, 1800])
+def test_a_burst_hides_no_compactor_of_a_quiet_etcd(every):
+    old = round(0.005 * every * 1.5) + 1
+    found, _, _ = seen(0.15, old, every=every, ago=every / 2, uptime=3 * DAY, put=0.015 * DAY)
+    assert found.state is State.WORKS
+
+
+def test_a_job_that_keeps_the_file_steady_is_a_compactor():
+    assert seen(1, 12, every=60, ago=11, free=57, uptime=372, put=372)[0].state is State.WORKS

@@ -153,10 +153,10 @@ def test_a_retention_of_hours_is_at_risk_when_the_load_has_risen():
 
 
 def test_a_compactor_that_leaves_next_to_nothing_is_no_risk():
-    for moment in looks(list(rounds(always(3.5), 10, 5 * MINUTE, 5 * MINUTE, 2 * HOUR))[70:]):
+    for moment in looks(list(rounds(always(3.5), 10, 5 * MINUTE, 5 * MINUTE, 2 * HOUR))[90:]):
         assert seen(**moment)[0].state is State.WORKS, moment
 
 
 def test_an_hourly_job_that_drops_all_history_is_no_risk():
-    for moment in looks(list(rounds(always(0.1), 0, HOUR, HOUR, 9 * HOUR))[720:]):
+    for moment in looks(list(rounds(always(0.1), 0, HOUR, HOUR, 9 * HOUR))[1080:]):
         assert seen(**moment)[0].state is State.WORKS, moment

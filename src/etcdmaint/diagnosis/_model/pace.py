@@ -143,13 +143,11 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     history = max(signs.old, min(by_revisions, in_use - signs.live))
     # The history and the free pages, in seconds of the present writes.
     held, unused = (history / rate, free / rate) if rate else (0.0, 0.0)
-    put, uptime, surge = _since_start(signs, now.scale * size)
-    # A burst makes history look young. A member that has outlived its room has a usual rate to date it by.
-    age = held * max(surge, 1) if put > room else held
-    if interval := _interval(report, signs, held, unused, age=age, watched=now.seconds):
-        kept = _regular(report, signs, interval, held, unused)
-    else:
-        kept = _irregular(report, signs, held, unused)
+    put, start = signs.before.put_bytes or 0, signs.before.process_start
+    uptime = max(signs.at - start, 1) if start else math.inf
+    surge = now.scale * size * uptime / put if put and start else 1.0
+    kept = _regular(report, signs, held, unused, surge=surge, watched=now.seconds)
+    kept = kept or _irregular(report, signs, held, unused)
     kept = replace(kept, least=0.0) if signs.may_be_protected else kept
     if not kept.regular and uptime <= _USUAL_HISTORY:
         surge = 1.0  # The mean of a member that has just started is not its usual load.
@@ -159,15 +157,6 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     if not (report.history and report.history.compacted_revision):
         put = min(put, signs.old)
     return Pace(room, live_rate, rate, history, kept, put / uptime, surge > 3 and not lasting)
-
-
-def _since_start(signs: Signs, rate: float) -> tuple[int, float, float]:
-    """Return the bytes and the seconds since the member started, and `rate` as a multiple of their mean."""
-    put = signs.before.put_bytes or 0
-    if not signs.before.process_start:
-        return put, math.inf, 1.0
-    uptime = max(signs.at - signs.before.process_start, 1)
-    return put, uptime, rate * uptime / put if put else 1.0
 
 
 def _rates(now: Activity, signs: Signs, room: int) -> tuple[float, float, float, float]:
@@ -216,68 +205,54 @@ def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float)
     if never or last:
         due = signs.kubernetes and since and idle < (3 if elected else 1.5) * USUAL_INTERVAL
         # An API server is taken to have its default, unless there were too few compactions for that.
-        most = max(_USUAL_HISTORY, 2 * _mean_gap(report, signs)) if due else math.inf
-    return Kept(min(least, most), most, seen)
-
-
-def _is_elected(report: ClusterSummary) -> bool:
-    """Whether the last compaction was announced in compact_rev_key, as a person's can be too."""
-    history = report.history
-    if history is None:
-        return False
-    return history.key_version > 1 and history.key_revision == history.compacted_revision
-
-
-def _mean_gap(report: ClusterSummary, signs: Signs) -> float:
-    """Return the mean seconds between the compactions since the member started; 0 if that is not known."""
-    last = signs.before.last_compaction
-    start = signs.before.process_start
-    rounds = signs.before.compactions
-    if not (last and start and rounds and report.history):
-        return 0.0
-    if _is_elected(report) and report.history.key_version == rounds + 1:
-        rounds += 1  # The first round of an election compacts nothing.
-    return max(last - start, 0) / rounds
-
-
-def _interval(
-    report: ClusterSummary, signs: Signs, held: float, unused: float, *, age: float, watched: float
-) -> float | None:
-    """Return the longest interval of a compactor; None if the compactions may have been a person's.
-
-    A compactor leaves an interval of history, or keeps one of etcd's fixed times: five minutes in revision
-    mode, and an hour for a long retention. A person leaves a few seconds.
-    `age` is that of the oldest revision, at most.
-    """
-    last = signs.before.last_compaction
-    count = signs.before.compactions
-    gap = _mean_gap(report, signs)
-    if not (last and count and gap):
-        return None
-    idle = max(signs.at - last - 1, 0)  # etcd rounds the time down to a second.
-    left = held - idle
-    rounds_watched = (signs.after.compactions or 0) - count
-    if rounds_watched > 0 and signs.after.last_compaction:
-        gap = max((signs.after.last_compaction - last) / rounds_watched, 1)
-        watched = 0.0
-    elif idle + watched > 1.5 * gap:
-        return None
-    elif unused and 1.5 * watched < idle + unused < 2 * left:
-        # The file has been through a whole round at this rate. The watch would have shown a shorter one.
-        gap = min(gap, max(idle + unused, left))
-    # History that is no longer than the watch speaks for a compactor only if that came during the watch.
-    leaves_interval = 2 * (age - idle) >= gap + watched
-    is_by_clock = count > 1 and 60 * round(gap / 60) in (USUAL_INTERVAL, HOUR)
-    return gap if leaves_interval or is_by_clock else None
+        span = last - (signs.before.process_start or last) if last else 0.0
+        most = (
+            max(_USUAL_HISTORY, 2 * span / ((signs.before.compactions or 0) + 1))
+            if due
+            else math.inf
+        )
+    doubt = ". It is not known whether another follows" if last else ""
+    return Kept(min(least, most), most, seen + doubt)
 
 
 def _regular(
-    report: ClusterSummary, signs: Signs, longest: float, held: float, unused: float
-) -> Kept:
-    """Return what a compactor keeps whose interval is at most `longest`."""
-    idle = max(signs.at - (signs.before.last_compaction or 0), 0)
+    report: ClusterSummary,
+    signs: Signs,
+    held: float,
+    unused: float,
+    *,
+    surge: float,
+    watched: float,
+) -> Kept | None:
+    """Return what a compactor keeps; None if it is overdue, or the compactions may have been a person's."""
+    before, history = signs.before, report.history
+    last, start, count = before.last_compaction, before.process_start, before.compactions
+    if not (last and start and count and history):
+        return None
+    idle = max(signs.at - last, 0)
     left = held - idle  # by the last compaction
-    elected = _is_elected(report)
+    elected = history.key_version > 1 and history.key_revision == history.compacted_revision
+    # The first round of an election compacts nothing.
+    longest = (last - start) / (count + (elected and history.key_version == count + 1))
+    # In revision mode a round leaves next to nothing, and the file holds just one interval.
+    single = unused and not elected and 4 * abs(left) < longest > 4 * abs(idle + unused - longest)
+    if (rounds := (signs.after.compactions or 0) - count) > 0 and signs.after.last_compaction:
+        longest = max((signs.after.last_compaction - last) / rounds, 1)
+    elif idle - 1 + watched > 1.5 * longest:  # etcd rounds the time down to a second.
+        return None
+    else:
+        has_lasted = last - start > (
+            HOUR if 60 * round(longest / 60) == USUAL_INTERVAL else FAR_SECONDS
+        )
+        is_steady = single and not before.defrag_count
+        keeps_up = is_steady or (has_lasted and (single or longest <= _USUAL_HISTORY))
+        if unused and 1.5 * watched < idle + unused < 2 * left:
+            # The file has been through a whole round at this rate. The watch would show a shorter one.
+            longest = min(longest, max(idle + unused, left))
+        age = held * max(surge, 1) if has_lasted else held  # A burst makes history look young.
+        repeats = count > 2 or left > _USUAL_HISTORY
+        if not (repeats and (keeps_up or 2 * (age - idle) >= longest + watched)):
+            return None
     if not elected and left > HOUR and idle < STALLED_SECONDS:
         longest = min(longest, HOUR)  # etcd waits for one retention, and then compacts hourly.
     # The mean is only a bound: an idle etcd skips rounds, and an API server may have got a shorter interval.
@@ -288,9 +263,7 @@ def _regular(
         if 2 * shortest > longest
         else "was compacted every {} on average"
     )
-    # In revision mode a round leaves next to nothing, and the file holds just one interval.
-    single = not elected and 4 * abs(left) < longest > 4 * abs(idle + unused - longest)
-    most = max(left, 0 if single and unused else longest) + longest
+    most = max(left, 0 if single else longest) + longest
     return Kept(least, most, f"it {how.format(_about(longest))}", True)
 
 

@@ -240,6 +240,8 @@ def _with_doubts(fill: Fill, steps: tuple[Step, ...]) -> tuple[Step, ...]:
         if facts.kubernetes:
             setting = "the API servers' --etcd-compaction-interval"
         text = f"Skip these steps if {setting} is {fits} or less, and not 0."
+        if not (facts.kubernetes or pace.kept.regular):
+            text += " Also skip them if a job or revision mode (every 5m) drops nearly all history that often."
         return (Step(text, role=Role.WARNING), *steps)
     is_a_handful = 0 < facts.writes_per_second < 1  # Too few were seen to give a rate.
     is_new = pace.burst and pace.history < _SHORT_SECONDS * pace.history_rate
