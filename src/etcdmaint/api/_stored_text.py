@@ -9,9 +9,10 @@ from __future__ import annotations
 import re
 
 _PREDICTION = re.compile(r"; a defragmentation of [^;]+ is expected[^;]*")
+CONTROLLERS_FORECAST = "Controllers may lose their leader election and exit"
 _FORECASTS = (
     "Every client stops during the defragmentation",
-    "Controllers may lose their leader election and exit",
+    CONTROLLERS_FORECAST,
     "Nodes that use one API server alone may become NotReady",
     "etcd may fill up during the defragmentation",
 )

@@ -17,7 +17,7 @@ from etcdmaint.defrag._duration.stopwatch import Stopwatch
 from etcdmaint.defrag._duration.turn_limit import restarted_message
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._member.evidence import Conclusion, Resolution, StillAtWork, weigh
-from etcdmaint.defrag._member.turn_report import TurnReport
+from etcdmaint.defrag._member.turn_report import Block, TurnReport
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag._presence import is_running
 from etcdmaint.defrag.members import member_sizes
@@ -68,8 +68,6 @@ class Defragmenter:
         self._asked: _Asked | None = None
         self._worked = 0.0
         """For how many seconds the member in flight was seen at work."""
-        self._unanswered = 0.0
-        """For how many seconds it gave no answer, at work or not. Both are 0 where that is not known."""
         self._report = TurnReport(lock, turns)
         self.rpc_seconds = 0.0
 
@@ -136,7 +134,6 @@ class Defragmenter:
         finally:
             seconds = clock.monotonic() - asked.at
             self.rpc_seconds += seconds
-            self._unanswered = stopwatch.seconds
         self._asked, self._worked = asked, stopwatch.seconds
         self._deps.instrumentation.defragment_seconds(seconds)
         return await self._measure(row, f"in {seconds:.1f} s")
@@ -149,8 +146,6 @@ class Defragmenter:
                 self._lock, row, asked=asked is not None, failure=asked.failure if asked else None
             )
         except ClusterNotHealthy as waiting:
-            if self._unanswered or isinstance(waiting, StillAtWork):
-                self._unanswered = self._age(row)
             if isinstance(waiting, StillAtWork):
                 self._worked = self._age(row)
             elif await self._stays_down(row):
@@ -257,7 +252,6 @@ class Defragmenter:
         """Learn from a member's turn, and make its outcome durable."""
         was_in_flight = self._record.state.row(row.member_id).in_flight
         self._record.amend_row(row)
-        self._record.end_forecasts()
         asked, self._asked = self._asked, None
         if row.outcome is Outcome.DEFRAGMENTED:
             message = f"member {row.name} was defragmented"
@@ -267,14 +261,17 @@ class Defragmenter:
                 await self._turns.learn(row, 0.0 if cut_off else self._worked)
         else:
             message = f"member {row.name}: {row.message}"
-        seconds = self._unanswered if row.outcome is Outcome.DEFRAGMENTED else self._worked
+        block = Block(row, self._worked, is_answered=asked is not None and asked.failure is None)
         # With such a reason, the request may never have reached the member.
-        if was_in_flight and seconds and row.reason not in OUTCOME_UNKNOWN:
-            is_exact = asked is not None and asked.failure is None
-            await self._report.tell(row, seconds, is_exact=is_exact)
+        was_blocked = was_in_flight and row.reason not in OUTCOME_UNKNOWN
+        if was_blocked:
+            self._report.tell(block)
+        self._record.end_forecasts()
         await self._record.save(reason="Running", message=message)
         if asked is not None:
             self._deps.recorder.turn(replace(asked.turn, row=row))
+        if was_blocked:
+            await self._report.complete(block)
 
 
 async def investigate(

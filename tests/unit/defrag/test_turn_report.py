@@ -1,15 +1,18 @@
 """A result tells how long a turn took, and not how long it was expected to take. etcd is pretended."""
 
+import asyncio
 from dataclasses import replace
 
 import pytest
 
 from etcdmaint.defrag._duration.turn_limit import Probe, Probes
+from etcdmaint.defrag._member.control_plane import ControlPlane
+from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.target import Controllers
 from tests.unit.compression import objects
 
-from .pretended import Died, Fault, Process, World, timeless
+from .pretended import Died, Fault, PretendedClient, Process, World, timeless
 
 STACKED = Probes(found=(), api_server=True)
 EXITED = "Controllers may have lost their leader election and exited"
@@ -49,7 +52,7 @@ def test_a_slow_turn_warns_where_its_forecast_would_have(scene, warned):
     """D25."""
     state, events = run(18, **scene)
     assert (EXITED in state.message, events.count("ControllersMayRestart")) == (warned, warned)
-    assert "did not answer for 18s" in state.message
+    assert state.message.count("did not answer for 18s") == 1
     assert "about" not in state.message
     assert "LongTurn" not in events
 
@@ -79,8 +82,10 @@ def test_the_other_deadlines_are_held_against_the_measured_time(seconds, scene, 
     assert events.count("LongTurn") == 1
 
 
-@pytest.mark.parametrize(("takes", "warned"), [(0.1, False), (30, True)])
-def test_a_successor_ends_the_forecast_and_tells_only_what_it_has_seen(takes, warned):
+@pytest.mark.parametrize(
+    ("takes", "time"), [(12, "was not measured"), (30, "m2 did not answer for at least")]
+)
+def test_a_successor_ends_the_forecast_and_tells_only_what_it_has_seen(takes, time):
     world = World([0.1, takes], alike=True, strikes={"defragment": Fault.DIES_AFTER})
 
     world.resize(2 * 10**9, 10**9)
@@ -95,4 +100,32 @@ def test_a_successor_ends_the_forecast_and_tells_only_what_it_has_seen(takes, wa
 
     state = timeless(scene())
     assert (state.defragmented, "about" in state.message) == (2, False)
-    assert (f"{EXITED}: m2 did not answer for at least" in state.message) == warned
+    assert (state.message.count(EXITED), state.message.count(time)) == (1, 1)
+
+
+def test_the_wait_for_a_ping_is_not_taken_for_a_block(monkeypatch):
+    defragment = PretendedClient.defragment
+
+    async def cut_off(*arguments, **options):
+        await defragment(*arguments, **options)
+        await asyncio.sleep(19)
+        raise ConnectionLost("defragment: ping timeout", details="ping timeout")
+
+    monkeypatch.setattr(PretendedClient, "defragment", cut_off)
+    state, events = run(1)
+    assert "ControllersMayRestart" not in events
+    assert "20s" not in state.message
+
+
+def test_the_outcome_is_saved_before_controllers_are_looked_for(monkeypatch):
+    world = World([18], alike=True)
+    world.resize(550_000_000, 50_000_000)
+    saved = []
+
+    async def is_stored(_):
+        saved.append(world.state.defragmented)
+        return True
+
+    monkeypatch.setattr(ControlPlane, "is_stored", is_stored)
+    state = timeless(Process(world, "1", liveness=Probes()).sweep().run()).state
+    assert (saved, EXITED in state.message) == ([1], True)

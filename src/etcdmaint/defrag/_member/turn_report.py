@@ -4,16 +4,43 @@ from __future__ import annotations
 
 import math
 from contextlib import suppress
+from dataclasses import dataclass
 
+from etcdmaint.api._stored_text import CONTROLLERS_FORECAST
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.defrag._duration import turn_limit
 from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._member.control_plane import GUIDE, ControlPlane
 from etcdmaint.defrag._member.turns import Turns
-from etcdmaint.defrag.record import MemberRow
-from etcdmaint.errors import EtcdError, EtcdmaintError
+from etcdmaint.defrag.record import MemberRow, Outcome
+from etcdmaint.errors import EtcdmaintError
 from etcdmaint.quantities import rough_duration
+
+
+@dataclass(frozen=True, slots=True)
+class Block:
+    """A turn that is over. The member was seen at work for `seconds`, which are 0 if that is not known."""
+
+    row: MemberRow
+    seconds: float
+    is_answered: bool
+
+    @property
+    def is_open_ended(self) -> bool:
+        """Whether the member may have worked for longer."""
+        has_worked = (
+            self.row.outcome is Outcome.DEFRAGMENTED or self.row.reason == "MemberRestarted"
+        )
+        return has_worked and not (self.is_answered and self.seconds)
+
+    def __str__(self) -> str:
+        if not self.seconds:
+            return f"{self.row.name} was blocked for a time that was not measured"
+        bound = "" if self.is_answered else "at least "
+        return (
+            f"{self.row.name} did not answer for {bound}{rough_duration(max(self.seconds, 0.01))}"
+        )
 
 
 class TurnReport:
@@ -25,56 +52,79 @@ class TurnReport:
         self._turns = turns
         self._control_plane = ControlPlane(lock)
         self._longest: dict[str, float] = {}
+        self._told: set[tuple[int, str]] = set()
 
-    async def tell(self, row: MemberRow, seconds: float, *, is_exact: bool) -> None:
-        """Report that the member gave no answer for so many seconds, or for at least as many."""
-        probes = await self._probes(row.member_id)
-        bound = "" if is_exact else "at least "
-        silence = f"{row.name} did not answer for {bound}{rough_duration(max(seconds, 0.01))}"
+    def tell(self, block: Block, *, has_controllers: bool = False) -> None:
+        """Report what is known without a request. The turn's forecasts count, if they still stand."""
+        seconds = block.seconds
+        if not (seconds or block.is_open_ended):
+            return
+        probes = self._probes(block)
+        stated = self._view.target.controllers
         if sum(not member.is_learner for member in self._view.cluster.members) == 1:
             # Without its answer, the member may only have been cut off from this process.
-            what = "Every client had to wait" if is_exact else "Every client may have had to wait"
-            self._record.note_once(what, silence)
-        deadline = turn_limit.deadline_of(probes, self._view.target.controllers)
-        if seconds >= deadline and await self._has_controllers(row.member_id, probes):
-            is_known = self._view.target.controllers or probes.api_server
+            what = (
+                "Every client had to wait"
+                if block.is_answered
+                else "Every client may have had to wait"
+            )
+            self._record.note_once(what, str(block))
+        elif not seconds:
+            self._record.note(str(block))
+        deadline = turn_limit.deadline_of(probes, stated)
+        is_known = stated or probes.api_server
+        was_forecast = any(n.startswith(CONTROLLERS_FORECAST) for n in self._record.state.notes)
+        is_late = seconds >= deadline or (was_forecast and block.is_open_ended)
+        # Under NOSPACE, controllers had lost their Leases before.
+        if is_late and (is_known or was_forecast or has_controllers) and not self._turns.full:
             waits = f"waits {rough_duration(deadline)}{'' if is_known else ' by default'}"
             what = "Controllers may have lost their leader election and exited"
-            why = f"{silence}, and kube-controller-manager {waits}. See {GUIDE}"
-            self._warn("ControllersMayRestart", what, why, seconds)
+            self._warn(
+                "ControllersMayRestart",
+                what,
+                block,
+                f"kube-controller-manager {waits}. See {GUIDE}",
+            )
         if probes.api_server and seconds > turn_limit.LONG_FOR_API_SERVER:
             what = "Nodes that use one API server alone may have become NotReady"
-            self._warn("LongTurn", what, silence, seconds)
+            why = f"that can happen after {rough_duration(turn_limit.LONG_FOR_API_SERVER)}"
+            self._warn("LongTurn", what, block, why)
         # A probe comes first, because a longer maxTurn does not stop the kubelet.
         for limit in (turn_limit.budget_of(probes, None, ""), self._turns.budget(probes)):
             if limit.seconds and seconds > limit.seconds and limit.source != turn_limit.CONTROLLERS:
-                why = f"{silence}, and {limit.source} allows {rough_duration(limit.seconds)}"
-                self._warn("LongTurn", "A defragmentation passed its time limit", why, seconds)
+                why = f"{limit.source} allows {rough_duration(limit.seconds)}"
+                self._warn("LongTurn", "A defragmentation passed its time limit", block, why)
                 break
 
-    async def _probes(self, member_id: int) -> Probes:
-        """Those of the forecast. After a long turn the API server may be away, so only a successor asks."""
-        if member_id not in self._turns.last_probes:
+    async def complete(self, block: Block) -> None:
+        """Report what only etcd or the API server can tell. Both may be slow after a long turn."""
+        member_id = block.row.member_id
+        if block.seconds and member_id not in self._turns.last_probes:
             with suppress(EtcdmaintError):
                 await self._turns.probes(member_id)
-        return self._turns.last_probes.get(member_id, Probes())
+        probes = self._probes(block)
+        is_known = self._view.target.controllers or probes.api_server
+        found = False
+        if not is_known and block.seconds >= turn_limit.deadline_of(probes, None):
+            with suppress(EtcdmaintError):
+                found = (
+                    await self._control_plane.is_stored()
+                    or await self._control_plane.is_beside(member_id)
+                )
+        self.tell(block, has_controllers=found)
 
-    async def _has_controllers(self, member_id: int, probes: Probes) -> bool:
-        """Whether controllers held their Leases in this etcd. Under NOSPACE they had lost them before."""
-        if self._turns.full:
-            return False
-        if self._view.target.controllers or probes.api_server:
-            return True
-        with suppress(EtcdError):
-            if await self._control_plane.is_beside(member_id):
-                return True
-        return await self._control_plane.is_stored()
+    def _probes(self, block: Block) -> Probes:
+        return self._turns.last_probes.get(block.row.member_id, Probes())
 
-    def _warn(self, reason: str, what: str, why: str, seconds: float) -> None:
+    def _warn(self, reason: str, what: str, block: Block, why: str) -> None:
+        if (block.row.member_id, what) in self._told:
+            return
+        self._told.add((block.row.member_id, what))
         record = self._record
-        record.event(Severity.WARNING, reason, f"{what}: {why}")
+        record.event(Severity.WARNING, reason, f"{what}: {block}, and {why}")
         # The note of an earlier process stays, because its time is not known here.
-        if seconds > self._longest.get(what, math.inf):
+        if block.seconds > self._longest.get(what, math.inf):
             record.amend(notes=tuple(n for n in record.state.notes if not n.startswith(what)))
-        if record.note_once(what, why, reason):
-            self._longest[what] = seconds
+        has_time = any(str(block) in note for note in record.state.notes)
+        if record.note_once(what, why if has_time else f"{block}, and {why}", reason):
+            self._longest[what] = block.seconds
