@@ -377,7 +377,7 @@ spec:
                       format: date-time
                 failures:
                   description: >-
-                    How many runs in a row have failed, or did not clear the condition that triggered them. The
+                    How many runs in a row have failed, had nothing to do, or did not clear their trigger. The
                     delay before the next run grows with this number.
                   type: integer
                   format: int32
@@ -390,25 +390,6 @@ spec:
                 awaitsFreeSpace:
                   description: True if etcd was too full for a run to disarm NOSPACE. Freed space then ends the back-off.
                   type: boolean
-                emptyRuns:
-                  description: >-
-                    The runs that a share has triggered, and that found nothing to do, since the policy last
-                    defragmented a member. From the second on, the shares wait before they trigger another.
-                  type: object
-                  properties:
-                    count:
-                      description: How many there were.
-                      type: integer
-                      format: int32
-                      minimum: 0
-                    endedAt:
-                      description: When the last one ended.
-                      type: string
-                      format: date-time
-                    dbSize:
-                      description: The size of the largest file then, in bytes.
-                      type: integer
-                      format: int64
                 skippedLeader:
                   description: >-
                     The leader that the last run has skipped, because a transfer of leadership had no room for

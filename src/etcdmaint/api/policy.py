@@ -86,14 +86,6 @@ class LastRun(Status):
     completed_at: Time | None = None
 
 
-class EmptyRuns(Status):
-    """The runs in a row that a share has triggered, and that found no member due."""
-
-    count: Count
-    ended_at: Time
-    db_size: Count
-
-
 class DefragmentedMember(Status):
     """When a run of this policy defragmented a member last."""
 
@@ -127,7 +119,6 @@ class EtcdDefragPolicyStatus(ResourceStatus):
     members: Annotated[
         tuple[DefragmentedMember, ...], readable(DefragmentedMember, "member_id")
     ] = ()
-    empty_runs: EmptyRuns | None = None
 
 
 class EtcdDefragPolicy(CustomResource):

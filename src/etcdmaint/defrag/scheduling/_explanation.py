@@ -6,7 +6,7 @@ from typing import Final
 
 from etcdmaint.api.conditions import Condition, find_condition
 from etcdmaint.api.policy import EtcdDefragPolicyStatus
-from etcdmaint.api.vocabulary import PolicyCondition, PolicyResult
+from etcdmaint.api.vocabulary import Cause, PolicyCondition, PolicyResult
 from etcdmaint.defrag.scheduling import _withheld as withheld
 from etcdmaint.defrag.scheduling._back_off import back_off, end_of_back_off
 from etcdmaint.defrag.scheduling._triggers import member_waits, wait_of_all
@@ -61,6 +61,7 @@ def _present_reason(
         return _first_said(_waits_in_force(it, status), said) or found
     if found in (None, withheld.UNDECIDED):
         in_force = _waits_in_force(it, status)
+        in_force.append(withheld.LITTLE_TO_RECLAIM[Cause.FRAGMENTATION])
         if status.last_schedule_time:
             in_force.append(withheld.missed(status.last_schedule_time))
         # A share counts only from its second measurement. No run is promised for it meanwhile.

@@ -12,7 +12,8 @@ from etcdmaint.api.policy import EtcdDefragPolicyStatus, WhenSpec
 from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, evaluate
 from etcdmaint.defrag.scheduling import _withheld as withheld
-from etcdmaint.defrag.scheduling._empty_runs import SHARES, doubted_until
+from etcdmaint.defrag.scheduling._back_off import after_empty_runs
+from etcdmaint.defrag.scheduling._empty_runs import SHARES
 from etcdmaint.defrag.scheduling._skipped_leader import skipped_until
 from etcdmaint.defrag.scheduling._withheld import Withheld
 from etcdmaint.defrag.scheduling.policy_record import Sample, Situation, exceeds_share, was_before
@@ -86,8 +87,8 @@ def member_waits(
     ]
     if until := skipped_until(status, member, it.now):
         waits.append(withheld.leader_skipped(until))
-    if until := doubted_until(status.empty_runs, member, it.now):
-        waits.append(withheld.found_nothing(until))
+    if wait := after_empty_runs(it, status, member):
+        waits.append(wait)
     return waits
 
 

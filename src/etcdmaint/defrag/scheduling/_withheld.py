@@ -48,8 +48,8 @@ LITTLE_TO_RECLAIM: Final = {
         "spec.rule.minReclaim. A run follows when deletions or a compaction have freed more."
     ),
     Cause.FRAGMENTATION: Withheld(
-        "A member is above spec.when.fragmentationAbove, but has too little to reclaim for "
-        "spec.rule.minReclaim. For a run, lower that and set spec.rule.fragmentationAbove."
+        "A member was above spec.when.fragmentationAbove, but had too little to reclaim for "
+        "spec.rule.minReclaim. For a run at that size, lower that and set spec.rule.fragmentationAbove."
     ),
 }
 FIRST_DRY_RUN: Final = Withheld("The first dry run waits until the EtcdConnection is Healthy.")

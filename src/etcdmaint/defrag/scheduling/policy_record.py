@@ -27,7 +27,7 @@ from etcdmaint.api.policy import (
 from etcdmaint.api.vocabulary import Cause, Outcome, Phase, PolicyCondition, PolicyResult, Role
 from etcdmaint.defrag._checks.quota import EXPIRING_KEYS
 from etcdmaint.defrag.rule import MemberSizes, is_fragmented, is_over_quota_share
-from etcdmaint.defrag.scheduling._empty_runs import SHARES, is_empty, one_more
+from etcdmaint.defrag.scheduling._empty_runs import NOTHING_TO_DO, RECHECKING, SHARES, is_empty
 from etcdmaint.defrag.scheduling._skipped_leader import skipped_leader, with_low
 from etcdmaint.errors import SpaceExceeded, UnsafeEtcdVersion
 
@@ -121,12 +121,15 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
     unsuccessful_ticks = None if edited else status.unsuccessful_ticks
     successful = status.last_successful_time
     skipped = None if edited else status.skipped_leader
-    empty = None if edited else status.empty_runs
+    counts_empty = last is not None and last.reason in (NOTHING_TO_DO, RECHECKING)
     members = {member.member_id: member.defragmented_at for member in status.members}
     awaited = {run.name for run in status.active}
     if attempt is not None and attempt.result is PolicyResult.CREATED:
         awaited.add(attempt.run.name)
-        last = LastRun(name=attempt.run.name, cause=attempt.run.cause, phase=Phase.PENDING)
+        reason = RECHECKING if counts_empty else None
+        last = LastRun(
+            name=attempt.run.name, cause=attempt.run.cause, phase=Phase.PENDING, reason=reason
+        )
         if skipped and it.samples:
             skipped = with_low(skipped, it.samples[-1].members)
     elif attempt is not None and attempt.result is PolicyResult.STAMP_FAILED:
@@ -137,16 +140,17 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
             reason=attempt.result.value,
             completed_at=it.now,
         )
-        failures += 1
+        failures = 1 if counts_empty else failures + 1
     for run in sorted(it.runs, key=lambda run: run.ended):
         if not run.phase.terminal or run.name not in awaited:
             continue
         found = EtcdDefragStatus.of(run.obj)
         cause = last.cause if last and last.name == run.name else None
-        if cause in SHARES and is_empty(found):
-            empty = one_more(empty, it.samples[-1].members if it.samples else (), it.now)
-            failures = 0
-        elif run.phase is Phase.FAILED or _left_standing(it, cause, run):
+        empty = cause in SHARES and is_empty(found)
+        if empty != counts_empty:
+            failures = 0  # Empty runs and failed ones do not lengthen each other's waits.
+        counts_empty = empty
+        if empty or run.phase is Phase.FAILED or _left_standing(it, cause, run):
             failures += 1
         elif cause is Cause.NO_SPACE or (cause in (None, Cause.SCHEDULE) and run.dry):
             pass  # the next measurement tells, or nothing does
@@ -162,13 +166,12 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
                 and row.finished_at
             ):
                 members[row.member_id] = row.finished_at
-                empty = None
         end = find_condition(found.conditions, run.phase) or {}
         last = LastRun(
             name=run.name,
             cause=cause,
             phase=run.phase,
-            reason=str(end.get("reason") or run.phase),
+            reason=NOTHING_TO_DO if empty else str(end.get("reason") or run.phase),
             reclaimed=found.reclaimed,
             completed_at=found.completed_at,
         )
@@ -185,6 +188,7 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
         and last.name not in {r.name for r in it.runs}
     ):
         last = last.model_copy(update={"phase": None, "reason": "Deleted"})
+        failures = 0 if counts_empty else failures
     return status.model_copy(
         update={
             "observed_generation": it.generation,
@@ -198,7 +202,6 @@ def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
             "failures": failures or None,
             "unsuccessful_ticks": unsuccessful_ticks,
             "skipped_leader": skipped,
-            "empty_runs": empty,
             "members": tuple(
                 DefragmentedMember(member_id=member_id, defragmented_at=at)
                 for member_id, at in sorted(members.items())
@@ -333,6 +336,8 @@ def expired_runs(it: Situation) -> list[OwnRun]:
         if spec.ttl_seconds_after_finished is not None:
             return []
         limit = _KEPT
+    if (last := it.status.last_run) and last.reason in (NOTHING_TO_DO, RECHECKING):
+        limit = max(limit, 1)  # Its sizes show whether a file has grown since.
     latest = format_time(it.now + timedelta(minutes=1))
 
     def ended(run: OwnRun) -> str:

@@ -131,7 +131,9 @@ def test_a_run_that_could_not_take_a_due_member_was_in_vain() -> None:
 def after_empty_runs(count, **spec):
     """The runs read another quota than is measured."""
     world = World(when=FULL, historyLimit=0, **spec)
-    world.result = rows(outcome="Skipped", reason="BelowThreshold", quotaBytes=4096 * MIB)
+    world.result = rows(
+        outcome="Skipped", reason="BelowThreshold", dbSizeBefore=1700 * MIB, quotaBytes=4096 * MIB
+    )
     while len(world.made) < count or world.ends:
         look(world, db=1700, used=1600)
     return world
@@ -140,13 +142,13 @@ def after_empty_runs(count, **spec):
 def test_a_run_that_had_nothing_to_do_delays_no_other():
     """P25."""
     world = after_empty_runs(1)
-    assert (world.status.failures, world.message()[:13]) == (None, "No run is due")
+    assert (world.status.last_run.reason, world.message()[:13]) == ("NothingToDo", "No run is due")
     world.result = rows(dbSizeAfter=MIB, finishedAt=format_time(world.now))
     for _ in range(2):
         look(world, db=1700, used=100)
     assert len(world.made) == 2
     look(world, 200, db=100)
-    assert world.status.empty_runs is None
+    assert world.status.failures is None
 
 
 def test_runs_that_keep_finding_nothing_become_rare():
@@ -163,6 +165,31 @@ def test_empty_runs_hold_back_no_file_that_grows_or_is_full(need):
     for _ in range(2):
         look(world, used=1000, **need)
     assert len(world.made) == 6
+
+
+def test_empty_runs_hold_back_no_file_that_grows_slowly():
+    world = after_empty_runs(5)
+    for size in range(1700, 1800, 10):
+        look(world, db=size, used=1000)
+    assert len(world.made) == 6
+
+
+def test_empty_runs_do_not_lengthen_the_wait_after_a_failure():
+    world = after_empty_runs(5)
+    world.result = rows(outcome="Skipped", reason="RestartCountTooHigh")
+    while len(world.made) < 6 or world.ends:
+        look(world, db=1700, used=1600)
+    assert world.status.failures == 1
+
+
+def test_a_small_file_that_crosses_its_share_at_each_compaction_keeps_the_message():
+    world = World(when=FRAGMENTED)
+    messages = []
+    for step in range(40):
+        look(world, db=40, used=18 + step % 10)
+        messages.append(world.message())
+    (message,) = set(messages[1:])
+    assert "spec.rule.minReclaim" in message
 
 
 def test_empty_runs_do_not_hold_back_the_schedule():
