@@ -205,14 +205,23 @@ def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float)
     if never or last:
         due = signs.kubernetes and since and idle < (3 if elected else 1.5) * USUAL_INTERVAL
         # An API server is taken to have its default, unless there were too few compactions for that.
-        span = last - (signs.before.process_start or last) if last else 0.0
-        most = (
-            max(_USUAL_HISTORY, 2 * span / ((signs.before.compactions or 0) + 1))
-            if due
-            else math.inf
-        )
+        gap = _span(signs.before) / ((signs.before.compactions or 0) + 1)
+        most = max(_USUAL_HISTORY, 2 * gap) if due else math.inf
     doubt = ". It is not known whether another follows" if last else ""
     return Kept(min(least, most), most, seen + doubt)
+
+
+def _span(metrics: MemberMetrics) -> float:
+    """Return the seconds from the member's start to its last compaction, or 0."""
+    last = metrics.last_compaction
+    return last - metrics.process_start if last and metrics.process_start else 0.0
+
+
+def _series(metrics: MemberMetrics, gap: float, *, single: bool) -> tuple[bool, bool]:
+    """Return whether the compactions have lasted, and whether they keep up with the writes."""
+    if _span(metrics) > (HOUR if 60 * round(gap / 60) == USUAL_INTERVAL else FAR_SECONDS):
+        return True, single or gap <= _USUAL_HISTORY
+    return False, single and not metrics.defrag_count
 
 
 def _regular(
@@ -226,30 +235,28 @@ def _regular(
 ) -> Kept | None:
     """Return what a compactor keeps; None if it is overdue, or the compactions may have been a person's."""
     before, history = signs.before, report.history
-    last, start, count = before.last_compaction, before.process_start, before.compactions
-    if not (last and start and count and history):
+    last, count = before.last_compaction, before.compactions
+    if not (last and before.process_start and count and history):
         return None
     idle = max(signs.at - last, 0)
     left = held - idle  # by the last compaction
     elected = history.key_version > 1 and history.key_revision == history.compacted_revision
     # The first round of an election compacts nothing.
-    longest = (last - start) / (count + (elected and history.key_version == count + 1))
+    longest = _span(before) / (count + (elected and history.key_version == count + 1))
     # In revision mode a round leaves next to nothing, and the file holds just one interval.
-    single = unused and not elected and 4 * abs(left) < longest > 4 * abs(idle + unused - longest)
+    single = (
+        unused > 0 and not elected and 4 * abs(left) < longest > 4 * abs(idle + unused - longest)
+    )
     if (rounds := (signs.after.compactions or 0) - count) > 0 and signs.after.last_compaction:
         longest = max((signs.after.last_compaction - last) / rounds, 1)
     elif idle - 1 + watched > 1.5 * longest:  # etcd rounds the time down to a second.
         return None
     else:
-        has_lasted = last - start > (
-            HOUR if 60 * round(longest / 60) == USUAL_INTERVAL else FAR_SECONDS
-        )
-        is_steady = single and not before.defrag_count
-        keeps_up = is_steady or (has_lasted and (single or longest <= _USUAL_HISTORY))
-        if unused and 1.5 * watched < idle + unused < 2 * left:
+        has_lasted, keeps_up = _series(before, longest, single=single)
+        if max(idle, 1.5 * watched) < idle + unused < 2 * left:
             # The file has been through a whole round at this rate. The watch would show a shorter one.
             longest = min(longest, max(idle + unused, left))
-        age = held * max(surge, 1) if has_lasted else held  # A burst makes history look young.
+        age = held * max(surge * has_lasted, 1)  # A burst makes history look young.
         repeats = count > 2 or left > _USUAL_HISTORY
         if not (repeats and (keeps_up or 2 * (age - idle) >= longest + watched)):
             return None
