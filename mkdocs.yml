@@ -133,6 +133,7 @@ nav:
       - benchmarks/purge.md
       - benchmarks/looks.md
       - benchmarks/operator.md
+      - benchmarks/alerts.md
       - benchmarks/tunnel.md
       - benchmarks/forecast.md
       - benchmarks/compression.md
