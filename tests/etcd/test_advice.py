@@ -61,6 +61,7 @@ def half_new(gateway, n):
 
 def stock(scene, mebibytes):
     plant(scene.cluster, [(b"/mill/stock/%d" % n, b"x" * 65_000) for n in range(16 * mebibytes)])
+    wait_until(lambda: scene.first.status().db_size_in_use > mebibytes * MIB * 0.99, "committed")
 
 
 # The cluster, the MiB that it stores, and what is written how often a second.
@@ -165,13 +166,17 @@ def test_a_filling_cluster_gets_its_deadline_and_a_cure(start, shape):
 
 @pytest.mark.soak
 def test_quota_protection_alone_keeps_etcd_writable(start):
-    """A burst gets no retention. Protection that has ended is advised again, although its tickets stay."""
+    """Protection that has ended is advised again, although its tickets stay."""
     scene = start(quota=24, retention="30s")
     scene.write(rewrite(100), 2)
     scene.wait_for_compactions(2)
     scene.load.close()
     scene.write(rewrite(50_000), 10)
-    assert (scene.diagnose(), "--auto-compaction-retention=" in scene.text) == ("AT RISK", False)
+    # Two compactions before a burst may have been a person's.
+    assert (scene.diagnose(), "not known whether another follows" in scene.text) == (
+        "AT RISK",
+        True,
+    )
     scene.follow(skip="(?!Turn on quota protection)")
     scene.wait_for_compactions(4)
     scene.diagnose()
