@@ -38,6 +38,17 @@ async def test_a_job_that_was_there_before_is_no_new_name_of_a_lost_one(tmp_path
     assert firing(tmp_path, story, DAY + 2 * HOUR, only={ABSENT}, every=20) == {ABSENT}
 
 
+async def test_a_second_installation_may_take_the_new_name_a_day_later(tmp_path):
+    before = labelled(await page(), **TARGET)
+    after = labelled(before, job="renamed")
+    first = labelled(after, namespace="b", **OTHER_POD)
+
+    def story(minute):
+        return first | (before if minute < DAY + HOUR else after)
+
+    assert not firing(tmp_path, story, DAY + 2 * HOUR, only={ABSENT}, every=20)
+
+
 async def test_a_job_that_gains_the_label_namespace_does_not_page(tmp_path):
     before = labelled(await page(), instance="1")
     after = labelled(before, **TARGET)

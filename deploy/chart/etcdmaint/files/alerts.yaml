@@ -189,16 +189,16 @@ groups:
         unless on (cluster, job, namespace) etcdmaint_build_info
         unless on (cluster, job, namespace) max by (cluster, job) (etcdmaint_build_info)
         unless on (cluster, namespace, service) (
-          etcdmaint_build_info{namespace!="", service!=""} unless on (cluster, job) etcdmaint_build_info offset 1d)
+          etcdmaint_build_info{namespace!="", service!=""} unless on (cluster, job, namespace) etcdmaint_build_info offset 1d)
         unless on (cluster, namespace, pod, instance) (
-          etcdmaint_build_info{instance!=""} unless on (cluster, job) etcdmaint_build_info offset 1d)
+          etcdmaint_build_info{instance!=""} unless on (cluster, job, namespace) etcdmaint_build_info offset 1d)
       )
       or max by (cluster, job, namespace, name, kind) (
         last_over_time(etcdmaint_quota_protection_enabled{kind="Standalone"}[1d])
         unless on (cluster, job, namespace, name) etcdmaint_quota_protection_enabled{kind="Standalone"}
         unless on (cluster, namespace, name, instance) (
           etcdmaint_quota_protection_enabled{kind="Standalone"}
-          unless on (cluster, job) etcdmaint_quota_protection_enabled{kind="Standalone"} offset 1d)
+          unless on (cluster, job, namespace) etcdmaint_quota_protection_enabled{kind="Standalone"} offset 1d)
       )
     for: 5m
     labels:
