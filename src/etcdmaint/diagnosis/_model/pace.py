@@ -219,7 +219,7 @@ def _span(metrics: MemberMetrics) -> float:
 
 def _series(metrics: MemberMetrics, gap: float, *, single: bool) -> tuple[bool, bool]:
     """Return whether the compactions have lasted, and whether they keep up with the writes."""
-    if _span(metrics) > (HOUR if 60 * round(gap / 60) == USUAL_INTERVAL else FAR_SECONDS):
+    if _span(metrics) > FAR_SECONDS:
         return True, single or gap <= _USUAL_HISTORY
     return False, single and not metrics.defrag_count
 
