@@ -36,6 +36,7 @@ def test_the_rewrite_and_the_compaction_each_need_consent(operator, monkeypatch,
         BARE,
     )
     assert operator.story[1:] == (["compact", "defragment"] if consents == 2 else [])
+    assert [key for key in operator.etcd.entries if b"unfinished" in key] == []
 
 
 def test_verifying_compresses_nothing(operator):
@@ -46,6 +47,16 @@ def test_verifying_compresses_nothing(operator):
 def test_a_second_run_does_not_defragment(operator):
     operator.etcd.write(KEY, FRAME)
     assert (operator.run(*ENABLE).code, operator.story) == (0, ["report"])
+
+
+def test_a_failed_defragmentation_fails_the_command_and_only_the_next_run_repeats_it(operator):
+    operator.reports *= 3
+    operator.defrag_phase = "Failed"
+    said = operator.run(*ENABLE)
+    assert (said.code, "EtcdDefrag run: Failed" in said.err) == (1, True)
+    operator.defrag_phase = "Complete"
+    for _ in range(2):
+        assert (operator.run(*ENABLE).code, operator.story.count("defragment")) == (0, 2)
 
 
 def test_a_rewrite_that_is_not_complete_fails(operator):

@@ -143,6 +143,10 @@ class FakeEtcd(AbstractAsyncContextManager):
     async def put(self, key, value):
         self.write(key, value)
 
+    async def delete_range(self, key):
+        if key in self.entries:
+            self.write(key, None)
+
     async def txn(self, compare, success, _failure=(), **_):
         (change,) = success
         if change.key != KEY:

@@ -9,6 +9,7 @@ import click
 
 from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.cli import console
+from etcdmaint.cli.compression._defragment import defragment_members
 from etcdmaint.cli.compression._gateway_api import REQUEST_TIMEOUT, refuse_after_the_move
 from etcdmaint.cli.compression.gateway_flags import print_flags, with_gateway_url
 from etcdmaint.cli.compression.gateway_object import (
@@ -25,6 +26,7 @@ from etcdmaint.cli.options import TEXT
 from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.signals import run
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
+from etcdmaint.cli.source.scanning import Scope
 from etcdmaint.compression.policy_file import SECRETS
 from etcdmaint.compression.resources import named
 from etcdmaint.errors import EtcdmaintError
@@ -68,7 +70,7 @@ def enable(
     and run that for some weeks.
 
     At the end it offers to compress what is stored already, and to compact and defragment etcd, so that its
-    file gets smaller.
+    file gets smaller. You can interrupt it, and run it again.
     """
     return run(_enable(connection, resource, min_size, gateway, history, yes, compress=not verify))
 
@@ -121,27 +123,39 @@ async def _enable(
         )
         return ExitCode.DONE
     console.print_line(f"Gateways compress each value of {name} when it is written.")
+    return await _compress_stored(connection, scope_of(connection, resource), history, yes)
+
+
+async def _compress_stored(
+    connection: ConnectionOptions, scope: Scope, history: float, yes: bool
+) -> int:
+    """Rewrite the stored values, and give back the space of this run or of an unfinished one."""
+    from etcdmaint.cli.compression._unfinished import UnfinishedMark
+
     if not yes and not console.confirm(
         "Compress the stored values now?", "the values that are stored already stay as they are"
     ):
         return ExitCode.DONE
     before = await file_size(connection)
-    result = await rewrite_all(connection, scope_of(connection, resource), FRAMED)
+    unfinished = UnfinishedMark(connection, "gateway")
+    was_unfinished = await unfinished.exists()
+    await unfinished.write()
+    result = await rewrite_all(connection, scope, FRAMED)
     result.tell(wide=False)
     if not result.complete:
         return ExitCode.FAILED
-    if result.written and (
-        yes
-        or console.confirm(
+    if result.written or was_unfinished:
+        if not yes and not console.confirm(
             "Compact old revisions and defragment the members now?",
             "etcd keeps its file as large as it is",
-        )
-    ):
+        ):
+            await unfinished.remove()
+            return ExitCode.DONE
         await compact_until_now(connection, history)
-        async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
-            console.print_line(await GatewayObject(api, connection.object_name).defragment())
+        console.print_line(await defragment_members(connection))
         after = await file_size(connection)
         console.print_line(f"etcd's file: {format_size(before)} before, {format_size(after)} now")
+    await unfinished.remove()
     return ExitCode.DONE
 
 

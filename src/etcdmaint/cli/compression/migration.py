@@ -15,8 +15,9 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.metadata import generation_of
 from etcdmaint.api.names import MIGRATED_ANNOTATION
-from etcdmaint.api.vocabulary import Phase
 from etcdmaint.cli import console
+from etcdmaint.cli.compression._defragment import defragment_members
+from etcdmaint.cli.compression._unfinished import UnfinishedMark
 from etcdmaint.cli.compression.object_writer import LeftObjects, ObjectWriter
 from etcdmaint.cli.compression.plan import ControlPlane, file_of
 from etcdmaint.cli.compression.rewriting import request_audit
@@ -86,12 +87,15 @@ class Follower:
             # The keys show what the operator cannot see.
             rows = await self.plane.plan(self._policy, ())
             stale = [row.name for row in rows if row.stale and row.name not in (EVENTS, *self.left)]
-            for resource in stale:
-                await self._migrate(resource, status, None)
-            if stale:
+            unfinished = UnfinishedMark(self.plane.connection, "compression")
+            if stale or await unfinished.exists():
+                await unfinished.write()
+                for resource in stale:
+                    await self._migrate(resource, status, None)
                 async with await self.plane.connection.open() as cluster:
                     await request_audit(cluster, self.plane.scope, has_written=True)
                 await compact_until_now(self.plane.connection, self.history)
+                await unfinished.remove()
         finally:
             for name, objects in self.left.items():
                 objects.tell(name)
@@ -233,8 +237,4 @@ class _Writer:
         await compact_until_now(self._plane.connection, self._follower.history)
 
     async def defragment(self) -> None:
-        ended = await self._plane.objects.defragment()
-        if not ended.endswith(Phase.COMPLETE):
-            raise click.ClickException(
-                f"{ended}; see `kubectl describe edf -A`, and run this again"
-            )
+        await defragment_members(self._plane.connection)
