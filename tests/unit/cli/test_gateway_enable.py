@@ -87,7 +87,7 @@ def test_a_refused_resource_leaves_the_policy_as_it_was(operator, reason):
 
 
 def test_a_mistyped_resource_is_not_selected(operator):
-    assert "serves no wigdets" in operator.run("gateway", "enable", "wigdets.example.com").err
+    assert "serves no wigdets" in operator.run(*ENABLE, "wigdets.example.com").err
     assert operator.writes == []
 
 
@@ -102,3 +102,22 @@ def test_the_other_resources_keep_their_settings(operator, words, compressed):
         compressed,
         True,
     )
+
+
+def test_several_resources_share_one_edit_one_wait_and_one_defragmentation(operator):
+    operator.configure()
+    operator.reports.insert(0, report("NotThroughGateways", gateways=gateways(7)))
+    assert operator.run(*ENABLE, "pods", "cm").code == 0
+    assert (len(operator.writes), operator.spec["gateway"]["compress"]) == (
+        1,
+        ["configmaps", "pods"],
+    )
+    assert operator.story == ["report", "report", "compact", "defragment"]
+    assert (operator.etcd.value(KEY), operator.etcd.value(POD)) == (FRAME, FRAME)
+
+
+def test_only_the_encrypted_one_of_several_resources_leaves_the_policy_again(operator):
+    operator.reports = [report("Encrypted", "the API server encrypts jobs.batch, and so on")]
+    said = operator.run(*ENABLE, "jobs")
+    assert (said.code, "again without jobs.batch" in said.err) == (1, True)
+    assert operator.spec["gateway"]["compress"] == ["pods", "configmaps"]

@@ -321,3 +321,15 @@ def test_every_resource_of_the_policy_is_compressed_and_every_named_one_is_writt
     etcd.write(job := key_of("jobs/shop/a"), FRAME)
     plane.run(*TO_BARE, "--resource=pods", "--resource=configmaps")
     assert [etcd.value(key) for key in (KEY, POD, job, POLICY)] == [BARE, BARE, FRAME, None]
+
+
+def test_the_way_back_of_several_resources_waits_for_each_and_compacts_once(etcdmaint, monkeypatch):
+    operator = FakeOperator(etcdmaint, monkeypatch)
+    operator.configure(deflate("configmaps", "pods"), gateway={"compress": ["configmaps", "pods"]})
+    operator.reports = [{"status": {"gateways": {"verified": names}}} for names in (["pods"], [])]
+    stored = {KEY: FRAME, POD: FRAME, MARKER: b"", MARKER.replace(b"configmaps", b"pods"): b""}
+    for key, value in stored.items():
+        operator.etcd.write(key, value)
+    assert MAY_REMOVE in operator.run(*DISABLE, "pods").out
+    assert (len(operator.writes), operator.story) == (1, ["report", "report", "compact"])
+    assert list(map(operator.etcd.value, stored)) == [BARE, BARE, None, None]

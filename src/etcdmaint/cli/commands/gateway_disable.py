@@ -1,4 +1,4 @@
-"""`etcdmaint gateway disable`: stops compressing a resource, and writes its values back uncompressed.
+"""`etcdmaint gateway disable`: stops compressing resources, and writes their values back uncompressed.
 
 It can be interrupted at any time, and run again.
 """
@@ -41,18 +41,18 @@ if TYPE_CHECKING:
 
 
 @click.command("disable")
-@click.argument("resource", type=RESOURCE)
+@click.argument("resources", type=RESOURCE, nargs=-1, required=True)
 @partial(with_connection, kubernetes=True)
 @with_history
 @click.option("--yes", is_flag=True, help="Answer yes to every question.")
 def disable(
     connection: ConnectionOptions,
-    resource: tuple[str, str],
+    resources: tuple[tuple[str, str], ...],
     history: float,
     yes: bool,
     chain: EncryptionChain | None = None,
 ) -> int:
-    """Stop compressing a resource, and write its compressed values back as they were.
+    """Stop compressing resources, and write their compressed values back as they were.
 
     Checks that etcd has room for them, has gateways stop compressing, writes every value back, waits until old
     revisions are compacted, and says whether API servers may read etcd directly again. Keep their flags until
@@ -61,28 +61,30 @@ def disable(
     Gateways compress no encrypted values, but API servers of Kubernetes 1.38 may have. To find those and write
     them back too, give --encryption-config.
     """
-    scope = replace(scope_of(connection, resource), chain=chain)
-    return run(_disable(connection, named(*resource), scope, history, yes))
+    scope = replace(scope_of(connection, *resources), chain=chain)
+    names = [named(*each) for each in dict.fromkeys(resources)]
+    return run(_disable(connection, names, scope, history, yes))
 
 
 disable.params.append(encryption_config)
 
 
 async def _disable(
-    connection: ConnectionOptions, name: str, scope: Scope, history: float, yes: bool
+    connection: ConnectionOptions, names: list[str], scope: Scope, history: float, yes: bool
 ) -> int:
     from etcdmaint.cli.source.apiserver import check_etcd
     from etcdmaint.health.room import can_hold
     from etcdmaint.storage.quota_usage import measured_usage
 
+    listed = format_list(names)
     async with reading_cluster(connection, scope, serializable=False) as etcd:
         async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
             await check_etcd(connection, etcd.cluster, api, scope.keyspace)
-        await refuse_after_the_move(connection.kubernetes, f"disable {name}")
+        await refuse_after_the_move(connection.kubernetes, f"disable {' '.join(names)}")
         count = await count_frames(scope, etcd)
         frames, growth = count.frames, count.growth
         console.print_line(
-            f"{format_count(frames, 'value')} of {name} {'is' if frames == 1 else 'are'} compressed. "
+            f"{format_count(frames, 'value')} of {listed} {'is' if frames == 1 else 'are'} compressed. "
             f"Without compression, etcd needs {format_size(growth)} more."
         )
         quota = connection.target.quota_bytes
@@ -96,25 +98,27 @@ async def _disable(
         f"Afterwards, this command waits up to {format_duration(2 * history)} until old revisions are "
         "compacted."
     )
-    if not yes and not console.confirm(f"Stop compressing {name}, and write its values back?"):
+    if not yes and not console.confirm(f"Stop compressing {listed}, and write the values back?"):
         return ExitCode.DONE
     async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
         switch = GatewayObject(api, connection.object_name)
         if await switch.find() is not None:
-            await switch.wait(await switch.deselect(name), partial(_is_disabled, name))
+            await switch.wait(await switch.deselect(names), partial(_are_disabled, names))
     # etcd compares the policy with each write: what it says is what counts, and not the object.
     async with await connection.open() as cluster:
         policy, _ = await gateway_policy(scope, cluster)
-    if name in policy.compress:
+    if still := format_list(name for name in names if name in policy.compress):
         raise click.ClickException(
-            f"the policy in etcd still compresses {name}, and no StorageCompressionConfiguration was found "
+            f"the policy in etcd still compresses {still}, and no StorageCompressionConfiguration was found "
             "that says so: check that --connection names its EtcdConnection, and that the operator runs. "
             "Without one, run `etcdmaint storage rewrite --to bare`, which also removes the policy"
         )
     result = await rewrite_all(connection, scope, BARE)
     result.tell(wide=False)
     if result.damaged or not result.complete:
-        console.print_note(f"compressed values of {name} may be left: keep the API servers' flags")
+        console.print_note(
+            f"compressed values of {listed} may be left: keep the API servers' flags"
+        )
         return ExitCode.FAILED
     # A `continue` token may read old revisions.
     console.print_note(
@@ -122,12 +126,12 @@ async def _disable(
         f"{format_duration(2 * history)}"
     )
     await compact_until_now(connection, history)
-    return await _conclude(connection, name, replace(scope, resources=()))
+    return await _conclude(connection, names, replace(scope, resources=()))
 
 
-def _is_disabled(name: str, status: StorageCompressionStatus) -> bool:
-    """Whether gateways leave this resource alone. Raises ClickException where waiting changes nothing."""
-    if status.gateways is None or name not in status.gateways.verified:
+def _are_disabled(names: list[str], status: StorageCompressionStatus) -> bool:
+    """Whether gateways leave these resources alone. Raises ClickException where waiting is in vain."""
+    if status.gateways is None or set(names).isdisjoint(status.gateways.verified):
         return True
     if (condition := condition_of(status)).get("reason") == "InvalidSpec":
         raise click.ClickException(
@@ -136,7 +140,7 @@ def _is_disabled(name: str, status: StorageCompressionStatus) -> bool:
     return False
 
 
-async def _conclude(connection: ConnectionOptions, name: str, everything: Scope) -> int:
+async def _conclude(connection: ConnectionOptions, names: list[str], everything: Scope) -> int:
     """Read all values again, and say whether API servers still need the gateways."""
     from etcdmaint.storage.gateway_keys import read_keys, unmark
 
@@ -144,16 +148,17 @@ async def _conclude(connection: ConnectionOptions, name: str, everything: Scope)
         keys = await read_keys(etcd.cluster, everything.keyspace.root.decode())
         policy, _ = await gateway_policy(everything, etcd.cluster)
         scope = (
-            replace(everything, resources=(keys.prefix_of(name),))
+            replace(everything, resources=tuple(map(keys.prefix_of, names)))
             if policy.compress
             else everything
         )
         count = await count_frames(scope, etcd)
-        if count.resources[name] or name in policy.compress:
-            raise click.ClickException(
-                f"{name} was compressed again meanwhile: keep the API servers' flags"
-            )
-        await unmark(etcd.cluster, keys, name)
+        for name in names:
+            if count.resources[name] or name in policy.compress:
+                raise click.ClickException(
+                    f"{name} was compressed again meanwhile: keep the API servers' flags"
+                )
+            await unmark(etcd.cluster, keys, name)
     left = f"gateways compress {format_list(policy.compress)}" if policy.compress else ""
     if not left and count.frames:
         left = f"{count.frames} other values are compressed"
@@ -165,7 +170,7 @@ async def _conclude(connection: ConnectionOptions, name: str, everything: Scope)
         )
     if left:
         console.print_line(
-            f"No value of {name} is compressed{checked}. Keep the API servers' flags: {left}."
+            f"No value of {format_list(names)} is compressed{checked}. Keep the API servers' flags: {left}."
         )
         return ExitCode.DONE
     console.print_line(

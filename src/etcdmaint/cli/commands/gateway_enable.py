@@ -1,4 +1,4 @@
-"""`etcdmaint gateway enable`: has gateways verify or compress a resource."""
+"""`etcdmaint gateway enable`: has gateways verify or compress resources."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ from etcdmaint.cli.source.scanning import Scope
 from etcdmaint.compression.policy_file import SECRETS
 from etcdmaint.compression.resources import named
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.quantities import format_size
+from etcdmaint.quantities import format_list, format_size
 
 if TYPE_CHECKING:
     from etcdmaint.api.compression import StorageCompressionStatus
 
 
 @click.command("enable")
-@click.argument("resource", type=RESOURCE)
+@click.argument("resources", type=RESOURCE, nargs=-1, required=True)
 @partial(with_connection, kubernetes=True)
 @click.option(
     "--verify",
@@ -55,29 +55,30 @@ if TYPE_CHECKING:
 @click.option("--yes", is_flag=True, help="Answer yes to every question.")
 def enable(
     connection: ConnectionOptions,
-    resource: tuple[str, str],
+    resources: tuple[tuple[str, str], ...],
     verify: bool,
     min_size: str | None,
     gateway: str,
     history: float,
     yes: bool,
 ) -> int:
-    """Compress a resource in etcd, such as widgets.example.com or configmaps.
+    """Compress resources in etcd, such as widgets.example.com or configmaps.
 
     Edits the StorageCompressionConfiguration of the EtcdConnection, and waits until every API server is proven
-    to read the resource through a gateway. Until then nothing is compressed. Run it on a control-plane host: it
+    to read them through a gateway. Until then nothing is compressed. Run it on a control-plane host: it
     prints the flags that API servers need, merged with those in /etc/kubernetes/manifests. Start with --verify,
     and run that for some weeks.
 
     At the end it offers to compress what is stored already, and to compact and defragment etcd, so that its
     file gets smaller. You can interrupt it, and run it again.
     """
-    return run(_enable(connection, resource, min_size, gateway, history, yes, compress=not verify))
+    resources = tuple(dict.fromkeys(resources))
+    return run(_enable(connection, resources, min_size, gateway, history, yes, compress=not verify))
 
 
 async def _enable(
     connection: ConnectionOptions,
-    resource: tuple[str, str],
+    resources: tuple[tuple[str, str], ...],
     min_size: str | None,
     gateway: str,
     history: float,
@@ -87,43 +88,50 @@ async def _enable(
 ) -> int:
     from etcdmaint.kube.api_servers import served_resource
 
-    name = named(*resource)
+    names = [named(*each) for each in resources]
     async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
-        if await served_resource(api, *resource) is None:
-            # Gateways would never converge, for any resource.
-            raise click.ClickException(f"the API server serves no {name}")
+        for resource in resources:
+            if await served_resource(api, *resource) is None:
+                # Gateways would never converge, for any resource.
+                raise click.ClickException(f"the API server serves no {named(*resource)}")
         switch = GatewayObject(api, connection.object_name)
-        await refuse_after_the_move(connection.kubernetes, f"enable {name}")
+        await refuse_after_the_move(connection.kubernetes, f"enable {' '.join(names)}")
         known = await switch.find()
-        if not compress and name in compressed(known):
-            console.print_note(
-                f"{name} was compressed until now, so etcd grows with each update: `etcdmaint gateway status` "
-                "shows whether it fits. To compress it again, leave out --verify"
-            )
-        if compress and resource == SECRETS:
+        for name in names:
+            if not compress and name in compressed(known):
+                console.print_note(
+                    f"{name} was compressed until now, so etcd grows with each update: `etcdmaint gateway "
+                    "status` shows whether it fits. To compress it again, leave out --verify"
+                )
+        if compress and SECRETS in resources:
             console.print_note(
                 "warning: the stored size of a compressed Secret tells something about its content. "
                 "`etcdmaint gateway disable secrets` stops that"
             )
         with_frames = await _with_frames(connection)
-        obj = await switch.select(name, min_size, compress=compress)
+        obj = await switch.select(names, min_size, compress=compress)
         others = [*selected(obj), *with_frames]
+        tell_flags = partial(print_flags, resources[0], gateway, others)
         try:
-            await switch.wait(
-                obj, partial(_is_enabled, name), partial(print_flags, resource, gateway, others)
-            )
-        except click.ClickException:
-            await switch.restore(name, known)
+            await switch.wait(obj, partial(_are_enabled, names), tell_flags)
+        except _Refused as refusal:
+            # Gateways may have compressed values of the others by now, and those would grow again.
+            await switch.restore(refusal.names, known)
+            if kept := [name for name in names if name not in refusal.names]:
+                console.print_note(
+                    f"the policy keeps {format_list(kept)}. To finish, run this command again without "
+                    f"{format_list(refusal.names)}"
+                )
             raise
     if not compress:
         console.print_line(
-            f"Gateways verify {name}, and store it uncompressed. Their metric "
+            f"Gateways verify each value of {format_list(names)}, and store it uncompressed. Their metric "
             "etcdmaint_gateway_verified_values_total counts the values that were verified: those with "
             'result="damaged" must stay at 0.'
         )
         return ExitCode.DONE
-    console.print_line(f"Gateways compress each value of {name} when it is written.")
-    return await _compress_stored(connection, scope_of(connection, resource), history, yes)
+    console.print_line(f"Gateways compress each value of {format_list(names)} when it is written.")
+    return await _compress_stored(connection, scope_of(connection, *resources), history, yes)
 
 
 async def _compress_stored(
@@ -174,18 +182,27 @@ async def _with_frames(connection: ConnectionOptions) -> list[str]:
         return []
 
 
-def _is_enabled(name: str, status: StorageCompressionStatus) -> bool:
-    """Whether gateways apply the policy to this resource, whatever is wrong with others.
+class _Refused(click.ClickException):
+    """Gateways will not apply the policy to the resources with these `names`."""
 
-    Raises ClickException where waiting changes nothing.
+    def __init__(self, message: str, names: list[str]) -> None:
+        super().__init__(message)
+        self.names = names
+
+
+def _are_enabled(names: list[str], status: StorageCompressionStatus) -> bool:
+    """Whether gateways apply the policy to these resources, whatever is wrong with others.
+
+    Raises _Refused where waiting changes nothing.
     """
     condition, known = condition_of(status), status.gateways
     reason, message = condition.get("reason"), str(condition.get("message"))
     if reason == "InvalidSpec":
-        raise click.ClickException(message)
-    if reason == "Encrypted" and (why := stored_text.encryption_of(name, message)):
-        raise click.ClickException(why)
+        raise _Refused(message, names)
+    encrypted = [name for name in names if stored_text.encryption_of(name, message)]
+    if reason == "Encrypted" and encrypted:
+        raise _Refused(stored_text.encryption_of(encrypted[0], message), encrypted)
     if known and known.gateways and reason in ("Encrypted", "NotThroughGateways"):
         applied = all(each.policy_revision == known.policy_revision for each in known.gateways)
-        return applied and name in (*known.proven, *known.compressed)
+        return applied and {*known.proven, *known.compressed}.issuperset(names)
     return is_converged(status)

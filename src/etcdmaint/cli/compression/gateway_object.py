@@ -5,7 +5,7 @@ Only the operator writes the policy to etcd, after it has checked the object.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -24,35 +24,45 @@ if TYPE_CHECKING:
 
 
 class GatewayObject(CompressionObject):
-    """The StorageCompressionConfiguration, as far as it controls gateways."""
+    """The StorageCompressionConfiguration, as far as it controls gateways.
 
-    async def select(self, resource: str, min_size: str | None, *, compress: bool) -> Json:
+    A `resource` is one name, or several that change in one edit.
+    """
+
+    async def select(
+        self, resource: str | Sequence[str], min_size: str | None, *, compress: bool
+    ) -> Json:
         """Have gateways verify this resource too, and store it compressed or not; the object.
 
         Its other settings stay, and so does its minSize unless a new one is given.
         """
 
-        def change(spec: Json) -> None:
-            entry = _entry_of(spec, resource) or {}
+        def change(spec: Json, name: str) -> None:
+            entry = _entry_of(spec, name) or {}
             if entry.get("algorithm") != "Deflate":
                 entry = {"algorithm": "Deflate"}
             if min_size is not None:
                 entry = {**entry, "minSize": min_size}
-            _set(spec, resource, entry, compress=compress)
+            _set(spec, name, entry, compress=compress)
 
-        return await self._edit(change)
+        return await self._edit(resource, change)
 
-    async def restore(self, resource: str, before: Json | None) -> Json:
+    async def restore(self, resource: str | Sequence[str], before: Json | None) -> Json:
         """Undo `select`: give this resource the settings that it had in the object `before`."""
-        entry = _entry_of(before["spec"], resource) if before else None
-        compress = resource in compressed(before)
-        return await self._edit(lambda spec: _set(spec, resource, entry, compress=compress))
 
-    async def deselect(self, resource: str) -> Json:
+        def change(spec: Json, name: str) -> None:
+            entry = _entry_of(before["spec"], name) if before else None
+            _set(spec, name, entry, compress=name in compressed(before))
+
+        return await self._edit(resource, change)
+
+    async def deselect(self, resource: str | Sequence[str]) -> Json:
         """Have gateways leave this resource as it is; the object."""
-        return await self._edit(lambda spec: _remove(spec, resource))
+        return await self._edit(resource, _remove)
 
-    async def _edit(self, change: Callable[[Json], None]) -> Json:
+    async def _edit(
+        self, resource: str | Sequence[str], change: Callable[[Json, str], None]
+    ) -> Json:
         """From Kubernetes 1.38 on, spec.migration without spec.gateway says that API servers compress."""
         from etcdmaint.rollout.policy import can_compress, read_version
 
@@ -68,7 +78,8 @@ class GatewayObject(CompressionObject):
                     raise click.ClickException(
                         "the API servers of this cluster compress by themselves: use `etcdmaint compression`"
                     )
-            change(spec)
+            for name in [resource] if isinstance(resource, str) else resource:
+                change(spec, name)
 
         return await self._change(checked)
 

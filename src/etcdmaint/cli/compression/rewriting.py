@@ -182,7 +182,9 @@ async def _goal(scope: Scope, cluster: ClusterClient, form: str) -> Goal:
     return Goal(transformers(policy.policy, scope.keyspace.root), policy.compress, unchanged)
 
 
-def scope_of(connection: ConnectionOptions, resource: tuple[str, str]) -> Scope:
-    """This resource alone, at the rate that `storage rewrite` has by default."""
+def scope_of(
+    connection: ConnectionOptions, resource: tuple[str, str], *others: tuple[str, str]
+) -> Scope:
+    """These resources alone, at the rate that `storage rewrite` has by default."""
     keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
-    return Scope(keyspace, (resource,), bytes_per_second=20 << 20)
+    return Scope(keyspace, (resource, *others), bytes_per_second=20 << 20)

@@ -12,8 +12,8 @@ import pytest
 import yaml
 
 from etcdmaint.api.compression import COMPRESSIONS, GatewaysStatus, StorageCompressionStatus
-from etcdmaint.cli.commands.gateway_disable import _is_disabled
-from etcdmaint.cli.commands.gateway_enable import _is_enabled
+from etcdmaint.cli.commands.gateway_disable import _are_disabled
+from etcdmaint.cli.commands.gateway_enable import _are_enabled
 from etcdmaint.cli.commands.gateway_status import GatewaysResult, StoredFrames, _compared, _outdated
 from etcdmaint.cli.compression.gateway_flags import host_flags, policy_flags
 from etcdmaint.cli.compression.gateway_object import GATEWAY_URL, GatewayObject, api_server_flags
@@ -168,7 +168,7 @@ def test_enable_waits_for_its_own_resource_only(reason, message):
         status = StorageCompressionStatus.of(
             {"status": {"conditions": [condition], "gateways": gateways}}
         )
-        assert _is_enabled(name, status) is enabled
+        assert _are_enabled([name], status) is enabled
 
 
 @pytest.mark.parametrize(
@@ -227,4 +227,4 @@ def test_disable_does_not_wait_for_an_invalid_object():
     invalid = {"type": "Converged", "reason": "InvalidSpec", "message": "spec.resources[1]"}
     status = {"conditions": [invalid], "gateways": {"verified": ["pods"]}}
     with pytest.raises(click.ClickException, match="correct the"):
-        _is_disabled("pods", StorageCompressionStatus.of({"status": status}))
+        _are_disabled(["pods"], StorageCompressionStatus.of({"status": status}))
