@@ -13,6 +13,7 @@ from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.auth.access import load_access
 from etcdmaint.kube.client import KubeApi, Unavailable
 from etcdmaint.objects.comparison import lost_fields
+from etcdmaint.rollout.api_server import ApiServerClient
 from etcdmaint.rollout.checked_write import ChangedByWrite, CheckedWrite, WouldChange
 from etcdmaint.rollout.migrations import migrate_object, read_definition, retry_while_unavailable
 from etcdmaint.rollout.migrator_risks import StoredFieldCheck, admission_risk, version_risk
@@ -163,6 +164,20 @@ async def test_a_conversion_webhook_may_rename_a_field_and_may_not_drop_one(
         databases.define(version("v1beta1", served=False, **fields), new, webhook=webhook)
         await assert_left_alone(api, databases, "does not serve v1beta1")
         databases.delete()
+
+
+async def test_objects_in_the_storage_version_are_counted_while_their_conversion_fails(
+    databases, tmp_path
+):
+    stored = version("v1beta1", storage=True, bucket=TEXT)
+    server = ApiServerClient(await load_access(str(databases.plane.kubeconfig())))
+    with webhook_server(tmp_path, lambda _: {"result": {"status": "Failure"}}) as webhook:
+        databases.define(stored, version("v1", target=TEXT), webhook=webhook)
+        revision = int(databases.create("a", "v1beta1", bucket="b")["metadata"]["resourceVersion"])
+        try:
+            assert await server.count(databases.group, "databases", revision) == 1
+        finally:
+            await server.close()
 
 
 @contextmanager

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import suppress
+from dataclasses import replace
 from urllib.parse import urlencode
 
 from etcdmaint.errors import EtcdmaintError
@@ -17,6 +19,7 @@ from etcdmaint.kube.client import Json, KubeApi, KubeError
 from etcdmaint.kube.resources import NAMESPACES
 from etcdmaint.rollout.fleet import LoadedPolicy
 from etcdmaint.rollout.kubeadm import downgrade_warnings
+from etcdmaint.rollout.migrations import read_definition
 from etcdmaint.rollout.verification import ApiServer
 
 _METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
@@ -83,7 +86,17 @@ class ApiServerClient:
         Raises ListExpired.
         """
         found = await served_resource(self._api, group, resource)
-        return None if found is None else await self._count(found.path(), revision)
+        if found is None:
+            return None
+        try:
+            return await self._count(found.path(), revision)
+        except KubeError:
+            # A conversion webhook may be down. Objects that were just rewritten need none in this version.
+            with suppress(KubeError):
+                crd = await read_definition(self._api, found)
+                if crd and crd.storage != found.version:
+                    return await self._count(replace(found, version=crd.storage).path(), revision)
+            raise
 
     async def has_objects(self, group: str, resource: str) -> bool:
         """Whether any object of this resource exists, in whichever etcd."""

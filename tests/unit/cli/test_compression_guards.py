@@ -224,3 +224,11 @@ def test_the_way_back_asks_every_api_server_for_its_file(operator):
     operator.restarts = False
     said = operator.run(*DISABLE)
     assert (said.code, "https://b:6443 works with the policy sha256:old" in said.out) == (15, True)
+
+
+@pytest.mark.parametrize("file", ["", "sha256:earlier"])
+def test_without_an_object_status_says_nothing_of_what_a_loaded_file_compresses(operator, file):
+    operator.objects.clear()
+    operator.plane.fleet = servers(file)
+    said = operator.run("compression", "status")
+    assert ("compresses: nothing" in said.out, said.code) == (not file, bool(file))

@@ -15,6 +15,7 @@ from etcdmaint.cli.compression import downgrade
 from etcdmaint.cli.source.scanning import ClusterReading
 from etcdmaint.compression.frame import encode
 from etcdmaint.kube.auth import access
+from etcdmaint.kube.client import KubeError
 from etcdmaint.rollout import api_server
 from etcdmaint.rollout.api_server import ListExpired
 from etcdmaint.rollout.verification import ApiServer
@@ -201,3 +202,15 @@ def test_frames_may_be_left_in_a_second_etcd(etcd, verified, monkeypatch, has_ob
     monkeypatch.setattr(Server, "facts", AsyncMock(return_value=facts))
     monkeypatch.setattr(Server, "has_objects", AsyncMock(return_value=has_objects), raising=False)
     assert (verified()[0], verified("--resource=pods")[0]) == (code, 0)
+
+
+def test_a_failed_conversion_webhook_is_not_called_corruption(etcd, verified, monkeypatch):
+    cause = "conversion webhook for example.com/v1, Kind=Order failed: no answer"
+
+    def fail(*_):
+        raise KubeError(f"StorageError: corrupt object, Code: 7: {cause}")
+
+    monkeypatch.setattr(Server, "listing", fail)
+    code, found, _ = verified("--resource=pods")
+    (pods,) = found["resources"]
+    assert (code, pods["faults"]) == (15, [f"the API server cannot list them (the {cause})"])

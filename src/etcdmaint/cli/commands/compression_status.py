@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -37,6 +37,7 @@ class CompressionResult(console.CommandResult):
     migration: MigrationStatus | None
     problems: Sequence[str]
     warnings: Sequence[str] = ()
+    knows_policy: bool = field(default=True, metadata={"shown": False})
 
     def tell(self, *, wide: bool) -> None:
         """A line for each API server, then the policy and the migration."""
@@ -51,7 +52,8 @@ class CompressionResult(console.CommandResult):
         ]
         console.print_table(("API SERVER", "VERSION", "FILE", "POLICY"), rows)
         console.print_line()
-        console.print_list("The policy compresses", self.compressed)
+        if self.knows_policy:
+            console.print_list("The policy compresses", self.compressed)
         if self.excluded and self.compressed:
             console.print_list("Except", self.excluded)
         if self.migration and self.migration.phase:
@@ -119,4 +121,5 @@ async def _read(connection: ConnectionOptions) -> CompressionResult:
         reported.migration if seen else None,
         list(dict.fromkeys(problems)),
         [upgrade.message] if upgrade and not upgrade.status else [],
+        knows_policy=bool(obj or loaded.status),
     )

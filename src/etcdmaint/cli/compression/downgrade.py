@@ -186,6 +186,7 @@ async def _listed(
 ) -> dict[str, int | str | None]:
     """Ask the API server how many objects each resource has, or why it does not tell."""
     from etcdmaint.kube.client import KubeError
+    from etcdmaint.kube.conversion_failure import conversion_failure
     from etcdmaint.rollout.verification import is_to_be_listed
 
     listed: dict[str, int | str | None] = {}
@@ -195,5 +196,5 @@ async def _listed(
             try:
                 listed[row.name] = await server.count(group, resource, revision)
             except KubeError as error:
-                listed[row.name] = str(error)
+                listed[row.name] = conversion_failure(error) or str(error)
     return listed
