@@ -15,6 +15,7 @@ from etcdmaint.compression.unframing import unframe_encrypted
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, FrameError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue
+from etcdmaint.health._pages import Packer
 from etcdmaint.storage._value_search import ValueSearch, is_frame
 
 if TYPE_CHECKING:
@@ -34,6 +35,13 @@ class FrameCount:
     growth: int = 0
     unopened: int = 0
     resources: Counter[str] = field(default_factory=Counter)
+    _pages_now: Packer = field(default_factory=Packer, compare=False)
+    _pages_then: Packer = field(default_factory=Packer, compare=False)
+
+    @property
+    def file_growth(self) -> int:
+        """An estimate of `growth` in the pages of etcd's file. That can be twice as much."""
+        return self._pages_then.bytes - self._pages_now.bytes
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these values. Raises KmsUnavailable."""
@@ -45,6 +53,8 @@ class FrameCount:
             if size is not None:
                 self.frames += 1
                 self.growth += size - len(kv.value)
+                self._pages_now.add(len(kv.key) + len(kv.value))
+                self._pages_then.add(len(kv.key) + size)
                 if resource := self.keyspace.resource(kv.key):
                     self.resources[named(*resource)] += 1
 

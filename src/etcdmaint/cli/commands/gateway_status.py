@@ -256,8 +256,7 @@ async def _stored(
         stopped=[name for name in keys.stopped if name in count.resources],
     )
     if usage != QuotaUsage():
-        fits = can_hold(usage, stored.growth)
-        stored = replace(
-            stored, uncompressed=usage.in_use + stored.growth, quota=usage.quota, fits=fits
-        )
+        growth = max(count.file_growth, 0)
+        fits = can_hold(usage, growth)
+        stored = replace(stored, uncompressed=usage.in_use + growth, quota=usage.quota, fits=fits)
     return stored, [*count.resources, *(named(*each) for each in keys.policy.policy.selected)]

@@ -32,6 +32,7 @@ from etcdmaint.health.room import can_hold
 from etcdmaint.moved import moved_names
 from etcdmaint.quantities import format_size
 from etcdmaint.rollout.plan import group_and_plural
+from etcdmaint.storage.frame_count import FrameCount
 from etcdmaint.storage.gateway_keys import read_keys
 from etcdmaint.storage.groups import ValueCount
 from etcdmaint.storage.quota_usage import quota_usage
@@ -91,11 +92,13 @@ async def count_stored(
         statistics = StorageStatistics(keyspace, keep=0)
         keys = await read_keys(cluster, target.kubernetes_prefix) if gateways else None
         left = _Uncompressed(keyspace, keys.policy if keys else GatewayPolicy(b""))
+        frames = FrameCount(keyspace)
 
         def add(entries: Iterable[KeyValue]) -> None:
             entries = list(entries)
             statistics.add(entries)
             left.add(entries)
+            frames.add(entries)
 
         await scanner.feed(progress, add)
         ended = deps.clock.now()
@@ -108,7 +111,7 @@ async def count_stored(
             usage = await quota_usage(cluster, target.quota_bytes)
         except ClusterNotHealthy:
             return audit
-        return audit.model_copy(update={"reversible": can_hold(usage, statistics.compressed_away)})
+        return audit.model_copy(update={"reversible": can_hold(usage, frames.file_growth)})
 
 
 class _Uncompressed:

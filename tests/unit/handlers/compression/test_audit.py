@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -13,18 +15,21 @@ from etcdmaint.api.compression import (
     StorageCompressionConfiguration,
     StorageCompressionStatus,
 )
+from etcdmaint.clock import SystemClock
 from etcdmaint.compression.frame import encode
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.handlers.compression.audit import summarize
+from etcdmaint.handlers.compression.audit import count_stored, summarize
 from etcdmaint.rollout.report import audited, damaged
 from etcdmaint.storage.scan import ScanProgress
 from etcdmaint.storage.storage_statistics import StorageStatistics
+from etcdmaint.target import Target
 from tests.unit.api.compression_cases import PODS, policy
 from tests.unit.api.documents import stored
 from tests.unit.kube.identity import protobuf
 from tests.unit.rollout.states import FILE
+from tests.unit.storage.fake_etcd import FakeEtcd
 
 NOON = datetime(2026, 11, 30, 12, tzinfo=UTC)
 BARE = protobuf()
@@ -244,3 +249,15 @@ def test_a_single_frame_is_named_among_more_resources_than_the_status_lists():
         values |= of(f"example.com/r{number}", 2)
     rows = {row.resource: row.forms for row in counted(values).resources}
     assert (len(rows), rows["widgets.example.com"]) == (101, {"deflate": 1})
+
+
+@pytest.mark.parametrize(("in_use", "reversible"), [(0.885, True), (0.892, False)])
+async def test_reversible_counts_the_pages_of_the_uncompressed_values(in_use, reversible):
+    """Their bytes are 0.6 % of the quota, and their pages 1.2 %."""
+    etcd = FakeEtcd()
+    for number in range(30):
+        etcd.write(b"/registry/pods/ns/%d" % number, encode(b'{"a":"%s"}' % (b"x" * 2100)))
+    etcd.fill(in_use)
+    deps = SimpleNamespace(dial=AsyncMock(return_value=etcd), clock=SystemClock())
+    audit = await count_stored(deps, Target(seeds=()), bytes_per_second=1 << 30, timeout=5)
+    assert audit.reversible is reversible
