@@ -129,7 +129,7 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
             # `compression install` would refuse.
             message = seen.fits.message
         case "NotLoaded" | "FilesDiffer" if seen.fleet and not seen.fleet.too_old:
-            flag = _connection_flag(seen)
+            flag = connection_flag(seen)
             message = (
                 f"{ready.message}{flag and ', with'}{flag}. Without kubeadm, `etcdmaint compression "
                 f"migrate{flag}` prints what to set, and then rewrites the stored objects"
@@ -223,7 +223,7 @@ def _make_readable(seen: Observation) -> str:
 
 
 def _rewrite(seen: Observation, name: str = "") -> str:
-    flag = _connection_flag(seen) or f" --connection {_DEFAULT_CONNECTION}"
+    flag = connection_flag(seen) or f" --connection {_DEFAULT_CONNECTION}"
     return f"run `etcdmaint storage rewrite --to bare{name and ' --resource '}{name}{flag}`"
 
 
@@ -253,11 +253,12 @@ def _uncompressed(seen: Observation) -> list[str] | None:
 
 
 def _run(seen: Observation, words: str) -> str:
-    return f"run `etcdmaint gateway {words}{_connection_flag(seen)}` on a control-plane host"
+    return f"run `etcdmaint gateway {words}{connection_flag(seen)}` on a control-plane host"
 
 
-def _connection_flag(seen: Observation) -> str:
-    ref = seen.spec.cluster_ref
+def connection_flag(seen: Observation) -> str:
+    """Return what a command needs after its name to find this object."""
+    ref = seen.file.spec and seen.file.spec.cluster_ref
     if ref and (connection := f"{seen.ref.namespace}/{ref.name}") != _DEFAULT_CONNECTION:
         return f" --connection {connection}"
     return ""

@@ -12,6 +12,7 @@ from etcdmaint.api.compression import (
 from etcdmaint.health.room import has_room
 from etcdmaint.kube.client import Json
 from etcdmaint.quantities import format_duration, format_list
+from etcdmaint.rollout._advice import connection_flag
 from etcdmaint.rollout._decision.actions import (
     CLOCK_SKEW_SECONDS,
     Action,
@@ -28,11 +29,6 @@ from etcdmaint.rollout.observation import (
 )
 from etcdmaint.rollout.plan import group_and_plural
 
-_BY_HAND: Final = "run `etcdmaint compression migrate`, which migrates in portions"
-_LISTS_REFUSED: Final = (
-    "`etcdmaint compression migrate` lists the refused objects, and migrates the others"
-)
-_CHECKED: Final = "Run `etcdmaint compression migrate`, which checks each object"
 # Kubernetes retries a webhook for ever. After this long without a write, the other resources go first.
 _WEBHOOK_WAIT_SECONDS: Final = 60.0
 
@@ -58,12 +54,10 @@ def migrate(seen: Observation, status: MigrationStatus) -> Step:
         return _defer(status, MigrationPhase.FAILED, "ResourceNotServed", message)
     if not seen.may_create_migrations:
         # Tenants can create this kind, and a StorageVersionMigration writes in every namespace.
-        message = (
-            f"the chart's compression.migrationObject is not this object: set it, or {_BY_HAND}"
-        )
+        message = f"the chart's compression.migrationObject is not this object: set it, or {_by_hand(seen)}"
         return enter(status, MigrationPhase.BLOCKED, "NotAllowed", message)
     if seen.migrations is None:
-        message = f"the API server does not serve {MIGRATIONS.api_version}: {_BY_HAND}"
+        message = f"the API server does not serve {MIGRATIONS.api_version}: {_by_hand(seen)}"
         return enter(status, MigrationPhase.BLOCKED, "NotServed", message)
     if name in seen.migrations:
         return _follow(seen, status, name, seen.migrations[name])
@@ -86,7 +80,8 @@ def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
     """Start a StorageVersionMigration only if all of it fits and it changes no object: nothing stops it."""
     resource = status.pending[0]
     if risk := seen.risk:
-        return _defer(status, MigrationPhase.BLOCKED, risk.reason, f"{risk.message}. {_CHECKED}")
+        message = f"{risk.message}. Run {_command(seen)}, which checks each object"
+        return _defer(status, MigrationPhase.BLOCKED, risk.reason, message)
     if seen.size and seen.usage is None:
         return status, Action.MEASURE_ROOM
     if seen.size and _lacks_room(seen):
@@ -94,7 +89,7 @@ def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
         if seen.size.unread:
             reason = "SizeUnknown"
             why = f"{resource} are encrypted, and etcd may have no room to write all at once"
-        return enter(status, MigrationPhase.BLOCKED, reason, f"{why}: {_BY_HAND}")
+        return enter(status, MigrationPhase.BLOCKED, reason, f"{why}: {_by_hand(seen)}")
     # A remembered size is good enough to refuse, and not to begin. After a scan, the room is measured again.
     if Action.SCAN_RESOURCE not in seen.done:
         return status, Action.SCAN_RESOURCE
@@ -122,7 +117,7 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
     if result is False:
         message = (
             f"the migration of {resource} has failed: {see}, and delete it to try again. "
-            f"{_LISTS_REFUSED}"
+            f"{_lists_refused(seen)}"
         )
         return _defer(status, MigrationPhase.FAILED, "MigrationFailed", message)
     if Action.COUNT_WRITTEN not in seen.done:
@@ -151,7 +146,7 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
     if _lacks_room(seen) and Action.STOP_MIGRATION not in seen.done:
         return status, Action.STOP_MIGRATION
     if at_webhook:
-        message = f"a webhook fails for {resource}: {see}. {_LISTS_REFUSED}"
+        message = f"a webhook fails for {resource}: {see}. {_lists_refused(seen)}"
         return _defer(status, MigrationPhase.FAILED, "WebhookFailed", message)
     message = (
         f"the migration of {resource} has written nothing for {format_duration(seen.stuck_seconds)}: "
@@ -169,10 +164,20 @@ def _verify(seen: Observation, status: MigrationStatus, name: str) -> Step:
         return status, Action.FIND_SKIPPED
     if not seen.skipped:
         return _finish_resource(seen, status)
-    message = (
-        f"StorageVersionMigration {name} has left some {resource} compressed. {_LISTS_REFUSED}"
-    )
+    message = f"StorageVersionMigration {name} has left some {resource} compressed. {_lists_refused(seen)}"
     return _defer(status, MigrationPhase.FAILED, "ObjectsSkipped", message)
+
+
+def _command(seen: Observation) -> str:
+    return f"`etcdmaint compression migrate{connection_flag(seen)}`"
+
+
+def _by_hand(seen: Observation) -> str:
+    return f"run {_command(seen)}, which migrates in portions"
+
+
+def _lists_refused(seen: Observation) -> str:
+    return f"{_command(seen)} lists the refused objects, and migrates the others"
 
 
 def _lacks_room(seen: Observation) -> bool:

@@ -109,6 +109,7 @@ async def test_a_saving_without_room_holds_up_no_other_and_what_grows_comes_last
     assert world.status["pending"] == ["medium", "small", "huge", "grows"]
     await world.finish("medium", "small")
     assert (world.status["reason"], world.unfinished) == ("NoRoom", {})
+    assert "`etcdmaint compression migrate --connection " in world.status["message"]
 
 
 async def test_resources_that_have_room_only_one_by_one_do_not_begin_together(world):
