@@ -287,7 +287,7 @@ main()
 """
 STEPS = (
     ("etcdmaint.cli.compression.gateway_object", "GatewayObject.wait", 1),
-    ("etcdmaint.cli.commands.gateway_disable", "rewrite_all", 1),
+    ("etcdmaint.cli.commands.gateway_disable", "ProposedRewrite.run", 1),
     ("etcdmaint.rollout.rewrite", "Rewriter._write", 10),
     ("etcdmaint.cli.commands.gateway_disable", "compact_until_now", 1),
 )

@@ -5,7 +5,6 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from etcdmaint.cli.compression import rewriting
 from etcdmaint.cli.runs import _stepping
 from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
@@ -165,11 +164,12 @@ async def test_where_no_step_fits_nothing_is_compacted_until_nospace_is_armed(cl
     assert len(compactions(member)) == 1
 
 
-def test_a_small_rewrite_leaves_no_history_that_would_fill_etcd(cluster, etcdmaint, monkeypatch):
-    monkeypatch.setattr(rewriting, "HISTORY_SECONDS", 0.01)
+def test_a_small_rewrite_leaves_no_history_that_would_fill_etcd(cluster, etcdmaint):
     asyncio.run(fill(cluster, 0.6))
     plant(cluster, [(b"/registry/configmaps/a/c", SMALL)])
-    said = etcdmaint("storage", "rewrite", "--to=bare", "--yes", endpoints(cluster))
+    said = etcdmaint(
+        "storage", "rewrite", "--to=bare", "--history=10ms", "--yes", endpoints(cluster)
+    )
     assert (said.code, said.out) == (0, "1 value was written back uncompressed.\n"), said.everything
     (member,) = cluster.members
     member.gateway.compact(member.status().revision)

@@ -7,6 +7,9 @@ import pytest
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.health import room
+from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.rollout.plan import PendingValue
+from etcdmaint.storage.scan import EVERYTHING
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 from tests.controlplane.bulk import BulkWriter
 from tests.controlplane.processes import wait_until
@@ -73,12 +76,68 @@ async def test_the_wal_is_as_large_as_the_rule_says(etcd_cluster_factory, versio
     wait_until(lambda: sum(each.stat().st_size for each in files()) == expected, "the WAL", 30)
 
 
-def test_a_rewrite_stops_before_its_compaction_would_fill_etcd(etcd_cluster_factory, etcdmaint):
-    """G24: the values need a fortieth of the quota, and the Secrets beside them are copied."""
-    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=32 << 20)
-    plant_between(cluster, 200, 100_000)
-    said = etcdmaint("storage", "rewrite", "--to=bare", "--yes", endpoints(cluster))
-    assert (said.code, "large values that lie beside them" in said.err) == (3, True)
+@pytest.mark.parametrize(
+    ("number", "size"), [(300, 100_000), (6000, 1100), (6000, 1900), (3000, 2100)]
+)
+async def test_beside_a_backup_a_batch_copies_no_more_than_its_neighbors_allow(
+    etcd_cluster_factory, number, size
+):
+    """Small values leave pages partly empty, which are copied whole."""
+    cluster = etcd_cluster_factory(size=1)
+    with BulkWriter(cluster.members[0].gateway) as writer:
+        assert writer.put_each((b"%05d" % n for n in range(number)), bytes(size)) == []
+    grown, bound = await compact_a_batch(cluster, slice(0, number // 2, 3))
+    assert bound / 3 < grown < bound * 1.1
+
+
+async def test_beside_a_backup_each_commit_can_copy_the_values_before_a_long_run(
+    etcd_cluster_factory,
+):
+    """It depends on where a commit ends within a page, so each run begins at another place."""
+    cluster = etcd_cluster_factory(size=1)
+    with BulkWriter(cluster.members[0].gateway) as writer:
+        for run in range(5):
+            assert (
+                writer.put_each((b"large/%d/%d" % (run, n) for n in range(3)), bytes(500_000)) == []
+            )
+            assert (
+                writer.put_each((b"small/%d/%d" % (run, n) for n in range(6001)), bytes(640)) == []
+            )
+    grown, bound = await compact_a_batch(cluster, slice(15, None))
+    assert 15 * 500_000 < grown < bound
+
+
+async def compact_a_batch(cluster, keys):
+    """Replace a slice of the keys, and compact beside a backup. Return the growth, and the rule's bound."""
     (member,) = cluster.members
-    member.gateway.compact(member.status().revision)
-    assert committed_size(member) < 32 << 20
+    async with await connect(cluster) as client:
+        stored = (await client.client(member.id).range(b"\0", b"\0")).kvs
+    work = Worklist([EVERYTHING])
+    work.take(stored)
+    work.add(PendingValue(kv.mod_revision, kv.key, 0) for kv in stored[keys])
+    batch = work.values
+    plant(cluster, [(value.key, b"") for value in batch])
+    with cluster.hold_snapshot(member):
+        before = committed_size(member)
+        member.gateway.compact(member.status().revision)
+        grown = committed_size(member) - before
+    usage = room.QuotaUsage(0, 2 << 30, 1 << 30)
+    bound = room.file_room(usage) - work.room(usage, 0, len(batch), work.new_bytes(0, len(batch)))
+    return grown, bound
+
+
+def test_a_rewrite_leaves_room_for_the_large_values_that_its_compactions_copy(
+    etcd_cluster_factory, etcdmaint
+):
+    """G24: the values need a fortieth of the quota, and the Secrets beside them are copied."""
+    quota = 32 << 20
+    cluster = etcd_cluster_factory(size=1, quota_backend_bytes=quota)
+    plant_between(cluster, 200, 100_000)
+    said = etcdmaint(
+        "storage", "rewrite", "--to=bare", "--history=10ms", "--yes", endpoints(cluster)
+    )
+    assert (said.code, said.out) == (0, "200 values were written back uncompressed.\n"), said.err
+    (member,) = cluster.members
+    with cluster.hold_snapshot(member):
+        member.gateway.compact(member.status().revision)
+    assert committed_size(member) < quota

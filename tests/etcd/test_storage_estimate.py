@@ -105,9 +105,9 @@ def test_a_nearly_full_etcd_is_told_how_many_batches(
     found = estimate(etcdmaint, cluster)
     assert not found["fits"]
     assert found["file"]["batches"] > 1
-    assert "compact and defragment first" in found["conclusion"]
+    assert "does not fit at once" in found["conclusion"]
     said = etcdmaint("storage", "estimate", endpoints(cluster), FAST)
-    assert f"then {found['file']['batches']} batches" in said.out
+    assert f"about {found['file']['batches']} batches" in said.out
     assert "quota" in said.out
     roomy = estimate(etcdmaint, cluster, "--quota-backend-bytes=1Gi")
     assert (roomy["file"]["fill"]["quota"], roomy["fits"]) == (1 << 30, True)

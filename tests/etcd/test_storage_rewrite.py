@@ -8,7 +8,6 @@ from functools import partial
 
 import pytest
 
-from etcdmaint.cli.compression import rewriting
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.frame import encode, is_framed
 from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
@@ -37,7 +36,9 @@ def value(number: int, size: int = 4000) -> bytes:
 
 
 def rewritten(etcdmaint: CommandLine, cluster: EtcdCluster, form: str, *more: str) -> Said:
-    return etcdmaint("storage", "rewrite", endpoints(cluster), f"--to={form}", "--yes", *more)
+    return etcdmaint(
+        "storage", "rewrite", endpoints(cluster), f"--to={form}", "--history=100ms", "--yes", *more
+    )
 
 
 def interfering(
@@ -174,11 +175,9 @@ def test_frames_are_written_only_under_the_policy_that_asks_for_them(
 def test_a_rewrite_never_fills_etcd(
     etcd_cluster_factory: EtcdClusterFactory,
     etcdmaint: CommandLine,
-    monkeypatch: pytest.MonkeyPatch,
     live: float,
 ) -> None:
     """G24: it has old revisions compacted, or says that there is no room, before NOSPACE is armed."""
-    monkeypatch.setattr(rewriting, "HISTORY_SECONDS", 0.1)
     cluster = etcd_cluster_factory(size=1, quota_backend_bytes=QUOTA)
     door, size = cluster.leader().gateway, 100_000
     numbers = range(int(live * QUOTA / size))
@@ -193,14 +192,13 @@ def test_a_rewrite_never_fills_etcd(
         assert all(door.get_value(key(number)) == value(number, size) for number in numbers)
     else:
         assert said.code == 3
-        assert "of its quota: raise it first" in said.err
+        assert "raise --quota-backend-bytes" in said.err
 
 
 def test_a_file_without_space_for_what_a_compaction_copies_is_not_written_to(
     etcd_cluster_factory, etcdmaint, monkeypatch
 ):
     """G24: 2.5 MiB are left for 1 MiB of values, their copy, and a twentieth of the quota."""
-    monkeypatch.setattr(rewriting, "HISTORY_SECONDS", 0.1)
     cluster = etcd_cluster_factory(size=1)
     plant(cluster, [(key(0), encode(value(0, 1 << 20)))])
 
@@ -208,7 +206,7 @@ def test_a_file_without_space_for_what_a_compaction_copies_is_not_written_to(
         return rewrite.QuotaUsage(in_use=QUOTA // 4, quota=QUOTA, spare=5 << 19)
 
     monkeypatch.setattr(rewrite.ValueSizeSampler, "usage", measured)
-    assert "defragment the members first" in rewritten(etcdmaint, cluster, "bare").err
+    assert "`etcdmaint defrag --all`" in rewritten(etcdmaint, cluster, "bare").err
     assert is_framed(cluster.leader().gateway.get_value(key(0)))
 
 

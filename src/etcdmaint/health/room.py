@@ -36,6 +36,7 @@ PAGE: Final = 4096
 # The share of the quota by which the file stays below it, for the writes of other clients.
 _FILE_RESERVE: Final = 0.05
 # etcd compacts 1,000 revisions in a commit, and the pages that one commit frees can be used three later.
+_REVISIONS_IN_COMMIT: Final = 1000
 _VALUES_IN_FLIGHT: Final = 3000
 # A page holds at least two values. One that is left alone is merged with the next page, which is copied too.
 NEIGHBORS: Final = 3
@@ -166,6 +167,32 @@ def _copied_after_writing(usage: QuotaUsage, size: int, values: int) -> int:
 def has_room(usage: QuotaUsage, size: int, values: int) -> bool:
     """Whether so many values, of `size` bytes together, can be written and then compacted."""
     return size <= room_after(usage, size, values)
+
+
+def room_in_batch(
+    usage: QuotaUsage, size: int, values: int, beside: float = math.inf, before: float = math.inf
+) -> int:
+    """As `room_after`, for a rewrite in the order of last change.
+
+    `beside` is what lies beside the replaced revisions. `before` adds up, for each of them, the last page
+    that stays before it. Both are infinite if they are not known. No page counts as used twice: a backup may
+    begin after the writes, and the regular compactor does not wait for its end.
+    """
+    largest_page = copied_by_compaction(usage.values, 1)
+
+    def copied(history: int) -> int:
+        of_history = copied_by_compaction(usage.values, history, snapshot=True)
+        once = min(
+            beside + of_history, copied_by_compaction(usage.values, values + history, snapshot=True)
+        )
+        # A commit can leave one revision on a page. That joins the last page that stays, which is copied again.
+        again = (min(before, values * largest_page) + history * largest_page) / _REVISIONS_IN_COMMIT
+        # The new values lie between the history of other clients.
+        return int(size + once + again)
+
+    # So little does not decide whether the compaction of earlier history fits.
+    is_little = size + copied(0) <= _LEAST_FILE_RESERVE * usage.quota
+    return min(headroom(usage), file_room(usage) - copied(0 if is_little else usage.history))
 
 
 # Deletions

@@ -41,20 +41,20 @@ class CheckedWrite:
     revision: int
     stored: Document | None = None
 
-    async def run(self, *, accept_changes: bool = False) -> None:
-        """Check and write. Raises WouldChange, ChangedByWrite and KubeError.
+    async def run(self, *, accept_changes: bool = False) -> bool:
+        """Check and write. Return whether etcd has a new revision.
 
+        Raises WouldChange, ChangedByWrite and KubeError.
         Conflict and NotFound usually mean that another client has written or deleted the object.
         """
         version = self._choose_version()
-        if accept_changes:
-            await self._patch(version)
-            return
-        expected = await self._check(version)
-        if changed := changed_fields(expected, await self._patch(version)):
+        expected = None if accept_changes else await self._check(version)
+        written = await self._patch(version)
+        if expected is not None and (changed := changed_fields(expected, written)):
             raise ChangedByWrite(
                 f"admission changed {name_fields(changed)}, and did not in the dry run"
             )
+        return bool(written["metadata"].get("resourceVersion") != str(self.revision))
 
     def _choose_version(self) -> str:
         """Return the storage version. If that is not served, prefer one that has all fields."""

@@ -7,9 +7,10 @@ and be interrupted at any time. For compressed values, etcd also checks that the
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
-from contextlib import aclosing, suppress
-from dataclasses import dataclass, field, replace
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from etcdmaint.clock import Clock
@@ -28,11 +29,12 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
-from etcdmaint.etcd.types import Compare, KeyValue, PutOp
+from etcdmaint.etcd.types import Compare, KeyValue, PutOp, RangeOp, RangeResult
 from etcdmaint.health.quota import HEADROOM_LIMIT
-from etcdmaint.health.room import copied_by_compaction, file_room, has_room
-from etcdmaint.quantities import format_size
-from etcdmaint.storage._portions import COMMIT_SECONDS, Portions
+from etcdmaint.rollout._batches import Batches, RoomMaker
+from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.rollout.plan import PendingValue
+from etcdmaint.storage._portions import COMMIT_SECONDS
 from etcdmaint.storage.quota_usage import QuotaUsage as QuotaUsage
 from etcdmaint.storage.quota_usage import quota_usage as quota_usage
 from etcdmaint.storage.scan import MOST_FAILURES, PASSING, Scanner, ScanProgress
@@ -44,18 +46,13 @@ if TYPE_CHECKING:
 AT_ONCE: Final = 16
 """Concurrent writes."""
 FULL: Final = 0.7
-"""Of the quota: above it no old revisions are added before a compaction has made room."""
+"""Not used. Earlier releases compacted from this share of the quota on."""
 ROOM: Final = float(HEADROOM_LIMIT)
 """Of the quota: so much may be in use when everything is stored as it was."""
 
 _RESTART_SECONDS: Final = 120.0
-_ROOM_SECONDS: Final = 2.0
 _MOST_NAMED: Final = 20
-_BATCH_BYTES: Final = 1 << 20
-# The least that is worth a compaction: so many values, or this share of the quota.
-_FAIR_VALUES, _FAIR_SHARE = 1000, 0.02
-
-_Change = tuple[KeyValue, bytes]
+_GROUP_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,11 +104,40 @@ class Goal:
         return framed(transformer, kv.value, kv.key)
 
 
-class Rewriter(Portions[_Change]):
+@dataclass(frozen=True, slots=True)
+class RewritePass:
+    """What one scan has found to write for a goal, and what has become of it so far."""
+
+    progress: ScanProgress
+    goal: Goal
+    work: Worklist
+    report: RewriteReport = field(default_factory=RewriteReport)
+
+    @classmethod
+    async def scan(cls, scanner: Scanner, progress: ScanProgress, goal: Goal) -> RewritePass:
+        """Read all that is left of `progress`, and keep keys and sizes. Raises as `Rewriter.run`."""
+        found = cls(progress, goal, Worklist(progress.left))
+        await scanner.feed(progress, found._take)
+        return found
+
+    def _take(self, entries: Iterable[KeyValue]) -> None:
+        entries = list(entries)
+        changes = _convert(entries, self)
+        self.work.take(entries)
+        self.work.add(PendingValue(kv.mod_revision, kv.key, len(new)) for kv, new in changes)
+
+
+class _PolicyChanged(Exception):
+    """The goal's condition fails, so etcd refuses every further write of this pass."""
+
+
+class Rewriter:
     """Rewrites what a scanner reads; the scanner's rate is that of the whole.
 
     `quota`, in bytes, is for members that do not tell theirs. `compact` returns once old revisions are gone.
     """
+
+    most_in_portion = 1000
 
     def __init__(
         self,
@@ -122,71 +148,45 @@ class Rewriter(Portions[_Change]):
         compact: Callable[[], Awaitable[object]],
         keyspace: Keyspace | None = None,
     ) -> None:
-        super().__init__()
         self._cluster = cluster
         self._scanner = scanner
         self._clock = clock
         self._quota = quota
         self._compact = compact
-        self._full = FULL
         self._keyspace = keyspace or Keyspace()
         self._sampler = ValueSizeSampler(clock)
-        self._measured_until = 0.0
-        self._limit = asyncio.Semaphore(AT_ONCE)
-        self._progress, self._goal, self._report = ScanProgress(), Goal(), RewriteReport()
+        # Each failure moves the writes on to the next member.
+        self._failures = 0
 
     async def run(self, progress: ScanProgress, goal: Goal) -> RewriteReport:
         """Rewrite all that is left of `progress`. Raises EtcdError, ClusterNotHealthy and KmsUnavailable."""
-        report = self._report = RewriteReport()
-        self._progress, self._goal = progress, goal
-        batch: list[_Change] = []
-        async with aclosing(self._scanner.chunks(progress)) as chunks:
-            async for chunk in chunks:
-                entries = iter(chunk.entries)
-                # A few frames may hold more than etcd has room for.
-                while await asyncio.to_thread(_fill, batch, entries, goal, report):
-                    await self._write_batch(batch)
-                    batch = []
-        if batch:
-            await self._write_batch(batch)
-        return report
+        position = progress.position
+        try:
+            found = await RewritePass.scan(self._scanner, progress, goal)
+            await self.write(found, RoomMaker(self._compact, feed=self._scanner.feed))
+        except BaseException:
+            # Values are not written in the order of their keys, so any of them may be left.
+            progress.position = position
+            progress.finished = False
+            progress.revisions.clear()
+            raise
+        return found.report
 
-    async def _write_batch(self, batch: list[_Change]) -> None:
-        if not self._measured_until:
-            self._history = (await uncompacted(self._cluster)).kept
-        await self._scanner.spend(sum(len(value) for _, value in batch))
-        await self._write_in_portions(batch)
+    async def write(self, found: RewritePass, maker: RoomMaker) -> None:
+        """Read each value of a pass again, and write it. Raises as `run`."""
+        if not found.work.values:
+            return
+        history = (await uncompacted(self._cluster)).kept
+        measure = partial(self._measure, found.progress)
+        send = partial(self._send, found)
+        with suppress(_PolicyChanged):
+            await Batches(found.work, measure, send, maker, history, self.most_in_portion).run()
 
-    def _size_of(self, item: _Change) -> int:
-        return len(item[0].key) + len(item[1])
-
-    def _room(self, size: int, items: int) -> float:
-        below_full = self._full * self._usage.quota - self._usage.in_use
-        return min(below_full, super()._room(size, items))
-
-    def _is_recent(self) -> bool:
-        return self._clock.monotonic() < self._measured_until
-
-    async def _make_room(self, left: Sequence[_Change]) -> bool:
-        usage, values = replace(self._usage, history=0), len(left)
-        size = max(self._file_sizes(left))
-        if not (self._history and has_room(usage, size, values)):
-            # A compaction lowers only what is in use, and takes minutes: it must make room for a fair part.
-            batches = max(1.0, min(_FAIR_VALUES / values, _FAIR_SHARE * usage.quota / size))
-            if not has_room(replace(usage, in_use=0), int(batches * size), int(batches * values)):
-                raise _no_room(usage, int(batches * values))
-        self._progress.waiting = f"a compaction: etcd uses {usage.share():.0%} of its quota"
-        await self._compact()
-        await self._begin_round()
-        # Live data alone may take more.
-        self._full = min(max(self._full, self._usage.share(size) + 0.05), ROOM)
-        if size > self._room(size, values):
-            raise _no_room(self._usage, values)
-        return True
-
-    async def _measure(self) -> QuotaUsage:
+    async def _measure(self, progress: ScanProgress) -> QuotaUsage:
         """Measure every member, and wait for one that restarts: it will have to store the same."""
         await self._clock.sleep(COMMIT_SECONDS)
+        with suppress(*PASSING):
+            await self._scanner.give_way(progress)
         deadline = self._clock.monotonic() + _RESTART_SECONDS
         while True:
             try:
@@ -197,16 +197,24 @@ class Rewriter(Portions[_Change]):
                 if self._clock.monotonic() >= deadline:
                     fault = f"{error}, so its free space is not known: start it, or remove it from the cluster"
                     raise ClusterNotHealthy(error.reason, fault) from None
-                self._progress.waiting = f"all members: {error}"
+                progress.waiting = f"all members: {error}"
             else:
-                self._progress.waiting = ""
-                self._measured_until = self._clock.monotonic() + _ROOM_SECONDS
+                progress.waiting = ""
                 return usage
             await self._clock.sleep(1.0)
             with suppress(*PASSING):
                 await self._cluster.refresh()
 
-    async def _send(self, portion: Sequence[_Change]) -> None:
+    async def _send(self, found: RewritePass, portion: Sequence[PendingValue]) -> set[bytes]:
+        """Return the keys of the values that cannot be converted any more."""
+        unwritten = set[bytes]()
+        for values in _groups(portion):
+            unwritten |= await self._send_until_answered(found, values)
+        return unwritten
+
+    async def _send_until_answered(
+        self, found: RewritePass, values: Sequence[PendingValue]
+    ) -> set[bytes]:
         """Write these values, through a change of leader too.
 
         What was written and not answered is not the same any more: it counts as changed.
@@ -217,55 +225,72 @@ class Rewriter(Portions[_Change]):
                 if failures:
                     await self._cluster.refresh()
                 voters = list(voters_of(self._cluster).values())
-                member = voters[failures % len(voters)]
-                async with asyncio.TaskGroup() as group:
-                    for kv, value in portion:
-                        group.create_task(self._write(member, kv, value))
-                return
+                return await self._read_and_write(
+                    voters[self._failures % len(voters)], found, values
+                )
             except* PASSING:
                 failures += 1
+                self._failures += 1
                 if failures > MOST_FAILURES:
                     raise
             await self._clock.sleep(1.0)
 
-    async def _write(self, member: MemberClient, kv: KeyValue, value: bytes) -> None:
-        goal, report = self._goal, self._report
+    async def _read_and_write(
+        self, member: MemberClient, found: RewritePass, values: Sequence[PendingValue]
+    ) -> set[bytes]:
+        conditions = [found.goal.condition] if found.goal.condition else []
+        revisions = {value.key: value.revision for value in values}
+        answer = await member.txn(conditions, [RangeOp(key) for key in revisions])
+        stored = [
+            kv for read in answer.responses if isinstance(read, RangeResult) for kv in read.kvs
+        ]
+        unchanged = [kv for kv in stored if kv.mod_revision == revisions[kv.key]]
+        found.report.changed += len(values) - len(unchanged)
+        if not answer.succeeded:
+            raise _PolicyChanged
+        changes = await asyncio.to_thread(list, _convert(unchanged, found))
+        await self._scanner.spend(sum(len(kv.value) + len(value) for kv, value in changes))
+        async with asyncio.TaskGroup() as group:
+            for kv, value in changes:
+                group.create_task(self._write(member, found, kv, value))
+        return {kv.key for kv in unchanged} - {kv.key for kv, _ in changes}
+
+    async def _write(
+        self, member: MemberClient, found: RewritePass, kv: KeyValue, value: bytes
+    ) -> None:
         compare = [Compare.mod_revision(kv.key, kv.mod_revision)]
-        if goal.condition is not None:
-            compare.append(goal.condition)
-        async with self._limit:
-            try:
-                answer = await member.txn(compare, [PutOp(kv.key, value, lease=kv.lease)])
-                succeeded = answer.succeeded
-            except LeaseNotFound:
-                # etcd has deleted the key with its lease.
-                succeeded = False
+        if found.goal.condition is not None:
+            compare.append(found.goal.condition)
+        try:
+            answer = await member.txn(compare, [PutOp(kv.key, value, lease=kv.lease)])
+            succeeded = answer.succeeded
+        except LeaseNotFound:
+            # etcd has deleted the key with its lease.
+            succeeded = False
         if succeeded:
-            report.written += 1
+            found.report.written += 1
         else:
-            report.changed += 1
+            found.report.changed += 1
 
 
-def _no_room(usage: QuotaUsage, values: int) -> ClusterNotHealthy:
-    fault = f"etcd uses {usage.share():.0%} of its quota: raise it first"
-    if usage.quota - usage.spare - usage.in_use > usage.quota / 10:
-        fault += ", or defragment the members first: a member's file has almost reached it"
-    if (copied := copied_by_compaction(usage.values, values)) > file_room(usage) > 0:
-        fault += (
-            f". The compaction after the next {values} values may copy {format_size(copied)} of large "
-            "values that lie beside them"
-        )
-    return ClusterNotHealthy("NoRoom", fault)
+def _groups(values: Iterable[PendingValue]) -> Iterator[list[PendingValue]]:
+    """Yield the values that are read in one request, and written side by side."""
+    group: list[PendingValue] = []
+    for value in values:
+        group.append(value)
+        if len(group) == AT_ONCE or sum(each.size for each in group) >= _GROUP_BYTES:
+            yield group
+            group = []
+    if group:
+        yield group
 
 
-def _fill(
-    batch: list[_Change], entries: Iterator[KeyValue], goal: Goal, report: RewriteReport
-) -> bool:
-    """Add the next values to write. Return whether the batch has reached _BATCH_BYTES."""
-    size = sum(len(value) for _, value in batch)
+def _convert(entries: Iterable[KeyValue], found: RewritePass) -> Iterator[tuple[KeyValue, bytes]]:
+    """Yield the values that change, each with its new form, and report those that cannot be read."""
+    report = found.report
     for kv in entries:
         try:
-            value = goal.form_of(kv)
+            value = found.goal.form_of(kv)
         except FrameError:
             report.damaged += 1
             if len(report.unreadable) < _MOST_NAMED:
@@ -277,8 +302,4 @@ def _fill(
                 report.unopened_keys.append(UnopenedKey(shown(kv.key), str(error)))
             continue
         if value is not None:
-            batch.append((kv, value))
-            size += len(value)
-            if size >= _BATCH_BYTES:
-                return True
-    return False
+            yield kv, value

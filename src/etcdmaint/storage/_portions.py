@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final, Generic, TypeVar
 
-from etcdmaint.health.room import QuotaUsage, has_room, room_after
+from etcdmaint.health.room import QuotaUsage, has_room
 from etcdmaint.storage.estimate import Packer
 
 Item = TypeVar("Item")
@@ -33,7 +33,7 @@ class Portions(ABC, Generic[Item]):
         self._history = history
         self._usage = QuotaUsage()
         self._written = 0
-        self._grown = self._unmeasured = 0
+        self._grown = 0
         self._is_measured = False
 
     @abstractmethod
@@ -59,13 +59,9 @@ class Portions(ABC, Generic[Item]):
             pages.add(self._size_of(item))
             yield pages.bytes
 
+    @abstractmethod
     def _room(self, size: int, items: int) -> float:
-        """Return the bytes that can be written, if so many more items follow and `size` is not measured."""
-        return room_after(self._usage, self._grown + size, self._written + items)
-
-    def _is_recent(self) -> bool:
-        """Whether the last measurement may serve for more than one portion."""
-        return False
+        """Return the bytes that can be written, if so many more items of `size` bytes follow."""
 
     def _has_room_for(self, items: Sequence[Item]) -> bool:
         """Whether all of these can be written without a compaction."""
@@ -77,7 +73,8 @@ class Portions(ABC, Generic[Item]):
         if self._written:
             # The sizes of items may be only upper bounds.
             self._grown += max(0, usage.in_use - self._usage.in_use)
-        self._usage, self._unmeasured, self._is_measured = usage, 0, True
+        self._usage = usage
+        self._is_measured = True
 
     async def _begin_round(self) -> None:
         """Measure again after a compaction."""
@@ -88,27 +85,23 @@ class Portions(ABC, Generic[Item]):
         """Write as much as fits, make room, and go on. Return whether all is written."""
         done = 0
         while done < len(items):
-            if not (self._is_measured or self._is_recent()):
+            if not self._is_measured:
                 await self._refresh()
-            number, size = self._fitting(items[done : done + self.most_in_portion])
-            if number:
+            if number := self._fitting(items[done : done + self.most_in_portion]):
                 await self._send(items[done : done + number])
                 done, self._written = done + number, self._written + number
-                self._unmeasured, self._is_measured = size, False
-            elif not self._is_measured:
-                await self._refresh()
+                self._is_measured = False
             elif not await self._make_room(items[done:]):
                 return False
         return True
 
-    def _fitting(self, items: Sequence[Item]) -> tuple[int, int]:
-        """Return how many of these items fit, and the bytes that are not measured after them."""
-        number = unmeasured = 0
-        for added in self._file_sizes(items):
-            size = self._unmeasured + added
-            free = self._room(size, number + 1)
-            # Half is left to other clients until the next measurement, unless not even one item fits then.
-            if size > (free if self._is_measured and not number else free / 2):
-                break
-            number, unmeasured = number + 1, size
-        return number, unmeasured
+    def _fitting(self, items: Sequence[Item]) -> int:
+        """Return how many of these items fit."""
+        for number, size in enumerate(self._file_sizes(items)):
+            if not self._fits(size, number + 1):
+                return number
+        return len(items)
+
+    def _fits(self, size: int, items: int) -> bool:
+        """Half is left to other clients until the next measurement, unless not even one item fits then."""
+        return size <= self._room(size, items) / min(items, 2)

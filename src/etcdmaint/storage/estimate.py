@@ -80,7 +80,7 @@ class Estimator:
     Savings are counted for each of `MIN_SIZES` and for `min_size`, the one that is planned for. The pages of
     etcd's file are counted for that one alone: `live` has all live revisions as they are, `written` what
     enabling compression would write, in `rewritten` values, `then` all live revisions afterwards. One thread at
-    a time may add.
+    a time may add. `on_frame` gets each value that would be written, and its new size.
     """
 
     def __init__(
@@ -91,6 +91,7 @@ class Estimator:
         min_size: int = 1024,
         include_secrets: bool = False,
         frame_size: Callable[[bytes], int] = api_server_frame_size,
+        on_frame: Callable[[KeyValue, int], object] | None = None,
     ) -> None:
         def make(name: str, found: tuple[str, str] | None) -> ResourceEstimate:
             secret = found == ("", SECRETS) and not include_secrets
@@ -103,6 +104,7 @@ class Estimator:
         self._sizes = Counter[int]()
         self._min_size = min_size
         self._frame_size = frame_size
+        self._on_frame = on_frame
         self._min_sizes = sorted({*MIN_SIZES, min_size})
         self._table = ResourceTable(keyspace, make)
 
@@ -138,7 +140,8 @@ class Estimator:
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Compress these. Raises KmsUnavailable."""
-        for key, value, *_ in entries:
+        for entry in entries:
+            key, value, *_ = entry
             row, bare = self._table.row(key), len(value)
             then = bare
             if not row.included:
@@ -156,6 +159,8 @@ class Estimator:
                     then = framed
                     self.written.add(len(key) + framed)
                     self.rewritten += 1
+                    if self._on_frame:
+                        self._on_frame(entry, framed)
             self.live.add(len(key) + bare)
             self._sizes[(len(key) + bare) | _SIZE_STEP] += 1
             self.then.add(len(key) + then)
@@ -204,6 +209,8 @@ class FileForecast:
     peak: int
     then: int
     batches: int | None
+    effort: str = field(default="", metadata={"shown": False})
+    """The batches and their time in words, where the order of the file is known."""
 
     @property
     def fits(self) -> bool | None:
@@ -223,6 +230,8 @@ class FileForecast:
                 "does not fit: compacted and defragmented it is still nearly full; "
                 "raise the quota first"
             )
+        if self.effort:
+            return f"does not fit at once: it takes {self.effort}. It may need defragmentations"
         more = "batch" if self.batches == 1 else "batches, compacting after each"
         return f"does not fit: compact and defragment first, then {self.batches} {more}"
 

@@ -119,6 +119,7 @@ class Scanner:
         self._lock_due = self._latency_due = 0.0
         self._measured: object = None
         self._usual = 0.0
+        self._timed: RangeReader | None = None
 
     async def feed(
         self,
@@ -188,6 +189,17 @@ class Scanner:
             await self._clock.sleep(LOCK_SECONDS)
         progress.waiting = ""
         self._lock_due = self._clock.monotonic() + LOCK_SECONDS
+
+    async def give_way(self, progress: ScanProgress) -> None:
+        """Wait as between two chunks: while etcd is slow, and for the lock. For who writes what was read."""
+        try:
+            if self._rate is not None:
+                self._timed = self._timed or await self.source.reader()
+                await self._begin(self._timed, progress)
+                await self._wait_while_slow(self._timed, progress)
+        except PASSING:
+            self._timed = None
+        await self.wait_for_lock(progress)
 
     async def _begin(self, reader: RangeReader, progress: ScanProgress) -> None:
         if not progress.expected:

@@ -76,6 +76,8 @@ class FakeOperator(Api):
     async def create(self, resource, namespace, body):
         if resource == ETCD_DEFRAGS:
             self.story.append("defragment")
+            if self.defrag_phase == "Complete":
+                self.etcd.file = self.etcd.in_use
             return {"metadata": {"namespace": namespace, "name": "run"}}
         self.writes.append(("create", body["metadata"]["name"], body))
         return self.configure(**body["spec"])

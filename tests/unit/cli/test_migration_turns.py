@@ -147,9 +147,49 @@ def test_one_object_that_is_left_holds_up_no_other_and_fails_the_command(operato
     assert (said.code, key.decode() in said.out) == (1, True)
 
 
-def test_a_turn_is_for_one_resource(operator):
+def test_a_turn_for_the_fault_of_one_resource_is_for_that_alone(operator):
     operator.configure(deflate("configmaps", "pods"))
     operator.etcd.write(POD, BARE)
-    both = BLOCKED | {"pending": ["configmaps", "pods"]}
+    both = BLOCKED | {"pending": ["configmaps", "pods"], "reason": "MutatingAdmission"}
     migrate(operator, both, both, {"phase": "Failed"})
     assert (operator.etcd.value(KEY), operator.etcd.value(POD)) == (FRAME, BARE)
+
+
+NO_ROOM = BLOCKED | {"pending": ["configmaps", "pods"], "reason": "NoRoom"}
+ONLY_PODS = NO_ROOM | {"pending": ["pods"]}
+
+
+@pytest.fixture
+def with_pod(operator):
+    operator.configure(deflate("configmaps", "pods"))
+    operator.etcd.write(POD, BARE)
+    return operator
+
+
+def test_without_room_all_resources_are_written_in_the_first_turn(with_pod):
+    assert migrate(with_pod, NO_ROOM, NO_ROOM, ONLY_PODS, COMPLETE).code == 0
+    assert " ".join(with_pod.story[2:]) == "write write 10/configmaps Blocked 10/pods Complete"
+
+
+def test_a_denied_object_of_a_later_resource_is_reported_in_its_own_turn(with_pod):
+    with_pod.denied = {POD}
+    said = migrate(
+        with_pod, NO_ROOM, NO_ROOM, ONLY_PODS, ONLY_PODS, LEFT | {"incomplete": ["pods"]}
+    )
+    assert "were not rewritten: pods (1)" in said.err
+    assert [each for each in with_pod.story if "/" in each] == [
+        "10/configmaps",
+        "10/pods/incomplete",
+    ]
+
+
+@pytest.mark.parametrize("later", [NO_ROOM | MIGRATING, ONLY_PODS])
+def test_other_resources_are_not_written_into_the_room_of_the_operator(with_pod, later):
+    migrate(with_pod, NO_ROOM, later, {"phase": "Failed"})
+    assert with_pod.story == ["Blocked", later["phase"], "Failed"]
+
+
+def test_what_grows_waits_for_the_room_that_the_others_make(operator):
+    operator.etcd.write(POD, FRAME)
+    migrate(operator, NO_ROOM, NO_ROOM, {"phase": "Failed"})
+    assert (operator.etcd.value(KEY), operator.etcd.value(POD)) == (FRAME, FRAME)

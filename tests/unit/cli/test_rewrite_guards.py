@@ -6,7 +6,6 @@ from unittest.mock import Mock
 import pytest
 
 from etcdmaint.compression.encryption.chain import EncryptionChain
-from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import GatewayPolicy
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.kube._known_servers import ServerPod
@@ -100,8 +99,8 @@ def test_an_unreadable_value_stays_and_fails_the_command(plane, etcd, value):
 @pytest.mark.parametrize(
     ("state", "why", "compactions"),
     [
-        ({"file": 0.96 * QUOTA}, "defragment the members first", 0),
-        ({"in_use": 0.895 * QUOTA}, "raise it first", 1),
+        ({"file": 0.96 * QUOTA}, "`etcdmaint compact` and `etcdmaint defrag --all`", 0),
+        ({"in_use": 0.895 * QUOTA}, "raise --quota-backend-bytes", 1),
         ({"down": {3}}, "its free space is not known", 0),
         ({"quota": 0}, "of the EtcdConnection\n", 0),
     ],
@@ -112,18 +111,16 @@ def test_nothing_is_written_unless_every_member_has_room(plane, etcd, state, why
     assert (etcd.value(KEY), len(etcd.compactions)) == (FRAME, compactions)
 
 
-def test_a_nearly_full_etcd_is_compacted_before_the_first_write(plane, etcd):
-    etcd.fill(0.75)
-    before = etcd.revision
-    assert plane.run(*TO_BARE).code == 0
-    assert etcd.compactions == [(before, 300)]
+def test_a_nearly_full_etcd_is_not_compacted_if_all_fits_at_once(plane, etcd):
+    etcd.fill(0.85)
+    assert (plane.run(*TO_BARE).code, etcd.value(KEY), etcd.compactions) == (0, BARE, [])
 
 
 def test_a_rewrite_stops_before_the_values_fill_etcd(plane, etcd):
     for number in range(40):
         etcd.write(KEY + b"%d" % number, FRAME)
     etcd.fill(0.6)
-    assert "raise it first" in plane.run(*TO_BARE).err
+    assert "raise --quota-backend-bytes" in plane.run(*TO_BARE).err
     assert 0.65 * QUOTA < etcd.peak <= 0.9 * QUOTA
 
 
@@ -134,28 +131,12 @@ def test_a_rewrite_goes_on_in_the_room_that_a_compaction_has_made(plane, etcd):
     assert (plane.run(*TO_BARE).code, len(etcd.compactions)) == (0, 1)
 
 
-def test_a_batch_is_not_begun_after_a_compaction_that_made_room_for_only_a_part(plane, etcd):
+def test_a_rewrite_goes_on_while_anything_fits(plane, etcd):
     for number in range(2):
         etcd.write(KEY + b"%d" % number, FRAME)
     etcd.fill(0.88)
-    assert "raise it first" in plane.run(*TO_BARE).err
-    assert (etcd.value(KEY), len(etcd.compactions)) == (FRAME, 1)
-
-
-def test_a_nearly_full_etcd_is_compacted_again_after_a_small_part_of_its_quota(plane, etcd):
-    """Other clients keep the rest of the room."""
-    etcd.quota = 10 * QUOTA
-    for number in range(100):
-        etcd.write(KEY + b"%d" % number, FRAME)
-    etcd.fill(7.1)
-    assert (plane.run(*TO_BARE).code, len(etcd.compactions)) == (0, 2)
-
-
-def test_no_compaction_is_made_for_the_room_of_a_few_values(plane, etcd):
-    etcd.write(KEY, encode(protobuf(size=2000)))
-    etcd.fill(0.91, file=0.94)
-    assert "raise it first" in plane.run(*TO_BARE).err
-    assert etcd.compactions == []
+    said = plane.run(*TO_BARE)
+    assert (said.code, "2 values are left" in said.err, etcd.value(KEY)) == (3, True, BARE)
 
 
 def test_earlier_history_is_compacted_first_if_its_copies_may_not_fit(plane, etcd):

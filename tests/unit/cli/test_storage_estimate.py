@@ -16,6 +16,7 @@ from etcdmaint.etcd.types import Header, MemberStatus
 from etcdmaint.storage.scan import Scanner
 from tests.unit.compression import objects
 from tests.unit.members import figures
+from tests.unit.storage.fake_etcd import FakeEtcd
 from tests.unit.storage.memory import Alone, MemoryEtcd
 
 from .commandline import CommandLine
@@ -23,10 +24,12 @@ from .commandline import CommandLine
 MIB = 1 << 20
 
 
-class Cluster:
+class Cluster(FakeEtcd):
     """Three members, of which the tightest has a file of 8 MiB and this `quota`."""
 
-    quota: int | None = 64 * MIB
+    def __init__(self) -> None:
+        super().__init__()
+        self.quota = 64 * MIB
 
     async def statuses(self, _timeout: float) -> dict[int, MemberStatus]:
         sizes = {n: figures(n, 8 * MIB, 6 * MIB, 0)[:2] for n in (1, 2, 3)}

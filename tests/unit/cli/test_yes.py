@@ -102,7 +102,7 @@ def migrating(words, policy, value):
     def scene(*fixtures, **_):
         operator = FakeOperator(*fixtures)
         operator.configure(deflate(policy))
-        operator.reports = [COMPLETE] * 3
+        operator.reports = [COMPLETE] * 9
         operator.etcd.write(KEY, value)
         return Scene(operator, f"compression {words}", lambda: "write" in operator.story)
 
@@ -166,7 +166,7 @@ OF_A_RUN = {
     "time": Guard("TurnTooLong", flags="--max-turn=1ms -o wide"),
 }
 OF_A_REWRITE = {
-    "file": Guard("defragment the members first", filled(0.1, 0.96)),
+    "file": Guard("`etcdmaint defrag --all`", filled(0.1, 0.96)),
     "member down": Guard("etcd-3", etcd(down={3})),
     "unknown quota": Guard("no member tells its quota", etcd(quota=0)),
 }
@@ -241,7 +241,7 @@ COMMANDS = {
         writing_back("storage rewrite --to=bare"),
         OF_A_REWRITE
         | {
-            "no room": Guard("raise it first", filled(0.895)),
+            "no room": Guard("raise --quota-backend-bytes", filled(0.895)),
             "damaged": DAMAGED,
             "no gateways": Guard("needs gateways that compress", flags="--to=framed"),
         },
@@ -261,6 +261,7 @@ COMMANDS = {
         gateway_enable,
         OF_A_REWRITE
         | {
+            "file": Guard("has no room", filled(0.96)),
             "only verify": Guard("store it uncompressed", flags="--verify"),
             "API servers compress": MOVED,
             "refused": Guard(

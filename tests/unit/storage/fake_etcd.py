@@ -20,6 +20,7 @@ from etcdmaint.etcd.types import (
     MemberList,
     MemberStatus,
     PutOp,
+    RangeOp,
     RangeResult,
     TxnResult,
 )
@@ -148,10 +149,12 @@ class FakeEtcd(AbstractAsyncContextManager):
             self.write(key, None)
 
     async def txn(self, compare, success, _failure=(), **_):
-        (change,) = success
-        if change.key != KEY:
+        change = success[0]
+        if change.key != KEY and not isinstance(change, RangeOp):
             self.before_txn(change)
         holds = all(getattr(self.entries.get(c.key), c.target, 0) == c.operand for c in compare)
+        if holds and isinstance(change, RangeOp):
+            return TxnResult(self._header, True, [await self.range(each.key) for each in success])
         if holds and isinstance(change, PutOp):
             self.write(change.key, change.value, change.lease)
         elif holds:

@@ -1,7 +1,5 @@
 """The margins of the loop that all writes share. The fake etcd is one number: its room."""
 
-import pytest
-
 from etcdmaint.health.room import QuotaUsage
 from etcdmaint.storage._portions import Portions
 
@@ -9,10 +7,9 @@ from etcdmaint.storage._portions import Portions
 class Writer(Portions):
     """Items are their sizes. `story` has the bytes of each portion, and "?" for each measurement."""
 
-    def __init__(self, room, *, is_recent):
+    def __init__(self, room):
         super().__init__()
         self.story, self._left, self._measured = [], room, 0
-        self._is_recent = lambda: is_recent
 
     async def _measure(self):
         self.story.append("?")
@@ -36,15 +33,7 @@ class Writer(Portions):
         return False
 
 
-@pytest.mark.parametrize("is_recent", [True, False])
-async def test_half_of_the_room_is_left_to_others_unless_one_item_needs_it(is_recent):
-    writer = Writer(80, is_recent=is_recent)
+async def test_half_of_the_room_is_left_to_others_unless_one_item_needs_it():
+    writer = Writer(80)
     assert not await writer._write_in_portions([10] * 9)
     assert writer.story == ["?", 40, "?", 20, "?", 10, "?", 10, "?"]
-
-
-async def test_portions_that_share_a_measurement_share_its_half():
-    writer = Writer(80, is_recent=True)
-    for _ in range(3):
-        assert await writer._write_in_portions([20])
-    assert writer.story == ["?", 20, 20, "?", 20]

@@ -76,7 +76,9 @@ def disable(
                 if file_of(spec).policy.rule_for(*resource).compresses:  # by a wildcard
                     spec["resources"] = with_entry(spec["resources"], named(*resource), "None")
             file = file_of(spec)
-            await plane.show_effect(found or {}, file.policy, fleet, force=accept_growth)
+            await plane.show_effect(
+                found or {}, file.policy, fleet, force=accept_growth, history=history
+            )
             console.print_line(
                 "Older snapshots may hold compressed values, which 1.37 cannot read."
             )

@@ -78,7 +78,9 @@ def enable(
                     entries = spec.get("resources") or ()
                     spec["resources"] = with_entry(entries, name, "Deflate", min_size)
             file = file_of(spec)
-            await plane.show_effect(found or {}, file.policy, fleet, force=accept_growth)
+            await plane.show_effect(
+                found or {}, file.policy, fleet, force=accept_growth, history=history
+            )
             for warning in file.policy.warnings:
                 console.print_note(f"warning: {warning}")
             if any(needs_version_flag(file, each) for each in fleet.servers):

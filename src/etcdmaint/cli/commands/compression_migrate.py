@@ -27,7 +27,7 @@ def migrate(
     """Rewrite the stored objects that disagree with the StorageCompressionConfiguration.
 
     Sets spec.migration.enabled, and follows the operator. Where the operator is blocked, this command migrates
-    with your rights, in portions that fit etcd's quota, and compacts between them. It lists the objects that
+    with your rights, in batches that fit etcd's quota, and compacts between them. It lists the objects that
     admission denies, or that a write would change, and then exits with 1. You can interrupt it, and run it
     again.
     """
@@ -40,7 +40,7 @@ def migrate(
             fleet, found = await plane.proven_fleet(), await plane.objects.require()
             file = file_of(found["spec"])
             # The policy is decided already, and a migration stops before etcd is full.
-            await plane.show_effect(found, file.policy, fleet, force=True)
+            await plane.show_effect(found, file.policy, fleet, force=True, history=history)
             warn_of_restarts(file, fleet)
             question = "Rewrite the stored objects, and defragment etcd?"
             if not options.yes and not console.confirm(question):

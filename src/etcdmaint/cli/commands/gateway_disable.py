@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from etcdmaint.cli import console
+from etcdmaint.cli.compression._consent import ProposedRewrite
 from etcdmaint.cli.compression._gateway_api import REQUEST_TIMEOUT, refuse_after_the_move
 from etcdmaint.cli.compression.gateway_object import GatewayObject, condition_of
 from etcdmaint.cli.compression.object import RESOURCE
@@ -19,7 +20,6 @@ from etcdmaint.cli.compression.rewriting import (
     BARE,
     count_frames,
     gateway_policy,
-    rewrite_all,
     scope_of,
     with_history,
 )
@@ -56,7 +56,8 @@ def disable(
 
     Checks that etcd has room for them, has gateways stop compressing, writes every value back, waits until old
     revisions are compacted, and says whether API servers may read etcd directly again. Keep their flags until
-    then.
+    then. With little room, it writes in batches. It has the members defragmented between them only with --yes,
+    or if you agree at a terminal.
 
     Gateways compress no encrypted values, but API servers of Kubernetes 1.38 may have. To find those and write
     them back too, give --encryption-config.
@@ -80,6 +81,8 @@ async def _disable(
     async with reading_cluster(connection, scope, serializable=False) as etcd:
         async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
             await check_etcd(connection, etcd.cluster, api, scope.keyspace)
+            # Without an object, there may be no operator to defragment.
+            has_object = await GatewayObject(api, connection.object_name).find() is not None
         await refuse_after_the_move(connection.kubernetes, f"disable {' '.join(names)}")
         count = await count_frames(scope, etcd)
         frames, growth = count.frames, count.growth
@@ -98,7 +101,10 @@ async def _disable(
         f"Afterwards, this command waits up to {format_duration(2 * history)} until old revisions are "
         "compacted."
     )
-    if not yes and not console.confirm(f"Stop compressing {listed}, and write the values back?"):
+    rewrite = ProposedRewrite(connection, scope, BARE, history, defragments=has_object)
+    if not yes and not await rewrite.confirm(
+        f"Stop compressing {listed}, and write the values back?"
+    ):
         return ExitCode.DONE
     async with connection.kubernetes.api(REQUEST_TIMEOUT) as api:
         switch = GatewayObject(api, connection.object_name)
@@ -113,7 +119,7 @@ async def _disable(
             "that says so: check that --connection names its EtcdConnection, and that the operator runs. "
             "Without one, run `etcdmaint storage rewrite --to bare`, which also removes the policy"
         )
-    result = await rewrite_all(connection, scope, BARE)
+    result = await rewrite.run()
     result.tell(wide=False)
     if result.damaged or not result.complete:
         console.print_note(

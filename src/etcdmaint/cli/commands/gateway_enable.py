@@ -9,6 +9,7 @@ import click
 
 from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.cli import console
+from etcdmaint.cli.compression._consent import ProposedRewrite
 from etcdmaint.cli.compression._defragment import defragment_members
 from etcdmaint.cli.compression._gateway_api import REQUEST_TIMEOUT, refuse_after_the_move
 from etcdmaint.cli.compression.gateway_flags import print_flags, with_gateway_url
@@ -20,7 +21,7 @@ from etcdmaint.cli.compression.gateway_object import (
     selected,
 )
 from etcdmaint.cli.compression.object import RESOURCE, file_size
-from etcdmaint.cli.compression.rewriting import FRAMED, rewrite_all, scope_of, with_history
+from etcdmaint.cli.compression.rewriting import FRAMED, scope_of, with_history
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import TEXT
 from etcdmaint.cli.runs.compacting import compact_until_now
@@ -70,7 +71,8 @@ def enable(
     and run that for some weeks.
 
     At the end it offers to compress what is stored already, and to compact and defragment etcd, so that its
-    file gets smaller. You can interrupt it, and run it again.
+    file gets smaller. With little room, it writes in batches. It defragments between them only with --yes, or
+    if you agree at a terminal. You can interrupt it, and run it again.
     """
     resources = tuple(dict.fromkeys(resources))
     return run(_enable(connection, resources, min_size, gateway, history, yes, compress=not verify))
@@ -140,7 +142,8 @@ async def _compress_stored(
     """Rewrite the stored values, and give back the space of this run or of an unfinished one."""
     from etcdmaint.cli.compression._unfinished import UnfinishedMark
 
-    if not yes and not console.confirm(
+    rewrite = ProposedRewrite(connection, scope, FRAMED, history, defragments=True)
+    if not yes and not await rewrite.confirm(
         "Compress the stored values now?", "the values that are stored already stay as they are"
     ):
         return ExitCode.DONE
@@ -148,7 +151,7 @@ async def _compress_stored(
     unfinished = UnfinishedMark(connection, "gateway")
     was_unfinished = await unfinished.exists()
     await unfinished.write()
-    result = await rewrite_all(connection, scope, FRAMED)
+    result = await rewrite.run()
     result.tell(wide=False)
     if not result.complete:
         return ExitCode.FAILED

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import shlex
-from dataclasses import dataclass
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from functools import partial
+from typing import TYPE_CHECKING
 
 import click
 
@@ -23,7 +26,7 @@ from etcdmaint.cli.source.scanning import (
 )
 from etcdmaint.compression.frame import MAX_PLAINTEXT_BYTES
 from etcdmaint.compression.frame_size import api_server_frame_size, gateway_frame_size
-from etcdmaint.errors import ClusterNotHealthy, InvalidInput
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, InvalidInput
 from etcdmaint.quantities import format_count, format_size
 from etcdmaint.storage.estimate import (
     Estimator,
@@ -33,6 +36,10 @@ from etcdmaint.storage.estimate import (
     Saving,
     forecast_file,
 )
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.types import KeyValue
+    from etcdmaint.rollout._worklist import Worklist
 
 SIDE_CHANNEL = (
     "the length of a compressed Secret tells how well its content compresses, also under encryption, "
@@ -169,7 +176,19 @@ def estimate(
         raise InvalidInput("--encryption-config", "a gateway does not compress encrypted values")
 
     async def work() -> int:
+        from etcdmaint.rollout._worklist import Worklist
+        from etcdmaint.rollout.plan import PendingValue
         from etcdmaint.storage.scan import ScanProgress
+
+        worklist = Worklist(scope.spans)
+
+        def take_frame(kv: KeyValue, size: int) -> None:
+            worklist.add([PendingValue(kv.mod_revision, kv.key, size)])
+
+        def take(entries: Iterable[KeyValue]) -> None:
+            entries = list(entries)
+            worklist.take(entries)
+            estimator.add(entries)
 
         estimator = Estimator(
             scope.keyspace,
@@ -177,12 +196,14 @@ def estimate(
             min_size=min_size,
             include_secrets=include_secrets,
             frame_size=gateway_frame_size if gateway else api_server_frame_size,
+            on_frame=take_frame,
         )
         progress = ScanProgress(scope.spans)
         async with reading(connection, scope) as etcd:
             async with watched(progress):
-                await etcd.feed(progress, estimator.add)
+                await etcd.feed(progress, take)
             fill = await _fill(etcd, quota, connection.target.quota_bytes)
+            history = await _history(etcd)
         file = forecast_file(
             fill,
             live=estimator.live.bytes,
@@ -191,6 +212,9 @@ def estimate(
             values=estimator.rewritten,
             sizes=estimator.sizes,
         )
+        # What StorageVersionMigrations have no room for is left to a command, as all is with a gateway.
+        if worklist.knows_store and (gateway or not file.fits):
+            file = _in_batches(file, worklist, history)
         resources = [
             _saving(row, row.savings[min_size])
             for row in sorted(estimator.rows.values(), key=lambda row: (-row.bytes, row.name))
@@ -235,6 +259,20 @@ def estimate(
     return run(work())
 
 
+def _in_batches(file: FileForecast, work: Worklist, history: int) -> FileForecast:
+    """Return the forecast with the batches that a command would take."""
+    from etcdmaint.cli.compression.rewriting import HISTORY_SECONDS
+    from etcdmaint.health.room import QuotaUsage
+    from etcdmaint.rollout._batch_plan import forecast_batches
+
+    if (quota := file.fill.quota) is None:
+        return file
+    usage = QuotaUsage(file.fill.in_use, quota, quota - file.fill.used, history=history)
+    forecast = forecast_batches(work, usage, defragments=True)
+    batches = None if forecast.left else forecast.batches
+    return replace(file, batches=batches, effort=forecast.effort(HISTORY_SECONDS))
+
+
 def _saving(row: ResourceEstimate, framed: Saving) -> ResourceSaving:
     return ResourceSaving(
         row.name,
@@ -253,6 +291,16 @@ def _saved(framed: Saving, whole: int) -> tuple[int, int, int]:
     """Return how many values are framed, the bytes that this saves, and the percentage of the whole."""
     saved = framed.bare - framed.framed
     return framed.values, saved, round(100 * saved / max(whole, 1))
+
+
+async def _history(etcd: Reading) -> int:
+    """Count the revisions that are not compacted; 0 for a file, or if etcd does not tell."""
+    from etcdmaint.compaction._steps import uncompacted
+
+    if isinstance(etcd, ClusterReading):
+        with suppress(EtcdError):
+            return (await uncompacted(etcd.cluster, etcd.timeout)).kept
+    return 0
 
 
 async def _fill(etcd: Reading, given: int | None, otherwise: int | None) -> Fill:

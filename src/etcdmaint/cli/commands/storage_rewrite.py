@@ -7,9 +7,11 @@ from functools import partial
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli.compression.rewriting import BARE, FRAMED, Rewritten, rewrite_all
+from etcdmaint.cli.compression._consent import ProposedRewrite
+from etcdmaint.cli.compression.rewriting import BARE, FRAMED, Rewritten
 from etcdmaint.cli.compression.rewriting import HISTORY_SECONDS as HISTORY_SECONDS
 from etcdmaint.cli.compression.rewriting import gateway_policy as gateway_policy
+from etcdmaint.cli.compression.rewriting import rewrite_all as rewrite_all
 from etcdmaint.cli.compression.rewriting import with_history as with_history
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import output_option
@@ -29,15 +31,23 @@ from etcdmaint.errors import InvalidInput
     required=True,
     help="bare: uncompressed. framed: compressed, as the policy for gateways selects them.",
 )
+@with_history
 @click.option("--yes", is_flag=True, help="Answer yes to every question.")
 @output_option()
-def rewrite(connection: ConnectionOptions, scope: Scope, form: str, yes: bool, style: str) -> int:
+def rewrite(
+    connection: ConnectionOptions,
+    scope: Scope,
+    form: str,
+    yes: bool,
+    style: str,
+    history: float = HISTORY_SECONDS,
+) -> int:
     """Write stored values again, compressed or uncompressed.
 
     A value is written only if it has not changed since it was read, so API servers can go on. Each write costs
-    etcd an old revision until the next compaction, and watchers an event. While etcd uses more than 70 % of its
-    quota, the command waits for a compaction. Every member must answer. It can
-    be interrupted at any time, and run again.
+    etcd an old revision until the next compaction, and watchers an event. With little room, the command
+    writes in batches, and compacts between them. It never defragments. Every member must answer. It can be
+    interrupted at any time, and run again.
 
     --to bare needs --encryption-config for encrypted values, which keep their provider and key. It exits with 1
     if it could not read or decrypt a value. API servers that still compress write compressed values again.
@@ -58,22 +68,28 @@ def rewrite(connection: ConnectionOptions, scope: Scope, form: str, yes: bool, s
         )
         if form == BARE:
             console.print_note("gateways also stop compressing these values")
-    if not yes and not console.confirm(how.format(what)):
+    proposed = ProposedRewrite(connection, scope, form, history, encrypted=True)
+
+    async def work() -> Rewritten | None:
+        if not yes and not await proposed.confirm(how.format(what)):
+            return None
+        if form == BARE:
+            await _stop_gateways(connection, scope)
+        return await proposed.run()
+
+    if (result := run(work())) is None:
         return ExitCode.DONE
-    result = run(_rewrite(connection, scope, form))
     console.show(result, style)
     return ExitCode.DONE if result.complete and not result.damaged else ExitCode.FAILED
 
 
-async def _rewrite(connection: ConnectionOptions, scope: Scope, form: str) -> Rewritten:
-    if form == BARE:
-        from etcdmaint.storage.gateway_keys import stop_compressing
-        from etcdmaint.storage.scan import covers
+async def _stop_gateways(connection: ConnectionOptions, scope: Scope) -> None:
+    from etcdmaint.storage.gateway_keys import stop_compressing
+    from etcdmaint.storage.scan import covers
 
-        def chosen(prefix: bytes) -> bool:
-            spans = scope.below_prefix.spans
-            return covers(spans, prefix) or any(start.startswith(prefix) for start, _ in spans)
+    def chosen(prefix: bytes) -> bool:
+        spans = scope.below_prefix.spans
+        return covers(spans, prefix) or any(start.startswith(prefix) for start, _ in spans)
 
-        async with await connection.open() as cluster:
-            await stop_compressing(cluster, scope.keyspace.root.decode(), chosen)
-    return await rewrite_all(connection, scope, form, encrypted=True)
+    async with await connection.open() as cluster:
+        await stop_compressing(cluster, scope.keyspace.root.decode(), chosen)

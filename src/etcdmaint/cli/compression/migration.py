@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Final
 
 import click
 
@@ -14,8 +17,9 @@ from etcdmaint.api.compression import (
     StorageCompressionStatus,
 )
 from etcdmaint.api.metadata import generation_of
-from etcdmaint.api.names import MIGRATED_ANNOTATION
+from etcdmaint.api.names import MIGRATED_ANNOTATION, Resource
 from etcdmaint.cli import console
+from etcdmaint.cli.compression._batching import room_maker
 from etcdmaint.cli.compression._defragment import defragment_members
 from etcdmaint.cli.compression._unfinished import UnfinishedMark
 from etcdmaint.cli.compression.object_writer import LeftObjects, ObjectWriter
@@ -29,15 +33,23 @@ from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.quantities import format_list
+from etcdmaint.quantities import format_count, format_list
+from etcdmaint.rollout._batches import Batches
+from etcdmaint.rollout._worklist import Worklist
 from etcdmaint.rollout.decision import Turn, whose_turn
 from etcdmaint.rollout.observation import receipt_of
 from etcdmaint.rollout.plan import EVENTS, PendingValue, group_and_plural
-from etcdmaint.rollout.portions import migrate_in_portions
 from etcdmaint.rollout.rewrite import QuotaUsage
 from etcdmaint.storage._portions import COMMIT_SECONDS
 from etcdmaint.storage.scan import PASSING, ScanProgress
 from etcdmaint.storage.value_sizes import ValueSizeSampler
+
+# These are no faults of one resource, so the others would mostly be left to the command too.
+_SHARED_REASONS: Final = ("NoRoom", "SizeUnknown", "NotAllowed", "NotServed")
+
+
+class _OperatorGoesOn(Exception):
+    """The operator has found room, and its StorageVersionMigrations count on all of it."""
 
 
 def _explain(reason: str) -> str:
@@ -64,6 +76,8 @@ class Follower:
         self.accept_changes = accept_changes
         self.left: dict[str, LeftObjects] = {}
         self._obj = obj
+        # The resources that were migrated before their turn, each with the revision of the operator's plan.
+        self._migrated = set[tuple[int | None, str]]()
         self._policy = file_of(obj["spec"]).policy
 
     async def follow(self) -> None:
@@ -90,8 +104,8 @@ class Follower:
             unfinished = UnfinishedMark(self.plane.connection, "compression")
             if stale or await unfinished.exists():
                 await unfinished.write()
-                for resource in stale:
-                    await self._migrate(resource, status, None)
+                for names in self._by_direction(stale):
+                    await self._migrate(names, status, None)
                 async with await self.plane.connection.open() as cluster:
                     await request_audit(cluster, self.plane.scope, has_written=True)
                 await compact_until_now(self.plane.connection, self.history)
@@ -128,15 +142,37 @@ class Follower:
                         # The operator may have begun to defragment the member that was asked.
                         await asyncio.sleep(1.0)
                 case Turn.COMMAND:
-                    name = status.pending[0]
-                    console.print_note(
-                        f"the operator cannot migrate {name} ({_explain(status.reason)})"
-                    )
-                    await self._migrate(name, status, status.revision)
-                    receipt = status.incomplete_receipt if name in self.left else status.receipt
-                    await self._tell_operator(receipt)
+                    await self._take_turn(status)
                 case _:
                     raise click.ClickException(status.message)
+
+    async def _take_turn(self, status: MigrationStatus) -> None:
+        """Migrate the next resource. Together with the others, fewer values stay between the replaced ones."""
+        name = status.pending[0]
+        waiting = [each for each in status.pending if (status.revision, each) not in self._migrated]
+        if name in waiting:
+            console.print_note(f"the operator cannot migrate {name} ({_explain(status.reason)})")
+            names = self._by_direction(waiting)[0] if status.reason in _SHARED_REASONS else [name]
+            try:
+                await self._migrate(names, status, status.revision)
+            except _OperatorGoesOn:
+                self.left = {each: left for each, left in self.left.items() if each not in names}
+                return
+            # Objects that are left of the others are tried again in their own turn, perhaps by the operator.
+            for other in names[1:]:
+                if not self.left.pop(other, None):
+                    self._migrated.add((status.revision, other))
+        await self._tell_operator(
+            status.incomplete_receipt if name in self.left else status.receipt
+        )
+
+    def _by_direction(self, names: Sequence[str]) -> list[list[str]]:
+        """Keep apart what shrinks and what grows, in the given order: the first makes room for the second."""
+        groups: dict[bool, list[str]] = {}
+        for name in names:
+            rule = self._policy.rule_for(*group_and_plural(name))
+            groups.setdefault(rule.compresses, []).append(name)
+        return list(groups.values())
 
     def _whose_turn(self, status: MigrationStatus) -> Turn:
         return whose_turn(status, receipt_of(self._obj))
@@ -175,44 +211,82 @@ class Follower:
                 console.print_note(message)
         raise AssertionError("`newest` has no end")
 
-    async def _migrate(self, name: str, status: MigrationStatus, since: int | None) -> None:
+    async def _migrate(
+        self, names: Sequence[str], status: MigrationStatus, since: int | None
+    ) -> None:
         plane = self.plane
-        self.left.pop(name, None)
-        resource = await served_resource(plane.api, *group_and_plural(name))
-        rows = await plane.plan(self._policy, status.compressed, name, since)
-        values = [value for row in rows for value in row.pending]
-        if resource is None:
-            console.print_note(f"the API server serves no {name}: its values stay as they are")
-            # Values that stay uncompressed harm nobody. Frames that stay prevent a downgrade.
-            if any(row.may_grow for row in rows):
-                reason = f"the API server does not serve {name}"
-                self.left[name] = LeftObjects({value.key: reason for value in values})
+        if not (served := await self._find_served(names, status, since)):
             return
-        console.print_note(f"migrating {len(values)} {name} in portions")
+        work = Worklist(replace(plane.scope, resources=tuple(map(group_and_plural, served))).spans)
+        await plane.plan(self._policy, status.compressed, since=since, work=work)
+        what = f"{format_count(len(work.values), 'object')} of {format_list(served)}"
+        console.print_note(f"migrating {what} in portions")
         async with reading_cluster(plane.connection, plane.scope) as etcd:
-            objects = ObjectWriter(plane, etcd, resource, accept_changes=self.accept_changes)
-            line = console.ProgressLine(lambda: f"{objects.sent} of {len(values)} {name}")
+            objects = {
+                name: ObjectWriter(plane, etcd, resource, accept_changes=self.accept_changes)
+                for name, resource in served.items()
+            }
+            writer = _Writer(self, etcd, objects, status if status.pending and names[1:] else None)
+            defragment = partial(defragment_members, plane.connection)
+            maker = room_maker(plane.connection, etcd, self.history, defragment)
+            line = console.ProgressLine(
+                lambda: f"{sum(o.sent for o in objects.values())} of {what}"
+            )
             history = (await uncompacted(etcd.cluster)).kept
             try:
                 async with line.shown():
-                    await migrate_in_portions(values, _Writer(self, etcd, objects), history=history)
+                    await Batches(work, writer.usage, writer.write, maker, history).run()
             finally:
-                if objects.left.count:
-                    self.left[name] = objects.left
+                self.left |= {name: each.left for name, each in objects.items() if each.left.count}
+
+    async def _find_served(
+        self, names: Sequence[str], status: MigrationStatus, since: int | None
+    ) -> dict[str, Resource]:
+        """Return the resources that the API server serves, and note the frames of the others as left."""
+        served = {}
+        for name in names:
+            self.left.pop(name, None)
+            if resource := await served_resource(self.plane.api, *group_and_plural(name)):
+                served[name] = resource
+                continue
+            console.print_note(f"the API server serves no {name}: its values stay as they are")
+            rows = await self.plane.plan(self._policy, status.compressed, name, since)
+            # Values that stay uncompressed harm nobody. Frames that stay prevent a downgrade.
+            if any(row.may_grow for row in rows):
+                keys = (value.key for row in rows for value in row.pending)
+                self.left[name] = LeftObjects(
+                    dict.fromkeys(keys, f"the API server does not serve {name}")
+                )
+        return served
 
 
 class _Writer:
-    """Implements `PortionWriter` with the user's rights."""
+    """Measures etcd, and writes the `objects` of each resource with the user's rights.
 
-    def __init__(self, follower: Follower, etcd: ClusterReading, objects: ObjectWriter) -> None:
+    With `blocked`, it also writes resources whose turn has not come, as long as the operator stays at that.
+    """
+
+    def __init__(
+        self,
+        follower: Follower,
+        etcd: ClusterReading,
+        objects: dict[str, ObjectWriter],
+        blocked: MigrationStatus | None,
+    ) -> None:
         self._follower = follower
         self._plane = follower.plane
         self._etcd = etcd
         self._sampler = ValueSizeSampler(SystemClock())
         self._objects = objects
+        self._blocked = blocked
 
     async def usage(self) -> QuotaUsage:
-        await self._follower.wait(lambda now: whose_turn(now, None) is not Turn.WAIT)
+        status = await self._follower.wait(lambda now: whose_turn(now, None) is not Turn.WAIT)
+        if (before := self._blocked) and (status.phase, status.pending) != (
+            before.phase,
+            before.pending,
+        ):
+            raise _OperatorGoesOn
         await asyncio.sleep(COMMIT_SECONDS)
         await self._etcd.scanner.wait_for_lock(ScanProgress())
         told = ""
@@ -228,13 +302,12 @@ class _Writer:
                     console.print_note(f"waiting: {error}")
             await asyncio.sleep(1.0)
 
-    async def write(self, values: Sequence[PendingValue]) -> None:
+    async def write(self, values: Sequence[PendingValue]) -> set[bytes]:
         await self._etcd.scanner.spend(sum(value.size for value in values))
-        await self._objects.write(values)
-
-    async def compact(self) -> None:
-        console.print_note("the next portion needs room: waiting for a compaction")
-        await compact_until_now(self._plane.connection, self._follower.history)
-
-    async def defragment(self) -> None:
-        await defragment_members(self._plane.connection)
+        unwritten = {value.key for value in values}
+        for name, objects in self._objects.items():
+            prefix = self._plane.scope.keyspace.prefix(*group_and_plural(name))
+            if own := [value for value in values if value.key.startswith(prefix)]:
+                await objects.write(own)
+                unwritten -= objects.replaced
+        return unwritten

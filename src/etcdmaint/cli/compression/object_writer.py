@@ -72,7 +72,8 @@ class LeftObjects:
 class ObjectWriter:
     """Writes objects of one resource.
 
-    `sent` counts the objects that were dealt with.
+    `sent` counts the objects that were dealt with. `replaced` has the keys of the last portion for which etcd
+    has stored a new revision.
     """
 
     def __init__(
@@ -85,11 +86,13 @@ class ObjectWriter:
         self._unanswered = 0
         self._told_of_retry = False
         self.sent = 0
+        self.replaced = set[bytes]()
         self.left = LeftObjects()
 
     async def write(self, values: Sequence[PendingValue]) -> None:
         """Write one portion. Raises KubeError, and ClickException if a write has changed an object."""
         self._told_of_retry = False
+        self.replaced.clear()
         # The storage version may change during a long migration.
         definition = await retry_while_unavailable(
             lambda: read_definition(self._plane.api, self._resource), self._tell_of_retry
@@ -144,7 +147,8 @@ class ObjectWriter:
             self._plane.api, self._resource, definition, at, value.revision, stored
         )
         try:
-            await write.run(accept_changes=self._accept_changes)
+            if await write.run(accept_changes=self._accept_changes):
+                self.replaced.add(value.key)
         except (Conflict, NotFound):
             # Admission also answers so, for example if the object's Namespace is gone.
             if await self._read_unchanged(value):

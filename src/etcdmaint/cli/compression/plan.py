@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncIterator, Collection, Sequence
-from contextlib import ExitStack, asynccontextmanager, closing
+from collections.abc import AsyncIterator, Collection, Iterable, Sequence
+from contextlib import ExitStack, asynccontextmanager, closing, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -18,16 +18,20 @@ from etcdmaint.api.compression import (
 )
 from etcdmaint.api.schema import parse
 from etcdmaint.cli import console
+from etcdmaint.cli.compression._batching import measure_for_forecast, print_forecast
 from etcdmaint.cli.compression.object import CompressionObject
 from etcdmaint.cli.source.apiserver import check_etcd
 from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
 from etcdmaint.compression.encryption.chain import EncryptionChain
 from etcdmaint.compression.encryption.configuration import EncryptionConfiguration
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.errors import ClusterNotHealthy, InvalidInput
+from etcdmaint.errors import ClusterNotHealthy, EtcdmaintError, InvalidInput
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.health.room import has_room
 from etcdmaint.host.api_server_manifest import ApiServerManifest
 from etcdmaint.quantities import format_list, format_size
 from etcdmaint.rollout._selected import Selected
+from etcdmaint.rollout._worklist import Worklist
 from etcdmaint.rollout.fleet import Fleet, read_fleet
 from etcdmaint.rollout.plan import (
     EVENTS,
@@ -45,6 +49,7 @@ from etcdmaint.rollout.policy import (
 )
 from etcdmaint.rollout.portions import fits
 from etcdmaint.storage.quota_usage import measured_usage
+from etcdmaint.storage.scan import ScanProgress
 
 if TYPE_CHECKING:
     from etcdmaint.cli.compression.options import CompressionOptions
@@ -96,8 +101,12 @@ class ControlPlane:
         since: int | None = None,
         settled: Collection[str] = (),
         selected: Selected | None = None,
+        work: Worklist | None = None,
     ) -> list[ResourcePlan]:
-        """Compare all stored values with the policy; or those of one resource, and list them."""
+        """Compare all stored values with the policy; or those of one resource, and list them.
+
+        With `work`, it reads the spans of that, and lists the values there.
+        """
         plan = MigrationPlan(
             self.scope.keyspace,
             policy,
@@ -105,16 +114,33 @@ class ControlPlane:
             decrypt_for=self.scope.decrypt_for,
             settled=settled,
             since=since,
-            keep=bool(resource),
+            keep=bool(resource or work),
             selected=selected,
         )
-        progress = plan.scan_of(resource)
+
+        def take(entries: Iterable[KeyValue]) -> None:
+            entries = list(entries)
+            plan.add(entries)
+            if work:
+                work.take(entries)
+                for row in plan.rows:
+                    if row.name != EVENTS:
+                        work.add(row.pending)
+                        work.is_exact &= not row.unread
+                    row.pending.clear()
+
+        progress = ScanProgress(work.spans) if work else plan.scan_of(resource)
         async with reading_cluster(self.connection, self.scope) as etcd, watched(progress):
-            await etcd.feed(progress, plan.add)
+            await etcd.feed(progress, take)
         return plan.rows
 
-    async def show_effect(self, obj: Json, policy: Policy, fleet: Fleet, *, force: bool) -> None:
-        """Print the sizes under this policy. Unless forced, raise where growth is not shown to fit."""
+    async def show_effect(
+        self, obj: Json, policy: Policy, fleet: Fleet, *, force: bool, history: float | None = None
+    ) -> None:
+        """Print the sizes under this policy. Unless forced, raise where growth is not shown to fit.
+
+        With the seconds of `history` that a compaction keeps, it also names the batches of the migration.
+        """
         status = StorageCompressionStatus.of(obj).migration or MigrationStatus()
         # While this file goes from host to host for the first time, what it has framed stays framed.
         first = all(s.loaded and s.loaded.hash in ("", policy.hash) for s in fleet.servers)
@@ -124,12 +150,30 @@ class ControlPlane:
             if not (first and policy.rule_for(*group_and_plural(name)).compresses)
         }
         settled = unchanged(status.min_sizes, policy)
+        work = Worklist(self.scope.below_prefix.spans)
         rows = await self.plan(
-            policy, framed.union(status.compressed), settled=settled, selected=status.selected
+            policy,
+            framed.union(status.compressed),
+            settled=settled,
+            selected=status.selected,
+            work=work,
         )
         _print_sizes(rows)
-        if not any(row.growth for row in rows):
-            return
+        if any(row.growth for row in rows):
+            await self._check_growth(rows, force=force)
+        if history is not None and work.values:
+            # The migration itself waits for a member that does not answer.
+            with suppress(EtcdmaintError):
+                await self._show_batches(work, history)
+
+    async def _show_batches(self, work: Worklist, history: float) -> None:
+        async with reading_cluster(self.connection, self.scope) as etcd:
+            usage = await measure_for_forecast(self.connection, self.scope, etcd, work)
+        # StorageVersionMigrations need no batches.
+        if not has_room(usage, work.new_bytes(0, len(work.values)), len(work.values)):
+            print_forecast(work, usage, history, defragments=True)
+
+    async def _check_growth(self, rows: Sequence[ResourcePlan], *, force: bool) -> None:
         try:
             async with await self.connection.open() as cluster:
                 usage = await measured_usage(cluster, self.connection.target.quota_bytes)

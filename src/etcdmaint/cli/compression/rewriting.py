@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -11,7 +11,6 @@ import click
 
 from etcdmaint.cli import console
 from etcdmaint.cli.options import DURATION
-from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import ClusterReading, Scope, reading_cluster, watched
 from etcdmaint.compression.resources import Keyspace
@@ -23,7 +22,7 @@ if TYPE_CHECKING:
     from etcdmaint.compression.gateway_policy import GatewayPolicy
     from etcdmaint.etcd.cluster import ClusterClient
     from etcdmaint.etcd.types import Compare
-    from etcdmaint.rollout.rewrite import Goal, UnopenedKey
+    from etcdmaint.rollout.rewrite import Goal, RewritePass, UnopenedKey
     from etcdmaint.storage.frame_count import FrameCount
 
 
@@ -36,7 +35,7 @@ with_history = click.option(
     "--history",
     type=DURATION,
     default=f"{HISTORY_SECONDS:g}s",
-    help="How much history to keep when old revisions are compacted at the end.",
+    help="How much history to keep whenever old revisions are compacted. Each compaction waits that long.",
 )
 
 
@@ -78,31 +77,42 @@ class Rewritten(console.CommandResult):
 
 
 async def rewrite_all(
-    connection: ConnectionOptions, scope: Scope, form: str, *, encrypted: bool = False
+    connection: ConnectionOptions,
+    scope: Scope,
+    form: str,
+    *,
+    encrypted: bool = False,
+    history: float = HISTORY_SECONDS,
+    defragment: Callable[[], Awaitable[object]] | None = None,
+    found: RewritePass | None = None,
 ) -> Rewritten:
     """Rewrite until a pass finds nothing left to write, five times at most. Raises EtcdError.
 
     With `encrypted`, or with keys in `scope`, it also looks for frames in encrypted values. Only API servers
-    write those; gateways do not.
+    write those; gateways do not. Compactions between batches keep `history` seconds.
+    `found` is the first pass, if it was read and announced already.
     """
+    from etcdmaint.cli.compression._batching import room_maker
     from etcdmaint.clock import SystemClock
     from etcdmaint.rollout.rewrite import Rewriter
-    from etcdmaint.storage.scan import ScanProgress
 
     written = 0
     async with reading_cluster(connection, scope, serializable=False) as etcd:
         quota = connection.target.quota_bytes
-        compact = partial(compact_until_now, connection, HISTORY_SECONDS)
+        maker = room_maker(connection, etcd, history, defragment)
+        if found:
+            maker = replace(maker, announce=None)
         rewriter = Rewriter(
-            etcd.cluster, etcd.scanner, SystemClock(), quota, compact, scope.keyspace
+            etcd.cluster, etcd.scanner, SystemClock(), quota, maker.compact, scope.keyspace
         )
         for _ in range(_MOST_PASSES):
-            goal = await _goal(scope, etcd.cluster, form)
-            if encrypted or scope.chain:
-                goal = replace(goal, chain_for=partial(_chain_for, scope))
-            progress = ScanProgress(scope.below_prefix.spans)
-            async with watched(progress):
-                report = await rewriter.run(progress, goal)
+            found = found or await find_values(scope, etcd, form, encrypted=encrypted)
+            async with console.ProgressLine(
+                partial(_progress_of, found, len(found.work.values))
+            ).shown():
+                await rewriter.write(found, maker)
+            report = found.report
+            found = None
             written += report.written
             complete = not (report.changed or report.written)
             if complete:
@@ -116,6 +126,28 @@ async def rewrite_all(
         report.unreadable,
         report.unopened,
         report.unopened_keys,
+    )
+
+
+async def find_values(
+    scope: Scope, etcd: ClusterReading, form: str, *, encrypted: bool
+) -> RewritePass:
+    """Read what one pass of `rewrite_all` has to write. Raises as that does."""
+    from etcdmaint.rollout.rewrite import RewritePass
+    from etcdmaint.storage.scan import ScanProgress
+
+    goal = await _goal(scope, etcd.cluster, form)
+    if encrypted or scope.chain:
+        goal = replace(goal, chain_for=partial(_chain_for, scope))
+    progress = ScanProgress(scope.below_prefix.spans)
+    async with watched(progress):
+        return await RewritePass.scan(etcd.scanner, progress, goal)
+
+
+def _progress_of(found: RewritePass, total: int) -> str:
+    waiting = found.progress.waiting
+    return (
+        f"{found.report.written} of {total} values written{waiting and '; waiting for '}{waiting}"
     )
 
 

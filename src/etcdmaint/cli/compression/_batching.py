@@ -1,0 +1,83 @@
+"""What the commands of compression do and say if etcd has no room to write all values at once."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import replace
+from functools import partial
+
+from etcdmaint.cli import console
+from etcdmaint.cli.runs.compacting import compact_until_now
+from etcdmaint.cli.source.connection import ConnectionOptions
+from etcdmaint.cli.source.scanning import ClusterReading, Scope, watched
+from etcdmaint.clock import SystemClock
+from etcdmaint.compaction._steps import uncompacted
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.health.room import QuotaUsage
+from etcdmaint.quantities import format_count
+from etcdmaint.rollout._batch_plan import forecast_batches
+from etcdmaint.rollout._batches import RoomMaker
+from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.storage.scan import ScanProgress
+from etcdmaint.storage.value_sizes import ValueSizeSampler
+
+
+def room_maker(
+    connection: ConnectionOptions,
+    etcd: ClusterReading,
+    history: float,
+    defragment: Callable[[], Awaitable[object]] | None,
+) -> RoomMaker:
+    """Return how a command makes room. Each compaction keeps `history` seconds."""
+
+    async def compact() -> None:
+        console.print_note("the next batch needs room: waiting for a compaction")
+        await compact_until_now(connection, history)
+
+    announce = partial(print_forecast, history=history, defragments=defragment is not None)
+    return RoomMaker(compact, defragment, partial(_feed, etcd), announce)
+
+
+async def measure_for_forecast(
+    connection: ConnectionOptions, scope: Scope, etcd: ClusterReading, work: Worklist
+) -> QuotaUsage:
+    """Measure etcd, and read the other keys if the forecast needs them. Raises EtcdmaintError."""
+    sampler = ValueSizeSampler(SystemClock())
+    usage = await sampler.usage(etcd.cluster, connection.target.quota_bytes, scope.keyspace)
+    usage = replace(usage, history=(await uncompacted(etcd.cluster)).kept)
+    if not work.fits_at_once(usage):
+        await work.read_other_keys(partial(_feed, etcd))
+    return usage
+
+
+def print_forecast(work: Worklist, usage: QuotaUsage, history: float, *, defragments: bool) -> None:
+    """Name the batches and their time, unless all fits at once."""
+    if work.fits_at_once(usage):
+        return
+    if not work.is_exact:
+        console.print_note(
+            "this may take several batches. Without the keys of encrypted values, their number is not known"
+        )
+        return
+    forecast = forecast_batches(work, usage, defragments=defragments)
+    text = f"etcd has little room. This takes {forecast.effort(history)}"
+    if forecast.left:
+        left = format_count(forecast.left, "value")
+        text = f"etcd has too little room. This is expected to stop with about {left} left"
+    if defragments:
+        text += ". The members may be defragmented before each batch"
+    else:
+        best = forecast_batches(work, usage, defragments=True)
+        if not best.left and (forecast.left or best.batches < forecast.batches):
+            batches = format_count(best.batches, "batch", "batches")
+            text += (
+                f". With `etcdmaint defrag --all` after each compaction, it takes about {batches}"
+            )
+    console.print_note(text)
+
+
+async def _feed(
+    etcd: ClusterReading, progress: ScanProgress, take: Callable[[Iterable[KeyValue]], object]
+) -> None:
+    async with watched(progress, "measuring what a compaction copies: "):
+        await etcd.feed(progress, take)

@@ -1,0 +1,70 @@
+"""Decides when a rewrite has the members defragmented, and foretells its batches by the same rules. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Final
+
+from etcdmaint.health.room import QuotaUsage, file_room
+from etcdmaint.quantities import format_count, format_duration
+from etcdmaint.rollout._worklist import Worklist
+
+# Further batches are taken to be like these.
+_MOST_FORETOLD: Final = 100
+
+
+def may_shrink(work: Worklist, usage: QuotaUsage, done: int) -> bool:
+    """Whether a defragmentation may make the file smaller. It packs some values less tightly than writes do."""
+    return work.defragmented(done) < usage.quota - usage.spare
+
+
+def is_worth_defragmenting(
+    work: Worklist, usage: QuotaUsage, done: int, last_batch: int = 0
+) -> bool:
+    """Whether that doubles the room of a compacted etcd, and more than two batches are left.
+
+    Where sizes are only upper bounds, the number of values in the `last_batch` tells that.
+    """
+    shrunk = replace(usage, spare=usage.quota - max(usage.in_use, work.defragmented(done)))
+    if file_room(shrunk) <= max(0, 2 * file_room(usage)):
+        return False
+    if not work.is_exact:
+        return len(work.values) - done > 2 * last_batch > 0
+    return work.end_of_batch(usage, work.end_of_batch(usage, done)) < len(work.values)
+
+
+@dataclass(frozen=True, slots=True)
+class BatchForecast:
+    """What a rewrite is expected to take. With 0 `batches`, all fits at once. `left` values find no room."""
+
+    batches: int = 0
+    left: int = 0
+
+    def effort(self, history: float) -> str:
+        """Return the words after "it takes". Each batch waits `history` seconds for a compaction."""
+        steps = format_count(self.batches, "batch", "batches")
+        return f"about {steps}, and so at least {format_duration(self.batches * history)}"
+
+
+def forecast_batches(work: Worklist, usage: QuotaUsage, *, defragments: bool) -> BatchForecast:
+    """Play the rewrite on a file that grows only by what is written. The list must know the whole store."""
+    if work.fits_at_once(usage):
+        return BatchForecast()
+    total = len(work.values)
+    usage = replace(usage, history=0, in_use=min(usage.in_use, work.defragmented(0)))
+    done = batches = 0
+    while done < total and batches < _MOST_FORETOLD:
+        end = work.end_of_batch(usage, done)
+        is_needed = end == done and may_shrink(work, usage, done)
+        if defragments and (is_needed or is_worth_defragmenting(work, usage, done)):
+            usage = replace(usage, spare=usage.quota - work.defragmented(done))
+            end = work.end_of_batch(usage, done)
+        if end == done:
+            return BatchForecast(batches, total - done)
+        peak = usage.in_use + work.new_bytes(done, end)
+        spare = min(usage.spare, usage.quota - peak)
+        in_use = usage.in_use + work.defragmented(end) - work.defragmented(done)
+        usage = replace(usage, in_use=in_use, spare=spare)
+        batches += 1
+        done = end
+    return BatchForecast(batches * total // done)

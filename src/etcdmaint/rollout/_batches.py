@@ -1,0 +1,167 @@
+"""The one loop of `compression migrate` and of the rewrite in etcd: write what fits, make room, and go on.
+
+A batch is the writes between two compactions. It is sent in portions, and etcd is measured before each.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Collection, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.health.room import QuotaUsage, file_room
+from etcdmaint.quantities import format_count
+from etcdmaint.rollout._batch_plan import is_worth_defragmenting, may_shrink
+from etcdmaint.rollout._worklist import Feed, Worklist, most_that_fit
+from etcdmaint.rollout.plan import PendingValue
+from etcdmaint.storage._portions import Portions
+
+# For one compaction. History can grow faster than its steps remove it, and each blocks every member.
+_MOST_DEFRAGMENTATIONS: Final = 3
+# Beside a backup, each commit copies the last values again, so a portion can take several times its size.
+_MOST_PORTION_BYTES: Final = 8 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class RoomMaker:
+    """What a rewrite may do if not everything fits at once."""
+
+    compact: Callable[[], Awaitable[object]]
+    """Returns when the old revisions are gone."""
+    defragment: Callable[[], Awaitable[object]] | None = None
+    """Returns when every member is defragmented."""
+    feed: Feed | None = None
+    """Reads the other keys. Without it, the largest values count as the neighbors."""
+    announce: Callable[[Worklist, QuotaUsage], object] | None = None
+    """Is called once, before the first compaction."""
+
+
+@dataclass
+class Batches(Portions[PendingValue]):
+    """One rewrite. `history` is the number of revisions that are not compacted.
+
+    `measure` includes all that was written. `write` returns the keys whose values it has left as they are.
+    """
+
+    work: Worklist
+    measure: Callable[[], Awaitable[QuotaUsage]]
+    write: Callable[[Sequence[PendingValue]], Awaitable[Collection[bytes] | None]]
+    maker: RoomMaker
+    history: int = 0
+    most_in_portion: int = Portions.most_in_portion
+
+    def __post_init__(self) -> None:
+        super().__init__(self.history)
+        self._done = 0
+        self._staying_bytes = 0
+        self._is_defragmented = False
+        self._has_shrunk = True
+
+    async def run(self) -> None:
+        """Write all values. Raises ClusterNotHealthy if no room can be made, and what the calls raise."""
+        work = self.work
+        maker = self.maker
+        await self._refresh()
+        if maker.feed and not work.fits_at_once(self._usage):
+            await work.read_other_keys(maker.feed)
+            await self._refresh()
+        if not work.fits_at_once(self._usage):
+            # A compaction lowers only what is in use.
+            compacted = replace(self._usage, in_use=0, history=0)
+            if not (maker.defragment or work.end_of_batch(compacted, 0)):
+                raise self._no_room()
+            if maker.announce:
+                maker.announce(work, self._usage)
+            await self._begin_batch()
+        await self._write_in_portions(work.values)
+
+    async def _measure(self) -> QuotaUsage:
+        return await self.measure()
+
+    def _size_of(self, item: PendingValue) -> int:
+        return len(item.key) + item.size
+
+    def _fitting(self, items: Sequence[PendingValue]) -> int:
+        sizes = list(self._file_sizes(items))
+        most = max(1, sum(size <= _MOST_PORTION_BYTES for size in sizes))
+        return most_that_fit(most, lambda number: self._fits(sizes[number - 1], number))
+
+    def _room(self, size: int, items: int) -> float:
+        work = self.work
+        first = self._done - self._written
+        end = self._done + items
+        # Another client's compaction hides the growth from the measurements.
+        written = max(self._grown, work.new_bytes(first, self._done) if work.is_exact else 0)
+        # Which values of the next portion are refused shows only afterwards.
+        staying = self._staying_bytes + work.old_bytes(self._done, end)
+        return work.room(self._usage, first, end, written + size, staying)
+
+    async def _send(self, portion: Sequence[PendingValue]) -> None:
+        unwritten = await self.write(portion) or ()
+        for at, value in enumerate(portion, self._done):
+            if value.key in unwritten:
+                self._staying_bytes += self.work.old_bytes(at, at + 1)
+        self._done += len(portion)
+        self._is_defragmented = False
+
+    async def _make_room(self, left: Sequence[PendingValue]) -> bool:
+        if self._written or self._history:
+            await self._begin_batch()
+        elif self._is_defragmented or not await self._defragment():
+            raise self._no_room()
+        else:
+            self._is_defragmented = True
+        return True
+
+    async def _begin_batch(self) -> None:
+        last_batch = self._written
+        if self.maker.feed:
+            await self.work.read_other_keys(self.maker.feed)
+        await self._compact()
+        self._staying_bytes = 0
+        await self._begin_round()
+        if self._has_shrunk and is_worth_defragmenting(
+            self.work, self._usage, self._done, last_batch
+        ):
+            self._is_defragmented = await self._defragment()
+
+    async def _compact(self) -> None:
+        for done in range(_MOST_DEFRAGMENTATIONS + 1):
+            try:
+                await self.maker.compact()
+                break
+            except ClusterNotHealthy as error:
+                if error.reason != "NoRoom" or done == _MOST_DEFRAGMENTATIONS:
+                    raise
+                before = self._usage
+                await self._refresh()
+                # Copies may fit into no free pages, so steps can use up the room of a defragmentation.
+                has_used_room = file_room(before) > 0 and self._usage.spare < before.spare / 2
+                if (done and not has_used_room) or not await self._defragment():
+                    raise
+
+    async def _defragment(self) -> bool:
+        """Return False if that is not allowed, or would not help."""
+        before = self._usage
+        if self.maker.defragment is None or not may_shrink(self.work, before, self._done):
+            return False
+        await self.maker.defragment()
+        await self._refresh()
+        self._has_shrunk = self._usage.spare > before.spare
+        return True
+
+    def _no_room(self) -> ClusterNotHealthy:
+        usage = self._usage
+        left = format_count(len(self.work.values) - self._done, "value is", "values are")
+        remedy = "Delete objects"
+        if self.maker.defragment is None and may_shrink(self.work, usage, self._done):
+            remedy = (
+                f"Run {'`etcdmaint compact` and ' if self._history else ''}`etcdmaint defrag --all`"
+            )
+        return ClusterNotHealthy(
+            "NoRoom",
+            f"etcd has no room, and {left} left to write. Its file takes "
+            f"{1 - usage.spare / usage.quota:.0%} of the quota, and {usage.share():.0%} is in use. "
+            f"{remedy}, or raise --quota-backend-bytes. Then run this command again.",
+        )

@@ -1,0 +1,129 @@
+"""What the commands ask and do if etcd has no room for all values at once. The servers are fakes."""
+
+import re
+import sys
+from unittest.mock import Mock
+
+import pytest
+
+from etcdmaint.cli import console
+from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue
+from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD, compress
+from tests.unit.cli.fake_operator import FakeOperator, deflate, report
+
+ENABLE = "gateway", "enable", "configmaps"
+DISABLE = "gateway", "disable", "configmaps"
+KEYS = [KEY + b"%02d" % number for number in reversed(range(30))]
+
+
+@pytest.fixture
+def operator(etcdmaint, monkeypatch):
+    operator = FakeOperator(etcdmaint, monkeypatch)
+    operator.configure(deflate("configmaps"), gateway={"compress": ["configmaps"]})
+    operator.reports = [report("Converged")]
+    return operator
+
+
+def store(etcd, value, file):
+    """Store ConfigMaps between Pods that take 30 % of the quota."""
+    for number, key in enumerate(KEYS):
+        etcd.write(key, value)
+        etcd.write(POD + b"%d" % number, BARE)
+    compress(etcd, *["configmaps"] * (value == BARE))
+    etcd.file = int(file * etcd.quota)
+
+
+@pytest.mark.parametrize(
+    ("command", "old", "new"),
+    [(ENABLE, BARE, FRAME), (DISABLE, FRAME, BARE)],
+    ids=["enable", "disable"],
+)
+@pytest.mark.parametrize(
+    ("flags", "is_terminal", "answers", "defragments"),
+    [
+        (["--yes"], False, [], True),
+        ([], True, [True] * 3, True),
+        ([], True, [True, False], False),
+        ([], False, [True] * 3, False),
+    ],
+    ids=["--yes", "agreed", "declined", "a script"],
+)
+def test_a_full_file_is_defragmented_only_with_consent(
+    operator, monkeypatch, command, old, new, flags, is_terminal, answers, defragments
+):
+    store(operator.etcd, old, 0.945)
+    monkeypatch.setattr(sys, "stdin", Mock(isatty=lambda: is_terminal))
+    monkeypatch.setattr(console, "confirm", Mock(side_effect=answers))
+    said = operator.run(*command, *flags)
+    assert (said.code, "defragment" in operator.story) == (0 if defragments else 3, defragments)
+    assert set(map(operator.etcd.value, KEYS)) == {new if defragments else old}
+    assert ("`etcdmaint defrag --all`" in said.err) is not defragments
+
+
+def test_the_way_back_waits_for_no_defragmentation_where_no_operator_may_run(operator):
+    operator.objects.clear()
+    store(operator.etcd, FRAME, 0.945)
+    assert (operator.run(*DISABLE, "--yes").code, operator.story) == (3, [])
+
+
+def test_storage_rewrite_goes_by_last_change_in_the_batches_that_it_has_named(operator):
+    etcd = operator.etcd
+    store(etcd, BARE, 0.83)
+    said = operator.run("storage", "rewrite", "--to=framed", "--history=1m", "--yes")
+    batches, minutes = re.search(r"about (\d+) batches, and so at least (\d+)m", said.err).groups()
+    assert (
+        int(batches)
+        == int(minutes)
+        == pytest.approx(said.err.count("waiting for a compaction"), abs=1)
+    )
+    assert (said.code, "defragment" in operator.story) == (0, False)
+    assert sorted(KEYS, key=lambda key: etcd.entries[key].mod_revision) == KEYS
+
+
+def test_the_estimate_and_the_questions_name_the_same_batches(operator):
+    for number, key in enumerate(KEYS):
+        operator.etcd.write(key, BARE)
+        operator.etcd.write(b"/other/%d" % number, BARE)
+    compress(operator.etcd, "configmaps")
+    operator.etcd.fill(0.62, file=0.71)
+    operator.plane.agrees = False
+    commands = ("storage", "estimate"), ENABLE, ("compression", "migrate")
+    for command in commands:
+        assert "about 2 batches, and so at least 10m" in operator.run(*command).everything
+
+
+def test_no_batch_is_waited_for_once_the_policy_has_changed(operator):
+    store(operator.etcd, BARE, 0.83)
+    operator.etcd.on_compaction = lambda: compress(operator.etcd, "jobs.batch")
+    assert operator.run(*ENABLE).err.count("waiting for a compaction") == 1
+
+
+@pytest.mark.parametrize("earlier", [FRAME, BARE], ids=["beside another", "the first"])
+def test_a_frame_that_is_written_during_the_question_is_found(operator, earlier):
+    operator.etcd.write(KEYS[0], earlier)
+    operator.plane.while_asking = lambda: operator.etcd.write(KEY, FRAME)
+    assert (operator.run("storage", "rewrite", "--to=bare").code, operator.etcd.value(KEY)) == (
+        0,
+        BARE,
+    )
+
+
+def test_a_portion_waits_for_a_lock_that_was_taken_after_the_scan(operator):
+    etcd = operator.etcd
+    etcd.write(KEY, FRAME)
+    lock = LockValue(holder="another", epoch="1").encode()
+    operator.plane.while_asking = lambda: etcd.write(LOCK_KEY, lock)
+    operator.plane.loop.call_later(60, etcd.write, LOCK_KEY, None)
+    etcd.before_txn = lambda _: operator.story.append(etcd.value(LOCK_KEY))
+    operator.run("storage", "rewrite", "--to=bare")
+    assert operator.story == [None]
+
+
+def test_the_estimate_counts_earlier_history_as_the_command_does(operator):
+    for key in KEYS:
+        operator.etcd.write(b"/other" + key, BARE)
+    operator.etcd.write(KEY, BARE)
+    operator.etcd.fill(0.35, file=0.8)
+    assert "about 1 batch" in operator.run("storage", "estimate", "--gateway").out
+    operator.etcd.compacted = operator.etcd.revision
+    assert "resources: fits" in operator.run("storage", "estimate", "--gateway").out

@@ -1,0 +1,172 @@
+"""The batches of a rewrite, on a model of etcd's file. tests/etcd and tests/bench compare with a real one."""
+
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.clock import SystemClock
+from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.health.room import QuotaUsage
+from etcdmaint.rollout._batch_plan import forecast_batches, is_worth_defragmenting
+from etcdmaint.rollout._batches import Batches, RoomMaker
+from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.rollout.plan import PendingValue
+from etcdmaint.rollout.rewrite import Goal, Rewriter
+from etcdmaint.storage.scan import EVERYTHING, Scanner, ScanProgress
+from etcdmaint.storage.source import ClusterSource
+from tests.unit.cli.compressed_pods import FRAME, KEY
+from tests.unit.storage.fake_etcd import FakeEtcd
+from tests.unit.storage.memory import Alone
+
+QUOTA = 2 << 30
+# The sizes of neighboring values, now and rewritten. None stays.
+A_THIRD_LARGE = [*[(200_000, 33_000)] * 4, (440_000, None)]
+BETWEEN = [(26_000, 4000), (440_000, None)]
+NONE_LARGE = [(60_000, 6000), (60_000, None), (60_000, None)]
+GROWING = [(100_000, 600_000), (440_000, None)]
+
+
+class File:
+    """As beside a backup: no page is used again. A compaction copies each value next to a replaced one."""
+
+    def __init__(self, shape, fill):
+        pairs = shape * int(fill * QUOTA / sum(old for old, _ in shape))
+        self.sizes = {at: old for at, (old, _) in enumerate(pairs)}
+        self.work = Worklist([EVERYTHING])
+        self.work.take(
+            [
+                SimpleNamespace(mod_revision=at, key=b"", value=range(old))
+                for at, old in self.sizes.items()
+            ]
+        )
+        self.work.add(PendingValue(at, b"%d" % at, new) for at, (_, new) in enumerate(pairs) if new)
+        self.size = self.in_use = sum(self.sizes.values())
+        self.replaced = {}
+        self.batches = self.defragmentations = self.written = 0
+        self.is_denied = lambda _: False
+
+    async def measure(self):
+        return QuotaUsage(self.in_use, QUOTA, QUOTA - self.size)
+
+    async def write(self, values):
+        self.batches += not self.replaced
+        for value in values:
+            if not self.is_denied(value):
+                self.replaced[value.revision] = value.size
+                self.size += value.size
+                self.in_use += value.size
+                self.written += 1
+        assert self.in_use <= 0.9 * QUOTA
+        return {value.key for value in values if self.is_denied(value)}
+
+    async def compact(self):
+        self.in_use -= sum(map(self.sizes.pop, self.replaced))
+        beside = {at + side for at in self.replaced for side in (-1, 1)}
+        self.size += sum(self.sizes.get(at, 0) for at in beside) + sum(self.replaced.values())
+        self.replaced = {}
+        assert self.size <= 0.95 * QUOTA
+
+    async def defragment(self):
+        self.size = self.in_use
+        self.defragmentations += 1
+
+    async def rewrite(self, *, defragments=True):
+        maker = RoomMaker(self.compact, self.defragment if defragments else None)
+        await Batches(self.work, self.measure, self.write, maker).run()
+        await self.compact()
+
+
+@pytest.mark.parametrize(("fill", "most_batches"), [(0.7, 3), (0.8, 4), (0.85, 4)])
+async def test_a_full_store_with_large_values_takes_few_batches_as_foretold(fill, most_batches):
+    file = File(A_THIRD_LARGE, fill)
+    forecast = forecast_batches(file.work, await file.measure(), defragments=True)
+    await file.rewrite()
+    assert file.written == len(file.work.values)
+    assert file.batches <= most_batches
+    assert file.defragmentations <= 2
+    assert forecast.batches == pytest.approx(file.batches, abs=1)
+
+
+@pytest.mark.parametrize(("shape", "fill"), [(BETWEEN, 0.85), (NONE_LARGE, 0.65), (GROWING, 0.46)])
+async def test_a_backup_during_each_compaction_leaves_the_reserve(shape, fill):
+    file = File(shape, fill)
+    await file.rewrite()
+    assert file.written == len(file.work.values)
+
+
+async def test_values_that_are_denied_count_as_neighbors():
+    file = File([(26_000, 4000), (440_000, 5000)], 0.8)
+    file.is_denied = lambda value: value.revision % 2
+    await file.rewrite()
+    assert file.written == len(file.work.values) / 2
+
+
+async def test_without_defragmentations_it_writes_what_fits_and_names_the_command():
+    file = File(A_THIRD_LARGE, 0.8)
+    with pytest.raises(ClusterNotHealthy, match="Run `etcdmaint defrag --all`"):
+        await file.rewrite(defragments=False)
+    assert file.size > 0.945 * QUOTA
+
+
+async def test_a_file_that_a_defragmentation_would_make_larger_gets_none():
+    file = File(BETWEEN, 1.1)
+    file.in_use = int(0.8 * QUOTA)
+    file.size = int(0.9499 * QUOTA)
+    with pytest.raises(ClusterNotHealthy, match="Delete objects"):
+        await file.rewrite()
+    assert file.defragmentations == 0
+
+
+@pytest.mark.parametrize(
+    ("size", "done", "is_worth"), [(0.84, 0, True), (0.81, 0, False), (0.84, 0.75, False)]
+)
+def test_a_defragmentation_must_double_the_room_for_more_than_two_batches(size, done, is_worth):
+    work = File(BETWEEN, 0.7).work
+    usage = QuotaUsage(int(0.7 * QUOTA), QUOTA, int((1 - size) * QUOTA))
+    assert is_worth_defragmenting(work, usage, int(done * len(work.values))) is is_worth
+
+
+async def test_only_the_keys_that_the_first_scan_has_left_out_are_read():
+    read = []
+
+    async def feed(progress, _take):
+        read.extend(progress.spans)
+
+    work = Worklist([(b"b", b"c"), (b"e", b"f")])
+    for _ in range(2):
+        await work.read_other_keys(feed)
+    assert read == [(b"\0", b"b"), (b"c", b"e"), (b"f", b"\0")]
+
+
+@pytest.mark.parametrize(("small", "fits"), [(0, False), (3, True)])
+def test_large_values_right_before_a_long_run_are_copied_at_each_commit(small, fits):
+    shape = [(10**6, None)] * 5 + [(500, None)] * small + [(650, 100)] * 10_000
+    work = File(shape, 0.006).work
+    assert work.fits_at_once(QuotaUsage(0, QUOTA, int(0.05 * QUOTA) + 30_000_000)) is fits
+
+
+def test_values_of_two_sizes_are_expected_to_share_their_pages():
+    work = File([(2100, 400), (1200, None)], 0.001).work
+    assert work.defragmented(0) == 4096 * len(work.values)
+
+
+@pytest.mark.parametrize(("last_batch", "is_worth"), [(0, False), (100, True), (2000, False)])
+def test_upper_bounds_of_sizes_cause_no_defragmentation_by_themselves(last_batch, is_worth):
+    work = File(BETWEEN, 0.7).work
+    work.is_exact = False
+    usage = QuotaUsage(int(0.7 * QUOTA), QUOTA, int(0.1 * QUOTA))
+    assert is_worth_defragmenting(work, usage, last_batch, last_batch) is is_worth
+
+
+async def test_a_rewriter_that_has_found_no_room_goes_on_with_the_same_progress():
+    etcd = FakeEtcd()
+    etcd.write(KEY, FRAME)
+    etcd.fill(0.1, file=0.96)
+    scanner = Scanner(ClusterSource(etcd), clock=SystemClock(), lock=Alone())
+    rewriter = Rewriter(etcd, scanner, SystemClock(), None, AsyncMock())
+    progress = ScanProgress()
+    with pytest.raises(ClusterNotHealthy):
+        await rewriter.run(progress, Goal())
+    etcd.fill(0.1)
+    assert (await rewriter.run(progress, Goal())).written == 1
