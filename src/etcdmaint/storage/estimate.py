@@ -231,7 +231,10 @@ class FileForecast:
                 "raise the quota first"
             )
         if self.effort:
-            return f"does not fit at once: it takes {self.effort}. It may need defragmentations"
+            return (
+                f"does not fit at once, with the copies and the reserve. It takes {self.effort}. "
+                "It may need defragmentations"
+            )
         more = "batch" if self.batches == 1 else "batches, compacting after each"
         return f"does not fit: compact and defragment first, then {self.batches} {more}"
 

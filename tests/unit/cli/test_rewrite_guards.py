@@ -314,3 +314,8 @@ def test_the_way_back_of_several_resources_waits_for_each_and_compacts_once(etcd
     assert MAY_REMOVE in operator.run(*DISABLE, "pods").out
     assert (len(operator.writes), operator.story) == (1, ["report", "report", "compact"])
     assert list(map(operator.etcd.value, stored)) == [BARE, BARE, None, None]
+
+
+def test_names_that_are_joined_by_a_comma_are_not_taken_for_one_without_frames(plane, etcd):
+    said = plane.run("gateway", "disable", "a.example.com,b.example.com", "--yes")
+    assert (said.code, said.out, etcd.compactions) == (2, "", [])

@@ -64,6 +64,8 @@ def disable(
     """
     scope = replace(scope_of(connection, *resources), chain=chain)
     names = [named(*each) for each in dict.fromkeys(resources)]
+    if any("," in name for name in names):
+        raise click.UsageError("separate the resources by spaces, not by commas")
     return run(_disable(connection, names, scope, history, yes))
 
 
@@ -98,7 +100,7 @@ async def _disable(
             "--quota-backend-bytes, or delete objects"
         )
     console.print_line(
-        f"Afterwards, this command waits up to {format_duration(2 * history)} until old revisions are "
+        f"Afterwards, this command waits at least {format_duration(history)} until old revisions are "
         "compacted."
     )
     rewrite = ProposedRewrite(connection, scope, BARE, history, defragments=has_object)
@@ -128,8 +130,7 @@ async def _disable(
         return ExitCode.FAILED
     # A `continue` token may read old revisions.
     console.print_note(
-        "old revisions still have compressed values: waiting until they are compacted, which takes up to "
-        f"{format_duration(2 * history)}"
+        "old revisions may still have compressed values: waiting until they are compacted"
     )
     await compact_until_now(connection, history)
     return await _conclude(connection, names, replace(scope, resources=()))

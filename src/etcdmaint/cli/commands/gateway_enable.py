@@ -158,7 +158,8 @@ async def _compress_stored(
     if result.written or was_unfinished:
         if not yes and not console.confirm(
             "Compact old revisions and defragment the members now?",
-            "etcd keeps its file as large as it is",
+            "etcd keeps its file as large as it is, until you run `etcdmaint compact` and "
+            "`etcdmaint defrag --all`",
         ):
             await unfinished.remove()
             return ExitCode.DONE

@@ -125,7 +125,7 @@ def _tell_file(file: FileForecast, size: str) -> None:
         ["in use now", format_size(file.fill.in_use)],
         ["now, if compacted and defragmented", f"about {format_size(file.live)}"],
         [f"written when enabled at {size}", f"about {format_size(file.written)}"],
-        ["file at its peak, before compaction", f"about {format_size(file.peak)}"],
+        ["all written, before a compaction's copies", f"about {format_size(file.peak)}"],
         ["in use after compaction", f"at least {format_size(file.then)}"],
         ["file after defragmentation", f"about {format_size(file.then)}"],
     ]

@@ -80,6 +80,10 @@ def rewrite(
     if (result := run(work())) is None:
         return ExitCode.DONE
     console.show(result, style)
+    if form == FRAMED and result.written:
+        console.print_note(
+            "to shrink etcd's file, run `etcdmaint compact`, and then `etcdmaint defrag --all`"
+        )
     return ExitCode.DONE if result.complete and not result.damaged else ExitCode.FAILED
 
 

@@ -31,7 +31,9 @@ def room_maker(
     """Return how a command makes room. Each compaction keeps `history` seconds."""
 
     async def compact() -> None:
-        console.print_note("the next batch needs room: waiting for a compaction")
+        console.print_note(
+            "the next batch needs room: waiting for a compaction, which may take many steps"
+        )
         await compact_until_now(connection, history)
 
     announce = partial(print_forecast, history=history, defragments=defragment is not None)
@@ -71,7 +73,8 @@ def print_forecast(work: Worklist, usage: QuotaUsage, history: float, *, defragm
         if not best.left and (forecast.left or best.batches < forecast.batches):
             batches = format_count(best.batches, "batch", "batches")
             text += (
-                f". With `etcdmaint defrag --all` after each compaction, it takes about {batches}"
+                f". With defragmentations, it takes about {batches}. For that, interrupt it after a "
+                "compaction, run `etcdmaint defrag --all`, and run it again"
             )
     console.print_note(text)
 

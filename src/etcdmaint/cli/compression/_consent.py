@@ -46,7 +46,7 @@ class ProposedRewrite:
         if not console.confirm(question, otherwise):
             return False
         if self.defragments and not console.confirm(
-            "Defragment the members between the batches, where that makes room?",
+            "A defragmentation blocks each member in turn. Defragment between the batches, where that helps?",
             "going on while anything fits",
         ):
             self.defragments = False
