@@ -189,9 +189,9 @@ async def _with_frames(connection: ConnectionOptions) -> list[str]:
 class _Refused(click.ClickException):
     """Gateways will not apply the policy to the resources with these `names`."""
 
-    def __init__(self, message: str, names: list[str]) -> None:
+    def __init__(self, message: str, names: list[str] | None = None) -> None:
         super().__init__(message)
-        self.names = names
+        self.names = names or []
 
 
 def _are_enabled(names: list[str], status: StorageCompressionStatus) -> bool:
