@@ -41,7 +41,8 @@ class FrameCount:
     @property
     def file_growth(self) -> int:
         """An estimate of `growth` in the pages of etcd's file. That can be twice as much."""
-        return self._pages_then.bytes - self._pages_now.bytes
+        # The way back refuses by `growth`, so less would promise what it does not do.
+        return max(self.growth, self._pages_then.bytes - self._pages_now.bytes)
 
     def add(self, entries: Iterable[KeyValue]) -> None:
         """Count these values. Raises KmsUnavailable."""

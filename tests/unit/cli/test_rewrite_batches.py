@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcdmaint.cli import console
+from etcdmaint.compression.frame import encode
 from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD, compress
 from tests.unit.cli.fake_operator import FakeOperator, deflate, report
@@ -127,3 +128,17 @@ def test_the_estimate_counts_earlier_history_as_the_command_does(operator):
     assert "about 1 batch" in operator.run("storage", "estimate", "--gateway").out
     operator.etcd.compacted = operator.etcd.revision
     assert "resources: fits" in operator.run("storage", "estimate", "--gateway").out
+
+
+@pytest.mark.parametrize(("in_use", "warns"), [(0.885, False), (0.892, True)])
+def test_disable_warns_before_its_question_if_only_the_bytes_fit(
+    operator, monkeypatch, in_use, warns
+):
+    """Their bytes are 0.6 % of the quota, and their pages 1.2 %."""
+    for key in KEYS:
+        operator.etcd.write(key, encode(b'{"a":"%s"}' % (b"x" * 2100)))
+    operator.etcd.fill(in_use)
+    monkeypatch.setattr(console, "confirm", Mock(return_value=False))
+    said = operator.run(*DISABLE, "widgts.example.com")
+    assert ("may stop with values left" in said.err) is warns
+    assert "no compressed value of widgts.example.com was found" in said.err

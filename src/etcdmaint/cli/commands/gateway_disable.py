@@ -92,12 +92,19 @@ async def _disable(
             f"{format_count(frames, 'value')} of {listed} {'is' if frames == 1 else 'are'} compressed. "
             f"Without compression, etcd needs {format_size(growth)} more."
         )
+        if frames and (empty := format_list(name for name in names if not count.resources[name])):
+            console.print_note(f"no compressed value of {empty} was found")
         quota = connection.target.quota_bytes
         usage = await measured_usage(etcd.cluster, quota) if growth else None
     if usage and not can_hold(usage, growth):
         raise click.ClickException(
             f"a member of etcd would then use {usage.share(growth):.0%} of its quota: first raise "
             "--quota-backend-bytes, or delete objects"
+        )
+    if usage and not can_hold(usage, count.file_growth):
+        console.print_note(
+            f"warning: a member may then use {usage.share(count.file_growth):.0%} of its quota, so this "
+            "may stop with values left. First raise --quota-backend-bytes, or delete objects"
         )
     console.print_line(
         f"Afterwards, this command waits at least {format_duration(history)} until old revisions are "

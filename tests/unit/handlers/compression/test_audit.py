@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import random
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any
@@ -22,6 +23,7 @@ from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.handlers.compression.audit import count_stored, summarize
 from etcdmaint.rollout.report import audited, damaged
+from etcdmaint.storage.frame_count import FrameCount
 from etcdmaint.storage.scan import ScanProgress
 from etcdmaint.storage.storage_statistics import StorageStatistics
 from etcdmaint.target import Target
@@ -261,3 +263,11 @@ async def test_reversible_counts_the_pages_of_the_uncompressed_values(in_use, re
     deps = SimpleNamespace(dial=AsyncMock(return_value=etcd), clock=SystemClock())
     audit = await count_stored(deps, Target(seeds=()), bytes_per_second=1 << 30, timeout=5)
     assert audit.reversible is reversible
+
+
+def test_the_growth_in_the_file_is_never_less_than_the_bytes_by_which_the_way_back_refuses():
+    """These frames leave half of their pages unused, and the values fill theirs."""
+    value = b'{"a":"%s"}' % (random.randbytes(1900).hex().encode() + b"x" * 4100)
+    count = FrameCount(Keyspace())
+    count.add(KeyValue(b"/registry/pods/ns/%d" % n, encode(value), 1, n, n) for n in range(100))
+    assert count.file_growth == count.growth > 0
