@@ -23,6 +23,8 @@ SAMPLE = (0, 3, 7, 12, 13, 22, 26)
 FAILED = (2, 29, 37, 53, 76, 93, 112, 116, 143, 147, 656, 802)
 """A seed that has ever failed stays here. Any change of what `Scene.draw` draws makes other scenes of them."""
 LIMITS = {
+    # As in 802, but the turn is that of a rescue.
+    147: ("it was not Protected afterwards", "is now of cluster"),
     # A frozen operator notices a power cut so late that the probe can have caused the restart.
     656: (
         "a run did not defragment ['host-2'] and end, with Ready and Healthy True",
