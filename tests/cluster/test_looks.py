@@ -72,7 +72,7 @@ def etcd(etcd_cluster_factory, plane, namespace, old, new, upgraded):
     if (leader := cluster.leader()) is not cluster.members[2]:
         cluster.etcdctl("move-leader", cluster.members[2].id_hex, member=leader)
     for member in cluster.members:
-        until(lambda: "not_decided" not in member.gateway.get("/version")[1], "a cluster version")  # noqa: B023
+        until(lambda: "not_decided" not in member.gateway.get("/version")[1], "a cluster version")  # noqa: B023  # used at once
     return cluster
 
 

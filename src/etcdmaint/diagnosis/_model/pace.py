@@ -235,7 +235,8 @@ def _regular(
 ) -> Kept | None:
     """Return what a compactor keeps; None if it is overdue, or the compactions may have been a person's."""
     before, history = signs.before, report.history
-    last, count = before.last_compaction, before.compactions
+    last = before.last_compaction
+    count = before.compactions
     if not (last and before.process_start and count and history):
         return None
     idle = max(signs.at - last, 0)

@@ -188,7 +188,8 @@ class FrameController(Controller[FrameState]):
             await background_scanner(self._deps, cluster, DEFAULT_AUDIT_RATE, timeout).feed(
                 progress, count.add
             )
-            found, it.growth = list(count.resources), count.file_growth
+            found = list(count.resources)
+            it.growth = count.file_growth
             it.count_due = now + _CHECKS_PER_COUNT * self._intervals.routes
         else:
             it.counted = stopped
