@@ -20,6 +20,7 @@ import kopf
 
 from etcdmaint.api.metadata import generation_of, is_paused
 from etcdmaint.api.names import Resource
+from etcdmaint.api.objects import ClusterKey
 from etcdmaint.clock import wait_for_event
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.handlers.runtime._failing import NAMESPACE_FORBIDDEN, Failing
@@ -114,6 +115,8 @@ class Controller(ABC, Generic[T]):
     def __init__(self, deps: Dependencies) -> None:
         self._deps = deps
         self._tracked: dict[str, T] = {}
+        self._named: dict[ClusterKey, list[T]] = {}
+        """Until a deletion is seen, an object and its successor have the same name."""
         self._group: asyncio.TaskGroup | None = None
         self._random = random.Random()  # noqa: S311  # to spread the load, not to keep a secret
         self._pacer = Pacer()
@@ -136,6 +139,11 @@ class Controller(ABC, Generic[T]):
     def knows(self, uid: str) -> bool:
         """Whether the object exists, as far as is known."""
         return uid in self._tracked
+
+    def find(self, key: ClusterKey) -> T | None:
+        """Return the object with this namespace, name and kind; of two, the one that was seen last."""
+        named = self._named.get(key)
+        return named[-1] if named else None
 
     @abstractmethod
     def track(self, ref: ObjectRef, obj: Json) -> T:
@@ -189,6 +197,7 @@ class Controller(ABC, Generic[T]):
         if it is None:
             ref = ObjectRef(self.resource, metadata["namespace"], metadata["name"], metadata["uid"])
             it = self._tracked[ref.uid] = self.track(ref, obj)
+            self._named.setdefault(ref.key, []).append(it)
             self.failing.installed = True
             self._start(it)
         elif not _is_older(obj, it.obj):
@@ -215,6 +224,9 @@ class Controller(ABC, Generic[T]):
         """The object is gone."""
         it = self._tracked.pop(uid, None)
         if it is not None:
+            self._named[it.ref.key].remove(it)
+            if not self._named[it.ref.key]:
+                del self._named[it.ref.key]
             self.stop(it)
             for listener in self.listeners:
                 listener(it, False)

@@ -293,3 +293,17 @@ async def test_after_a_gap_in_the_watch_a_restore_is_followed_within_seconds():
         await house.clock.advance(10)
         assert [it.obj for it in house.connections] == [kept]
         assert house.connections.released == ["later"]
+
+
+def test_an_object_is_found_by_its_name_also_beside_a_successor():
+    controller = House().connections
+    key = ("team", "main", controller.resource.kind)
+    old, new = (
+        controller.on_update({"metadata": {"namespace": "team", "name": "main", "uid": uid}})
+        for uid in ("old", "new")
+    )
+    assert controller.find(key) is new
+    controller.on_delete("new")
+    assert controller.find(key) is old
+    controller.on_delete("old")
+    assert controller.find(key) is None
