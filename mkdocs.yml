@@ -84,6 +84,7 @@ nav:
   - Investigate and recover:
       - how-to/what-fills-my-etcd.md
       - how-to/keep-controllers-running.md
+      - how-to/use-a-proxy.md
       - how-to/raise-the-quota.md
       - how-to/purge.md
       - how-to/restore-objects.md
