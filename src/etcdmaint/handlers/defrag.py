@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
@@ -17,9 +16,8 @@ from functools import partial
 from typing import Any
 
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
-from etcdmaint.api.metadata import asks_for_dry_run
 from etcdmaint.api.objects import ClusterKey, part_of
-from etcdmaint.api.vocabulary import Outcome, Phase, Severity
+from etcdmaint.api.vocabulary import Phase, Severity
 from etcdmaint.defrag.record import RunGone
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import RunDependencies, RunRequest
@@ -30,7 +28,7 @@ from etcdmaint.errors import (
     CredentialsUnavailable,
     InvalidInput,
 )
-from etcdmaint.etcd.types import format_id
+from etcdmaint.handlers._run_metrics import RunMetrics
 from etcdmaint.handlers.policy_runs import controller_of
 from etcdmaint.handlers.runtime._finished_run import corrected_status
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
@@ -42,14 +40,11 @@ from etcdmaint.handlers.runtime.status import member_at_stake, phase_of, read_st
 from etcdmaint.kube.client import Json, NotFound, Unavailable
 from etcdmaint.kube.finalizer import has_finalizer, set_finalizer
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.observability import metrics
 from etcdmaint.observability._reclaimed import count_reclaimed
-from etcdmaint.observability.metrics import DEFRAGMENT
 
 log = logging.getLogger(__name__)
 
 _AGAIN = 5.0
-_CLOCK_SKEW = timedelta(minutes=1)
 
 
 @dataclass(slots=True)
@@ -76,8 +71,7 @@ class DefragController(Controller[SharedObject]):
         self._correcting = asyncio.Lock()
         self._under_way: dict[str, _Run] = {}
         """By the UIDs of their objects."""
-        self._successes: dict[ClusterKey, datetime] = {}
-        """When the newest run on a cluster succeeded, of those that are deleted."""
+        self._metrics = RunMetrics(deps)
 
     def track(self, ref: ObjectRef, obj: Json) -> SharedObject:
         """All that a run must know is in its status."""
@@ -97,12 +91,9 @@ class DefragController(Controller[SharedObject]):
         return it
 
     def on_delete(self, uid: str) -> None:
-        """Remember a success: it ends the alert for a failed run that is kept for longer."""
-        it = self._tracked.get(uid)
-        if it is not None and not asks_for_dry_run(it.obj):
-            status, cluster = EtcdDefragStatus.of(it.obj), self._deps.resolver.key(it.obj)
-            if status.phase is Phase.COMPLETE and (ended := self._ended(it.obj, status)):
-                self._successes[cluster] = max(ended, self._successes.get(cluster, ended))
+        """The object is gone, but its result may still count in a metric."""
+        if (it := self._tracked.get(uid)) is not None:
+            self._metrics.on_delete(it)
         super().on_delete(uid)
 
     def stop(self, it: Tracked) -> None:
@@ -261,68 +252,7 @@ class DefragController(Controller[SharedObject]):
 
     def show_metrics(self) -> None:
         """How many there are in each phase, and of each cluster the last results and the longest turn."""
-        phases: Counter[Phase] = Counter()
-        orphans = 0
-        newest: dict[tuple[Phase, ClusterKey], datetime] = {}
-        by_member: dict[tuple[str, ...], float] = {}
-        longest: dict[ClusterKey, timedelta] = {}
-        kinds = {each.resource.kind for each in self.clusters if each.listed}
-        existing = {it.ref.key for each in self.clusters for it in each}
-        for it in self:
-            status, cluster = EtcdDefragStatus.of(it.obj), self._deps.resolver.key(it.obj)
-            phase = status.phase or Phase.NEW
-            phases[phase] += 1
-            orphans += self.listed and it.task is None and not (phase.terminal or it.deleting)
-            for row in status.members:
-                if row.started_at and row.finished_at:
-                    turn = row.finished_at - row.started_at
-                    longest[cluster] = max(turn, longest.get(cluster, turn))
-            gone = cluster[-1] in kinds and cluster not in existing
-            if (
-                gone
-                and phase is Phase.FAILED
-                and read_state(it.obj).reason != ClusterNotFound.reason
-            ):
-                continue  # no later run can end its alert
-            if phase is Phase.RUNNING:
-                metrics.RUN_START.show(status.started_at, it.ref.namespace, it.ref.name, DEFRAGMENT)
-            elif (
-                phase.terminal
-                and not asks_for_dry_run(it.obj)
-                and (at := self._ended(it.obj, status))
-            ):
-                newest[phase, cluster] = max(at, newest.get((phase, cluster), at))
-                for row in status.members:
-                    if row.member_id is not None:
-                        member = (*cluster, format_id(row.member_id))
-                        passed = (
-                            row.outcome is Outcome.DEFRAGMENTED or row.reason == "BelowThreshold"
-                        )
-                        done = at.timestamp() if passed else 0.0
-                        by_member[member] = max(done, by_member.get(member, done))
-        for labels, done in by_member.items():
-            metrics.MEMBER_LAST_SUCCESS.show(done, *labels)
-        for phase in Phase:
-            # Also where there is none: "none failed" must differ from "not scraped".
-            if phase is not Phase.NEW or phases[phase]:
-                metrics.RUNS.show(phases[phase], DEFRAGMENT, phase)
-        for cluster, completed in self._successes.items():
-            if (Phase.FAILED, cluster) in newest:
-                ended = Phase.COMPLETE, cluster
-                newest[ended] = max(completed, newest.get(ended, completed))
-        for (phase, cluster), completed in newest.items():
-            last = metrics.LAST_SUCCESS if phase is Phase.COMPLETE else metrics.LAST_FAILURE
-            last.show(completed, *cluster, DEFRAGMENT)
-        for cluster, turn in longest.items():
-            metrics.LONGEST_TURN.show(turn.total_seconds(), *cluster, DEFRAGMENT)
-        metrics.ORPHANED_RUNS.show(orphans)
-        metrics.ACTIVE_RUNS.show(self._deps.queue.running, DEFRAGMENT)
-
-    def _ended(self, obj: Json, status: EtcdDefragStatus) -> datetime | None:
-        """Return when a run has ended. If a clock put that into the future, its creation stands in."""
-        if status.completed_at and status.completed_at > self._deps.api.server_now() + _CLOCK_SKEW:
-            return datetime.fromisoformat(obj["metadata"]["creationTimestamp"])
-        return status.completed_at
+        self._metrics.show(self, self.clusters)
 
     async def _correct(self, it: Tracked) -> None:
         """One at a time, because an upgrade can find a thousand finished runs."""
@@ -357,9 +287,10 @@ def _is_unfinished(it: Tracked) -> bool:
 
 def _due(obj: Json) -> datetime | None:
     """When a finished EtcdDefrag is to be deleted (D5); None where it is kept."""
-    status, ttl = EtcdDefragStatus.of(obj), part_of(obj, "spec").get("ttlSecondsAfterFinished")
-    if status.completed_at is None or not (status.phase and status.phase.terminal):
-        return None
+    ttl = part_of(obj, "spec").get("ttlSecondsAfterFinished")
     if not isinstance(ttl, int) or isinstance(ttl, bool) or ttl < 0:
+        return None
+    status = EtcdDefragStatus.of(obj)
+    if status.completed_at is None or not (status.phase and status.phase.terminal):
         return None
     return status.completed_at + timedelta(seconds=ttl)

@@ -208,7 +208,7 @@ def run_fails(it):
 
 def without_runs(it):
     it.runs.on_delete("good")
-    it.runs._successes.clear()
+    it.runs._metrics._successes.clear()
 
 
 def without_connections(it):

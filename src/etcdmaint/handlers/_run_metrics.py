@@ -1,0 +1,152 @@
+"""What a scrape shows of the EtcdDefrags.
+
+Each policy keeps twenty finished runs, which no longer change. So each version of a run is parsed once.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from functools import lru_cache
+from typing import Any
+
+from etcdmaint.api.defrag import EtcdDefragStatus
+from etcdmaint.api.metadata import asks_for_dry_run
+from etcdmaint.api.objects import ClusterKey
+from etcdmaint.api.vocabulary import Outcome, Phase
+from etcdmaint.errors import ClusterNotFound
+from etcdmaint.etcd.types import format_id
+from etcdmaint.handlers.runtime.controller import Controller, Tracked
+from etcdmaint.handlers.runtime.dependencies import Dependencies
+from etcdmaint.handlers.runtime.status import read_state
+from etcdmaint.kube.client import Json
+from etcdmaint.observability import metrics
+from etcdmaint.observability.metrics import DEFRAGMENT
+
+_CLOCK_SKEW = timedelta(minutes=1)
+
+
+@dataclass(frozen=True, slots=True)
+class _Summary:
+    """What the gauges need of one version of a run."""
+
+    obj: Json
+    phase: Phase
+    running_since: datetime | None
+    ended_at: datetime | None
+    """None while it is not over, and for a dry run."""
+    longest_turn: timedelta | None
+    members: tuple[tuple[str, bool], ...]
+    """Each member's ID, and whether the run defragmented it or found it below its rule."""
+    lacked_cluster: bool
+    """Whether it failed because it did not find its cluster."""
+
+    def end(self, now: datetime) -> datetime | None:
+        """Return when the run has ended. If a clock put that into the future, its creation stands in."""
+        if self.ended_at and self.ended_at - now > _CLOCK_SKEW:
+            return datetime.fromisoformat(self.obj["metadata"]["creationTimestamp"])
+        return self.ended_at
+
+
+class RunMetrics:
+    """Fills the gauges of runs."""
+
+    def __init__(self, deps: Dependencies) -> None:
+        self._deps = deps
+        self._summaries: dict[str, _Summary] = {}
+        """By the UIDs of their objects."""
+        self._successes: dict[ClusterKey, datetime] = {}
+        """When the newest run on a cluster succeeded, of those that are deleted."""
+
+    def on_delete(self, it: Tracked) -> None:
+        """Remember a success: it ends the alert for a failed run that is kept for longer."""
+        run = self._summary(it)
+        del self._summaries[it.ref.uid]
+        if run.phase is Phase.COMPLETE and (ended := run.end(self._deps.api.server_now())):
+            _keep_greatest(self._successes, self._deps.resolver.key(it.obj), ended)
+
+    def show(self, runs: Controller[Any], clusters: Sequence[Controller[Any]]) -> None:
+        """Show how many there are in each phase, and of each cluster the last results and the longest turn."""
+        phases: Counter[Phase] = Counter()
+        orphans = 0
+        by_cluster: dict[ClusterKey, list[_Summary]] = {}
+        for it in runs:
+            run = self._summary(it)
+            phases[run.phase] += 1
+            by_cluster.setdefault(self._deps.resolver.key(it.obj), []).append(run)
+            if not run.phase.terminal:
+                orphans += runs.listed and it.task is None and not it.deleting
+                metrics.RUN_START.show(run.running_since, it.ref.namespace, it.ref.name, DEFRAGMENT)
+        kinds = {each.resource.kind for each in clusters if each.listed}
+        existing = {it.ref.key for each in clusters for it in each}
+        for cluster, its_runs in by_cluster.items():
+            is_gone = cluster[-1] in kinds and cluster not in existing
+            self._show_cluster(cluster, its_runs, is_gone=is_gone)
+        for phase in Phase:
+            # Also where there is none: "none failed" must differ from "not scraped".
+            if phase is not Phase.NEW or phases[phase]:
+                metrics.RUNS.show(phases[phase], DEFRAGMENT, phase)
+        metrics.ORPHANED_RUNS.show(orphans)
+        metrics.ACTIVE_RUNS.show(self._deps.queue.running, DEFRAGMENT)
+
+    def _show_cluster(self, cluster: ClusterKey, runs: list[_Summary], *, is_gone: bool) -> None:
+        now = self._deps.api.server_now()
+        newest: dict[Phase, datetime] = {}
+        by_member: dict[str, float] = {}
+        for run in runs:
+            if is_gone and run.phase is Phase.FAILED and not run.lacked_cluster:
+                continue  # no later run can end its alert
+            if ended := run.end(now):
+                _keep_greatest(newest, run.phase, ended)
+                seconds = ended.timestamp()
+                for member, passed in run.members:
+                    _keep_greatest(by_member, member, seconds if passed else 0.0)
+        if Phase.FAILED in newest and cluster in self._successes:
+            _keep_greatest(newest, Phase.COMPLETE, self._successes[cluster])
+        metrics.LAST_SUCCESS.show(newest.get(Phase.COMPLETE), *cluster, DEFRAGMENT)
+        metrics.LAST_FAILURE.show(newest.get(Phase.FAILED), *cluster, DEFRAGMENT)
+        for member, seconds in by_member.items():
+            metrics.MEMBER_LAST_SUCCESS.show(seconds, *cluster, member)
+        if turns := [run.longest_turn for run in runs if run.longest_turn is not None]:
+            metrics.LONGEST_TURN.show(max(turns).total_seconds(), *cluster, DEFRAGMENT)
+
+    def _summary(self, it: Tracked) -> _Summary:
+        known = self._summaries.get(it.ref.uid)
+        if known is None or known.obj is not it.obj:
+            known = _summarize(it.obj)
+            self._summaries[it.ref.uid] = known
+        return known
+
+
+def _summarize(obj: Json) -> _Summary:
+    status = EtcdDefragStatus.of(obj)
+    phase = status.phase or Phase.NEW
+    rows = status.members
+    turns = (row.finished_at - row.started_at for row in rows if row.started_at and row.finished_at)
+    members = tuple(
+        (row.member_id, row.outcome is Outcome.DEFRAGMENTED or row.reason == "BelowThreshold")
+        for row in rows
+        if row.member_id is not None
+    )
+    return _Summary(
+        obj=obj,
+        phase=phase,
+        running_since=status.started_at if phase is Phase.RUNNING else None,
+        ended_at=status.completed_at if phase.terminal and not asks_for_dry_run(obj) else None,
+        longest_turn=max(turns, default=None),
+        members=_with_labels(members),
+        lacked_cluster=phase is Phase.FAILED and read_state(obj).reason == ClusterNotFound.reason,
+    )
+
+
+@lru_cache(maxsize=256)
+def _with_labels(members: tuple[tuple[int, bool], ...]) -> tuple[tuple[str, bool], ...]:
+    """Cached to save memory: most runs of a cluster share one result."""
+    return tuple((format_id(member_id), passed) for member_id, passed in members)
+
+
+def _keep_greatest(found: dict[Any, Any], key: object, value: datetime | float) -> None:
+    if key not in found or found[key] < value:
+        found[key] = value
