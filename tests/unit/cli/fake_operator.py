@@ -42,6 +42,7 @@ class FakeOperator(Api):
         self.at, self.server_now = self.plane.at, self.plane.server_now
         self.version, self.defrag_phase, self.restarts = V1_38, "Complete", True
         self.reports, self.story, self.denied, self.mutated = [COMPLETE], [], set(), set()
+        self.defrag_conditions = []
         self.on_report = lambda: None
         self.etcd.on_compaction = lambda: self.story.append("compact")
         monkeypatch.setattr(Kubernetes, "api", lambda *_: nullcontext(self))
@@ -61,6 +62,9 @@ class FakeOperator(Api):
                 return {"metadata": {"name": name, "resourceVersion": str(entry.mod_revision)}}
             return await self.plane.get(resource, namespace, name)
         if resource == ETCD_DEFRAGS:
+            if self.defrag_conditions:
+                ready = {"type": "Ready", "status": "False", **self.defrag_conditions.pop(0)}
+                return {"status": {"phase": "Running", "conditions": [ready]}}
             return {"status": {"phase": self.defrag_phase}}
         assert self.reports, "the command waits for ever"
         report = self.reports.pop(0)

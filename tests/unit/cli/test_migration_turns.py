@@ -101,6 +101,15 @@ def test_nothing_is_written_after_a_failed_defragmentation(operator):
     assert [each for each in operator.story if each != "Blocked"] == ["compact", "defragment"]
 
 
+def test_the_command_says_once_what_its_defragmentation_waits_for(operator):
+    operator.etcd.fill(0.5, file=0.99)
+    burst = {"reason": "WriteBurst", "message": "a burst of writes"}
+    operator.defrag_conditions = [{"reason": "Running", "message": "at work"}, burst, burst]
+    said = migrate(operator, *[BLOCKED] * 9, COMPLETE).err
+    assert said.count("the defragmentation waits") == 1
+    assert "the defragmentation waits: a burst of writes" in said
+
+
 def test_a_portion_waits_for_the_maintenance_lock(operator):
     etcd, loop = operator.etcd, operator.plane.loop
 

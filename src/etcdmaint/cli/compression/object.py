@@ -99,18 +99,25 @@ class CompressionObject:
                     ) from None
 
     async def defragment(self) -> str:
-        """Have the operator defragment every member; how that ended."""
-        from etcdmaint.api.defrag import ETCD_DEFRAGS
+        """Have the operator defragment every member, and say what it waits for; how that ended."""
+        from etcdmaint.api.conditions import find_condition
+        from etcdmaint.api.defrag import ETCD_DEFRAGS, DefragCondition, EtcdDefragStatus
+        from etcdmaint.defrag.record import AT_WORK
         from etcdmaint.rollout.migrations import defragmentation
 
         run = defragmentation({"generateName": "after-compression-"}, self._cluster)
         made = await self._api.create(ETCD_DEFRAGS, self._connection.namespace, run)
         name = made["metadata"]["name"]
         console.print_note(f"waiting: EtcdDefrag {self._connection.namespace}/{name}")
+        told = set(AT_WORK)
         async for found in self.newest(ETCD_DEFRAGS, made):
-            phase = ((found or {}).get("status") or {}).get("phase")
-            if phase in ("Complete", "Failed"):
-                return f"EtcdDefrag {name}: {phase}"
+            status = EtcdDefragStatus.of(found or {})
+            if status.phase and status.phase.terminal:
+                return f"EtcdDefrag {name}: {status.phase}"
+            ready = find_condition(status.conditions, DefragCondition.READY) or {}
+            if (reason := ready.get("reason", "")) not in told:
+                told.add(reason)
+                console.print_note(f"the defragmentation waits: {ready.get('message')}")
         return ""
 
     async def newest(self, kind: Resource, obj: Json) -> AsyncIterator[Json | None]:
