@@ -16,6 +16,7 @@ from weakref import WeakKeyDictionary
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd._absences import Absences
+from etcdmaint.etcd._kept_pages import KeptPages
 from etcdmaint.etcd._last_seen import LastSeen
 from etcdmaint.etcd._log_counter import LogCounters
 from etcdmaint.etcd._readable_pages import ReadablePages
@@ -162,6 +163,8 @@ class Access:
     """The members whose /metrics could be read."""
     handshakes: Handshakes | None = field(default=None, compare=False, repr=False)
     """Where a slow handshake goes on after its attempt. Only the operator has that."""
+    kept_pages: KeptPages | None = field(default=None, compare=False, repr=False)
+    """Where the connections to /metrics stay between readings. Each `ClusterClient` sets its own."""
 
     def __post_init__(self) -> None:
         if self.login is not None and self.tls is None and not self.allow_plaintext_password:

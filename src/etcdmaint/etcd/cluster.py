@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Self, TypeVar
 
 from etcdmaint.errors import EtcdError, InvalidInput, MemberUnreachable, NamespaceNotAllowed
 from etcdmaint.etcd import discovery
 from etcdmaint.etcd._absences import Lookout
+from etcdmaint.etcd._kept_pages import KeptPages
 from etcdmaint.etcd._last_seen import Addresses, addresses_of
 from etcdmaint.etcd._vacant import VacantClient, silent
 from etcdmaint.etcd.access import Access
@@ -56,7 +58,8 @@ class ClusterClient:
         self._vacant = (access.last_seen or access).vacant
         self._lookout = Lookout(access.absences, timeout, partial(_dial, access, timeout))
         self._logs_in = access.login is not None
-        self._metrics = MetricsFinder(access, metrics_port)
+        self._kept_pages = KeptPages()
+        self._metrics = MetricsFinder(replace(access, kept_pages=self._kept_pages), metrics_port)
         self._new_client = partial(
             MemberClient, access=access, timeout=timeout, observer=observer, keepalive=keepalive
         )
@@ -116,6 +119,7 @@ class ClusterClient:
     async def close(self) -> None:
         """Close every channel; a refresh that is under way opens no other."""
         self._closed = True
+        self._kept_pages.close()
         await self._forget(list(self._clients))
         await _close(self._others.values())
         await self._lookout.close()

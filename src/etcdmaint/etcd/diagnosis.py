@@ -196,24 +196,27 @@ async def connection(
     dialled: Endpoint, context: ssl.SSLContext | None, server_name: str
 ) -> AsyncIterator[_Streams]:
     """A plain or a TLS connection to any address of the host, dropped without a farewell at the end."""
-    name = server_name.removesuffix(".") if context is not None else None
-    failure: OSError = socket.gaierror()
-    for address in await _addresses(dialled.host):
-        try:
-            reader, writer = await asyncio.open_connection(
-                address, dialled.port, ssl=context, server_hostname=name
-            )
-            break
-        except ssl.SSLError:
-            raise
-        except OSError as fault:
-            failure = fault
-    else:
-        raise failure
+    reader, writer = await dial(dialled, context, server_name)
     try:
         yield reader, writer
     finally:
         writer.transport.abort()
+
+
+async def dial(dialled: Endpoint, context: ssl.SSLContext | None, server_name: str) -> _Streams:
+    """Open such a connection. The caller drops it."""
+    name = server_name.removesuffix(".") if context is not None else None
+    failure: OSError = socket.gaierror()
+    for address in await _addresses(dialled.host):
+        try:
+            return await asyncio.open_connection(
+                address, dialled.port, ssl=context, server_hostname=name
+            )
+        except ssl.SSLError:
+            raise
+        except OSError as fault:
+            failure = fault
+    raise failure
 
 
 async def _addresses(host: str) -> list[str]:

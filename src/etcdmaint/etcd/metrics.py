@@ -1,6 +1,6 @@
 """A member's own /metrics: what it tells of itself even while a defragmentation blocks its RPCs.
 
-Read with asyncio's streams, so that the whole reading has one deadline. Nothing that is not known
+Read with asyncio's streams, so that dialling and reading have one deadline. Nothing that is not known
 to be etcd's is passed on, and a metric that is not there is None, never a guess.
 """
 
@@ -14,14 +14,13 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 from etcdmaint.errors import MemberUnreachable, NotEtcd, RPCTimeout
+from etcdmaint.etcd._kept_pages import KeptPages
 from etcdmaint.etcd._log_counter import LogCounter
 from etcdmaint.etcd._raft_log import LogReading, RaftLog
 from etcdmaint.etcd.access import Access
-from etcdmaint.etcd.diagnosis import connection, refusal
+from etcdmaint.etcd.diagnosis import dial, refusal
 from etcdmaint.etcd.endpoint import Endpoint
 
-# etcd's page is 0.2 MB; this is a bound for what is not etcd.
-_LARGEST_PAGE = 16 * 1024 * 1024
 # etcd keeps the rows of removed peers. Each peer takes a pass over the rows of all.
 _MOST_PEERS = 64
 # Only the lines that are needed, a twentieth of the page: to parse all takes longer than to fetch them.
@@ -186,7 +185,8 @@ async def read_metrics(
     """GET /metrics at this address, over TLS where the endpoint is secure.
 
     Raises MemberUnreachable, TLSFailed, RPCTimeout (seconds), or NotEtcd where the page is not one
-    of etcd's. The `log` is what this one page shows.
+    of etcd's. The `log` is what this one page shows. If a connection of `Access.kept_pages` has died or
+    hangs, that adds up to a quarter of the timeout: the new one has all of it.
     """
     where = f"/metrics at {endpoint}"
     dialled = access.address_map.resolve(endpoint)
@@ -197,36 +197,26 @@ async def read_metrics(
     tls = access.tls if endpoint.secure else None
     if endpoint.secure and tls is None:
         raise MemberUnreachable(f"{where}: https:// needs a CA to verify it with")
+    pages = access.kept_pages or KeptPages()  # which keeps nothing at its first reading
     try:
-        async with asyncio.timeout(timeout):
-            context = tls.shared_context() if tls is not None else None
-            async with connection(dialled, context, server_name) as (reader, writer):
-                # etcd may be told which hosts it goes by (--host-whitelist): by the one it advertises.
-                writer.write(f"GET /metrics HTTP/1.0\r\nHost: {endpoint.target}\r\n\r\n".encode())
-                page = await _read(reader)
+        if (page := await pages.read_again(endpoint, timeout)) is None:
+            async with asyncio.timeout(timeout):
+                context = tls.shared_context() if tls is not None else None
+                streams = await dial(dialled, context, server_name)
+                page = await pages.read(endpoint, streams, timeout)
     except TimeoutError:
         raise RPCTimeout(f"{where}: no answer within {round(timeout, 2):g} s") from None
     except (OSError, ValueError) as fault:
         why = refusal(fault, secure=endpoint.secure)
         raise type(why)(f"{where}: {why}", endpoint=str(endpoint)) from None
-    head, _, body = page.partition(b"\r\n\r\n")
-    if not re.match(rb"HTTP/1\.[01] 200\b", head):
+    if page is None:
         raise NotEtcd(f"{where}: no such page there", endpoint=str(endpoint))
-    found = parse_metrics(body.decode("utf-8", errors="replace"))
+    found = parse_metrics(page.decode("utf-8", errors="replace"))
     if found is None:
         raise NotEtcd(f"{where}: the page is not etcd's", endpoint=str(endpoint))
     if found.log_reading is None:
         return found
     return replace(found, log=LogCounter().note(found.log_reading, 0.0))
-
-
-async def _read(reader: asyncio.StreamReader) -> bytes:
-    page = bytearray()
-    while piece := await reader.read(1 << 16):
-        page += piece
-        if page[:5] != b"HTTP/"[: len(page)] or len(page) > _LARGEST_PAGE:
-            raise ValueError
-    return bytes(page)
 
 
 def parse_metrics(page: str) -> MemberMetrics | None:

@@ -26,7 +26,7 @@ class MetricsFinder:
     async def read(
         self, member_id: int, client_urls: Sequence[Endpoint], timeout: float
     ) -> MemberMetrics | None:
-        """Return the member's metrics within `timeout` seconds, or None."""
+        """Return the member's metrics, or None. `timeout` is in seconds, as `read_metrics` has it."""
         loop = asyncio.get_running_loop()
         deadline, places = loop.time() + timeout, self._places(member_id, client_urls)
         if self._access.readable_pages.get(member_id) not in places:
@@ -57,6 +57,9 @@ class MetricsFinder:
             found = None
         readable = self._access.readable_pages
         if found is None or found.server_id != member_id:
+            # Behind a balancer, a new connection may lead to the right member.
+            if self._access.kept_pages is not None:
+                self._access.kept_pages.drop(place)
             if readable.get(member_id) == place:
                 del readable[member_id]
             return None

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdmaint.etcd.metrics import LoadMetrics, MemberMetrics, _read, parse_metrics
+from etcdmaint.etcd.metrics import LoadMetrics, MemberMetrics, parse_metrics
 
 PAGE = """\
 # HELP etcd_disk_backend_defrag_duration_seconds The latency distribution of backend defragmentation.
@@ -95,16 +93,6 @@ def test_a_value_that_is_no_number_is_not_there(value) -> None:
     found = parse_metrics(f"etcd_server_has_leader 1\netcd_disk_defrag_inflight {value}\n")
     assert found is not None
     assert found.defrag_inflight is None
-
-
-async def test_a_page_that_comes_in_small_pieces_is_read_whole() -> None:
-    reader = asyncio.StreamReader()
-    reader.feed_data(b"HT")
-    reading = asyncio.ensure_future(_read(reader))
-    await asyncio.sleep(0)
-    reader.feed_data(b"TP/1.0 200 OK\r\n\r\n")
-    reader.feed_eof()
-    assert await reading == b"HTTP/1.0 200 OK\r\n\r\n"
 
 
 @given(st.text())

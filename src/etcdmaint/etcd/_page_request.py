@@ -1,0 +1,79 @@
+"""One GET of /metrics over HTTP/1.1, with gzip, on asyncio's streams.
+
+http.client blocks while it reads, and to import aiohttp would slow down the start of every command.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import zlib
+from dataclasses import dataclass
+
+Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+# etcd's page is 0.2 MB; this is a bound for what is not etcd. It holds before and after decompression.
+LARGEST_PAGE = 16 * 1024 * 1024
+_FIELD = re.compile(rb"\n([\w-]+):([^\r]*)")
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """The `page` is None unless the status is 200. `reusable`: the connection can take another request."""
+
+    page: bytes | None
+    reusable: bool = False
+
+
+async def request_page(streams: Streams, host: str) -> Answer:
+    """Ask for the page. Raises OSError, or ValueError if the answer is not HTTP, not whole, or too large."""
+    reader, writer = streams
+    # etcd may be told which hosts it goes by (--host-whitelist): by the one it advertises.
+    writer.write(f"GET /metrics HTTP/1.1\r\nHost: {host}\r\nAccept-Encoding: gzip\r\n\r\n".encode())
+    try:
+        return await _read_answer(reader)
+    except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, zlib.error):
+        raise ValueError from None
+
+
+async def _read_answer(reader: asyncio.StreamReader) -> Answer:
+    if await reader.readexactly(5) != b"HTTP/":
+        raise ValueError
+    head = (await reader.readuntil(b"\r\n\r\n")).lower()
+    if not re.match(rb"1\.[01] 200\b", head):
+        return Answer(None)
+    fields = {name: value.strip() for name, value in _FIELD.findall(head)}
+    reusable = head.startswith(b"1.1") and fields.get(b"connection") != b"close"
+    body = bytearray()
+    if fields.get(b"transfer-encoding") == b"chunked":
+        while size := int((await reader.readline()).partition(b";")[0], 16):
+            _check_size(len(body) + size)
+            body += await reader.readexactly(size)
+            if await reader.readexactly(2) != b"\r\n":
+                raise ValueError
+        # Anything else is a trailer, which stays unread.
+        reusable &= await reader.readline() == b"\r\n"
+    elif b"content-length" in fields:
+        size = int(fields[b"content-length"])
+        _check_size(size)
+        body += await reader.readexactly(size)
+    else:
+        reusable = False
+        while piece := await reader.read(1 << 16):
+            body += piece
+            _check_size(len(body))
+    is_compressed = fields.get(b"content-encoding") == b"gzip"
+    return Answer(_decompress(body) if is_compressed else bytes(body), reusable)
+
+
+def _decompress(body: bytearray) -> bytes:
+    stream = zlib.decompressobj(zlib.MAX_WBITS | 16)
+    page = stream.decompress(body, LARGEST_PAGE)
+    if not stream.eof or stream.unused_data:
+        raise ValueError
+    return page
+
+
+def _check_size(size: int) -> None:
+    if size > LARGEST_PAGE:
+        raise ValueError
