@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from etcdmaint.api.defrag import ClusterRef, EtcdDefrag
 from etcdmaint.api.metadata import asks_for_dry_run, is_paused
@@ -54,6 +54,8 @@ class DefragEnvironment:
     resolved: ClusterRef | None = None
     on_unwritten: Callable[[KubeError], None] | None = None
     """Is told why a status was not written. The run waits then, so its controller sees no error."""
+    _written: list[Json] = field(default_factory=list, init=False, compare=False, repr=False)
+    """The object as the last `record` has left it. Empty before the first, and after a failure."""
 
     @property
     def cluster_ref(self) -> ClusterRef:
@@ -93,12 +95,14 @@ class DefragEnvironment:
 
     async def record(self, state: RunState) -> None:
         """Write the status of the object."""
+        known = self._written.pop() if self._written else None
         try:
-            await write_record(self.deps, self.ref, state, self.cluster_ref.kind)
+            obj = await write_record(self.deps, self.ref, state, self.cluster_ref.kind, known=known)
         except KubeError as error:
             if self.on_unwritten is not None:
                 self.on_unwritten(error)
             raise
+        self._written[:] = [obj]
 
     def event(self, severity: Severity, reason: str, message: str) -> None:
         """An Event on the object, and a line in the log."""
@@ -149,9 +153,16 @@ async def member_probes(
 
 
 async def write_record(
-    deps: Dependencies, ref: ObjectRef, state: RunState, cluster_kind: ClusterKind | None = None
-) -> None:
-    """Write the status of an EtcdDefrag by compare-and-swap, unless it says so already.
+    deps: Dependencies,
+    ref: ObjectRef,
+    state: RunState,
+    cluster_kind: ClusterKind | None = None,
+    *,
+    known: Json | None = None,
+) -> Json:
+    """Write the status of an EtcdDefrag by compare-and-swap, unless it says so already; return the object.
+
+    A `known` version of the object saves the read before a write, which fails if that version is outdated.
 
     Raises RunGone when the object is not there any more, is another one, or was ended by another client
     or is left to another controller; LeadershipLost, and KubeError.
@@ -169,9 +180,11 @@ async def write_record(
             status["clusterKind"] = cluster_kind.value
         return status
 
-    obj = await _read(deps, ref)
     try:
-        await deps.update_status(ref, obj, wanted)
+        if known is not None and (obj := await deps.update_status(ref, known, wanted)) is not known:
+            return obj
+        # Where nothing was written, only a read shows what another client has done.
+        return await deps.update_status(ref, await _read(deps, ref), wanted)
     except NotFound as gone:
         raise RunGone(str(gone)) from None
     except (Forbidden, Rejected) as error:

@@ -244,6 +244,30 @@ class TestTheRecord:
         assert self.status(api)["phase"] == "Running"
         assert len(api.writes) == 1
 
+    async def test_a_write_that_follows_our_own_needs_no_read(self, api: Api) -> None:
+        around = environment(api, asked())
+        await around.record(RunState(phase=Phase.PENDING))
+        api.get = None
+        await around.record(self.RUNNING)
+        assert self.status(api)["phase"] == "Running"
+
+    @pytest.mark.parametrize("earlier", [RunState(phase=Phase.PENDING), RUNNING])
+    @pytest.mark.parametrize("change", ["deleted", "replaced", "ended"])
+    async def test_what_another_client_did_since_our_write_ends_the_run(
+        self, api: Api, earlier: RunState, change: str
+    ) -> None:
+        """Whether or not there is anything new to write."""
+        around = environment(api, asked())
+        await around.record(earlier)
+        api.objects.clear()
+        if change == "replaced":
+            api.put(ETCD_DEFRAGS, asked(metadata={"uid": "other"}))
+        if change == "ended":
+            api.put(ETCD_DEFRAGS, asked(status={"phase": "Failed"}))
+        with pytest.raises(RunGone):
+            await around.record(self.RUNNING)
+        assert len(api.writes) == 1
+
     async def test_a_conflict_is_met_by_computing_the_status_anew(self, api: Api) -> None:
         """What another client has written meanwhile into another field stays."""
         around = environment(api, asked())
