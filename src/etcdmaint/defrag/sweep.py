@@ -60,7 +60,7 @@ class Sweep:
         self._told = -math.inf
         """When the record was last written because of a wait."""
         self._told_kind: tuple[bool, bool] | None = None
-        """Whether that said that a member is at work, and whether it left out what a person can do."""
+        """What that status said: (the member is at work, the member is absent)."""
 
     async def run(self, state: RunState | None = None) -> RunResult:
         """Carry the run on from `state` until it has ended or is asked to stop.
@@ -170,9 +170,9 @@ class Sweep:
             await self._tell(error)
         # Members settle within a moment. Whatever else is waited for costs the Kubernetes API several requests.
         shortest = timing.quick_interval if quick else timing.queue_interval
-        longest = shortest if isinstance(error, Queued) else timing.gate_interval
-        pause = min(longest, max(shortest, waited / (10 if quick else 4)))
-        if isinstance(error, BoundedWait):
+        pause = min(timing.gate_interval, max(shortest, waited / (10 if quick else 4)))
+        if isinstance(error, BoundedWait | Queued):
+            # These can end at any moment, so the pause grows only to `queue_interval`.
             pause = min(timing.queue_interval, max(shortest, waited))
         if 0 < self._view.remaining < pause:
             pause = self._view.remaining

@@ -70,6 +70,22 @@ def test_a_page_that_is_late_only_between_two_members_is_awaited_too():
     assert not is_blind(scene.run())
 
 
+def test_a_page_that_is_late_only_at_the_last_moment_is_awaited_too():
+    """D37: a slow write of the intent outdates the health check, and a backup has begun meanwhile."""
+
+    async def slow_record(state):
+        if state.in_flight and not scene.takes:
+            scene.takes = 3.0
+            scene.backup_ends = 60
+            await scene.sleep(10)
+        await Process.record(scene, state)
+
+    scene = Slow(0.0)
+    scene.record = slow_record
+    assert scene.run().defragmented == 3
+    assert min(scene.began.values()) >= 60
+
+
 def test_a_page_that_never_comes_costs_about_a_minute_and_only_one_run():
     never = Slow(math.inf, was_readable=False)
     scene = Slow(math.inf)
