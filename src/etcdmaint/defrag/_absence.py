@@ -14,6 +14,7 @@ from etcdmaint.errors import (
     MemberUnreachable,
     RPCTimeout,
 )
+from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.health._defragmenting import may_be_blocked
 
 _NO_ANSWER = frozenset(
@@ -34,6 +35,33 @@ def is_at_work(error: EtcdmaintError, lock: RunLock) -> bool:
         return False
     age = abs(lock.deps.clock.now() - row.started_at).total_seconds()
     return may_be_blocked(cause) and age < lock.view.timeouts.get(row.member_id, 0.0)
+
+
+def may_work_unseen(error: EtcdmaintError, lock: RunLock) -> bool:
+    """Whether the member in flight accepts connections, and has no /metrics that would show it at work."""
+    row = lock.record.state.in_flight
+    if row is None or _had_metrics(row.member_id, lock):
+        return False
+    failure = error if isinstance(error, EtcdError) else error.__cause__
+    if lock.view.connected:
+        try:
+            lock.view.cluster.client(row.member_id)
+        except EtcdError as fault:
+            # The run's own error may be about another member.
+            failure = fault
+    if not isinstance(failure, EtcdError):
+        return False
+    return may_be_blocked(failure) or why_unreachable(failure) is Unreachable.NOT_RESPONDING
+
+
+def _had_metrics(member_id: int, lock: RunLock) -> bool:
+    """Whether the member's /metrics are known to have been readable.
+
+    After a restart, only the lock tells. If it does not, the answer is no: that keeps the limit.
+    """
+    mark = lock.evidence
+    is_marked = mark is not None and mark.member == member_id and mark.defrag_count is not None
+    return is_marked or member_id in lock.view.target.access.readable_pages
 
 
 def reports_absence(error: EtcdmaintError, lock: RunLock) -> bool:

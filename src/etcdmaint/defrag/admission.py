@@ -6,6 +6,7 @@ namespaces: two etcds can have the same cluster ID, so the queue compares their 
 
 A run that has begun keeps others off its etcd until it ends or makes way. It has one of the process's places
 only while it works: one that waits for long gives its place up, and needs one again before its next member.
+A silent member without /metrics may still work. It keeps the place, except against a run for a full etcd.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 
-from etcdmaint.defrag._absence import is_at_work
+from etcdmaint.defrag._absence import is_at_work, may_work_unseen
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.checklist import BEFORE_RETURN, BEFORE_RUN, GATE, HEALTH
 from etcdmaint.defrag._checks.context import Context
@@ -33,7 +34,7 @@ from etcdmaint.quantities import format_count
 
 
 class Queued(LockHeld):
-    """Another run of this process goes first: to ask again costs nothing."""
+    """Another run of this process goes first."""
 
     reason = "Queued"
 
@@ -46,7 +47,22 @@ class _NoPlace(LockHeld):
 
 @dataclass(slots=True, eq=False)
 class Ticket:
-    """One run's place. `order` sorts by age, namespace and name; a run that has begun has no age."""
+    """One run's entry in the queue. It is unrelated to the tickets that lock a full etcd.
+
+    `order` sorts by age, namespace and name. Runs that had begun when they arrived sort first.
+    The flags make seven states:
+
+        State      Flags                   The run
+        ASIDE      deferred                is refused by its cluster, and holds up nobody
+        IN_LINE    none                    waits for its turn on its etcd
+        NEXT       crowded                 waits only for a place
+        WORKING    running                 has its etcd and a place
+        RESTING    running, idle           has its etcd, and has given its place up
+        RETURNING  running, idle, crowded  has its etcd, and waits for a place again
+        OVERDRAWN  running, idle, at_work  has given its place up, but counts since its member works
+
+    In any state, a run also counts while it is `silent` or `at_work`: a resumed one may not reach its etcd.
+    """
 
     name: str
     order: tuple[str, str]
@@ -67,11 +83,15 @@ class Ticket:
     """Whether it has begun, and only waits. It then needs no place, and begins no member."""
     at_work: bool = False
     """Whether it waits for a member that is being defragmented. That counts even if the run is idle."""
+    silent: bool = False
+    """Whether its member may be at work, though nothing shows it. That holds up no run for a full etcd."""
+    full: bool = False
+    """Whether its etcd was full when it last looked."""
 
     @property
     def has_place(self) -> bool:
         """Whether it counts against the limit."""
-        return self.running and (self.at_work or not self.idle)
+        return self.silent or self.at_work or (self.running and not self.idle)
 
     @property
     def namespace(self) -> str:
@@ -109,11 +129,19 @@ class RunQueue:
         """How many more could begin, those that wait for a place left out."""
         return self._limit - sum(ticket.has_place or ticket.crowded for ticket in self._tickets)
 
-    def has_room(self, namespace: str, coming: Iterable[str]) -> bool:
+    @property
+    def has_room_if_full(self) -> bool:
+        """Whether silent members have places, and a run for a full etcd would get one without them."""
+        taken = sum(each.has_place and not each.silent for each in self._tickets)
+        return taken < self._limit and any(each.silent for each in self._tickets)
+
+    def has_room(self, namespace: str, coming: Iterable[str], *, full: bool = False) -> bool:
         """Whether a new run of this namespace would get a place now, or the next one that is free.
 
-        `coming` has the namespace of each run that is about to ask for a place.
+        `coming` has the namespace of each run that is about to ask for a place. `full`: its etcd is full.
         """
+        if full and self.has_room_if_full:
+            return True
         taken = Counter(each.namespace for each in self._tickets if each.has_place or each.crowded)
         taken.update(coming)
         own, most = taken.pop(namespace, 0), max(1, self._limit - 1)
@@ -137,14 +165,18 @@ class RunQueue:
             self._require_place(ticket, Queued)
 
     def _require_place(self, ticket: Ticket, refusal: type[LockHeld]) -> None:
-        places = Counter(each.namespace for each in self._tickets if each.has_place)
+        others = [each for each in self._tickets if each is not ticket]
+        if ticket.full and self.has_room_if_full:
+            # Runs for other etcds cannot take a silent member's place, so it is promised to none of them.
+            others = [each for each in others if not each.silent and (each.has_place or each.full)]
+        places = Counter(each.namespace for each in others if each.has_place)
 
         def rank(each: Ticket) -> tuple[int, bool]:
             # A place that is free goes to a namespace with fewer runs, so that none can keep them all.
             # After that, it goes to a run that keeps others off its etcd.
             return places[each.namespace], not each.running
 
-        promised = sum(each.crowded and rank(each) < rank(ticket) for each in self._tickets)
+        promised = sum(each.crowded and rank(each) < rank(ticket) for each in others)
         ticket.crowded = places.total() + promised >= self._limit
         if ticket.crowded:
             limit = format_count(self._limit, "run is", "runs are")
@@ -153,7 +185,7 @@ class RunQueue:
 
     def take_place(self, ticket: Ticket, *, urgent: bool = False) -> None:
         """Give an idle run a place again, or raise LockHeld. An `urgent` one may exceed the limit."""
-        ticket.at_work = False
+        ticket.at_work = ticket.silent = False
         if ticket.idle and not urgent:
             self._require_place(ticket, _NoPlace)
         ticket.idle = ticket.crowded = False
@@ -193,6 +225,8 @@ class Admission:
         created = "" if self._record.state.begun else request.created
         self._ticket = queue.arrive(request.name, created, request.cluster_ref)
         self._ticket.in_flight = self._record.at_stake
+        # Until the first look at that member, or other runs would begin beside it after each restart.
+        self._ticket.silent = self._record.at_stake
         self._ticket.idle = self._record.state.begun and self._record.state.waiting
         # It touches nothing, so it is in nobody's way.
         self._ticket.deferred = request.dry_run
@@ -202,6 +236,8 @@ class Admission:
         """Whether the run has begun, and has given its lock back."""
         self._rescue_first_until = -math.inf
         """Until when a run without a place leaves its full etcd to a rescue."""
+        self._next_look = -math.inf
+        """When a queued run may ask again whether its etcd is full."""
 
     async def make_way(self, lacking: NoRoom) -> None:
         """Leave the cluster to other runs until there is room: that can take until the deadline."""
@@ -236,20 +272,27 @@ class Admission:
         ticket.at_work = is_at_work(error, self._lock)
         # At once for a resumed run, which must not need a place to take its lock over.
         is_long = not self.granted or waited >= self._deps.timing.gate_interval
-        if is_long and not ticket.at_work:
+        if is_long or self._record.state.in_flight:
+            # Otherwise it stays as it is: the short wait after a member's turn keeps the place.
+            ticket.silent = not ticket.at_work and may_work_unseen(error, self._lock)
+        if (is_long or ticket.silent) and not ticket.at_work:
             ticket.idle = True
 
     def take_place(self) -> bool:
         """Return whether the run had given its place up, and has one again. Raises LockHeld if none is free."""
         was_idle = self._ticket.idle
+        self._ticket.full = self._is_full()
         self._queue.take_place(self._ticket, urgent=self._is_urgent())
         return was_idle
 
     def _is_urgent(self) -> bool:
         """Whether etcd is full, and a rescue has had its chance. A wait would then prolong the outage."""
         had_chance = self._deps.clock.monotonic() >= self._rescue_first_until
+        return self._is_full() and had_chance and not self._lock.held
+
+    def _is_full(self) -> bool:
         seen = self._view.observed
-        return seen is not None and seen.is_full and had_chance and not self._lock.held
+        return seen is not None and seen.is_full
 
     async def _blocks_rescue(self) -> bool:
         # A run that passes the gate and has a place would take the lock again at once.
@@ -264,7 +307,7 @@ class Admission:
         await self._lock.release()
         if not stays_first:
             self._ticket.running, self._ticket.deferred = False, True
-            self._ticket.idle = self._ticket.crowded = False
+            self._ticket.idle = self._ticket.crowded = self._ticket.silent = False
 
     def leave(self) -> None:
         """Give the place in the queue to others."""
@@ -283,8 +326,9 @@ class Admission:
                 # and every turn has a gate of its own.
                 await (await self._view.reach(heed_pause=False)).refresh()
             else:
-                self._queue.check(self._ticket)
+                await self._check_queue()
                 await self.check()
+                self._ticket.full = self._is_full()
             self._queue.start(self._ticket, self._view.cluster.cluster_id)
             before = self._deps.clock.monotonic()
             await self._lock.take(partial(self._queue.is_running, besides=self._ticket))
@@ -295,7 +339,7 @@ class Admission:
                 await (self._resume() if begun else self._begin())
         except BaseException as error:
             if self._record.unsaved and not self._away:
-                # That it has begun may be durable: it is, as soon as the next step has written it again.
+                # The failed write may have arrived. Keep the lock: the next step repeats the write.
                 raise
             self._ticket.running = stays_first
             # After a restart, the run whose member the lock names may stand behind this one.
@@ -312,12 +356,29 @@ class Admission:
             raise
         self.granted, self._lacking, self._away = True, None, False
 
+    async def _check_queue(self) -> None:
+        """Raise Queued while another run goes first.
+
+        A run that waits only for a silent member's place asks now and then whether its own etcd is full.
+        """
+        try:
+            self._queue.check(self._ticket)
+        except Queued:
+            clock = self._deps.clock
+            may_pass = self._ticket.crowded and self._queue.has_room_if_full
+            if not may_pass or clock.monotonic() < self._next_look:
+                raise
+            await self._view.reach()
+            self._ticket.full = (await self._view.observe(activity=False)).is_full
+            self._next_look = clock.monotonic() + self._deps.timing.gate_interval
+            self._queue.check(self._ticket)
+
     async def _check_return(self) -> None:
         """Raise while a run that has made way would only wait again."""
         await self._view.reach()
         turn = self._lacking
         if turn is None and not self._ticket.running:
-            self._queue.check(self._ticket)
+            await self._check_queue()
         observation = await Context(self._lock).require(HEALTH if turn else BEFORE_RETURN)
         if turn and observation.status(turn.member_id):
             inputs = self._view.load.inputs(self._view.target, turn.member_id, turn.expected)
@@ -348,7 +409,7 @@ class Admission:
         if self._lock.locked:
             await end_hold(self._lock, self._lock.client(), observation)
         if self._deps.stop.is_set():
-            # What is begun now would be left behind at once, Running beside another run (D3).
+            # Do not begin during a shutdown: the record would stay Running beside another run (D3).
             raise StopRequested("asked to stop")
         rows = tuple(self._new_row(observation, member) for member in observation.members)
         count = len(self._deps.request.rule.members or rows)
@@ -362,7 +423,7 @@ class Admission:
         )
 
     def _new_row(self, observation: Observation, member: Member) -> MemberRow:
-        """A voter's has its sizes from the start: a successor reckons the run's deadline with them."""
+        """Record a voter's sizes now, so that a successor can compute the run's deadline."""
         row = MemberRow(name=observation.name(member.id), member_id=member.id)
         if member.is_learner:
             return row

@@ -16,33 +16,11 @@ from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import LockHeld
 from tests.unit.defrag.lost_calls import other_client
 
-from .pretended import Fault, PretendedCluster, Process, Rival, World, now, timeless
+from .places import asked, elsewhere, start
+from .pretended import Fault, Process, Rival, World, now, timeless
 
 WAYS = ["refuses", "hangs"]
 MOMENTS = ["in flight", "between turns"]
-
-
-def asked(world):
-    return sum(member.asked for member in world.members.values())
-
-
-def start(process, queue, name="a/run", state=None, **request):
-    sweep = process.sweep(
-        queue=queue, name=name, uid=name, cluster_ref=name, unattended=True, **request
-    )
-    return asyncio.create_task(sweep.run(state))
-
-
-def elsewhere(queue, takes=1.0, name="a/other", cluster_id=2):
-    """Start a run on another etcd of two members."""
-
-    def cluster(process):
-        found = PretendedCluster(process)
-        found.cluster_id = cluster_id
-        return found
-
-    world = World([takes] * 2)
-    return world, start(Process(world, "1", cluster=cluster), queue, name, created="2026")
 
 
 class Absence:
@@ -140,6 +118,8 @@ def test_a_resumed_run_takes_no_place_for_its_wait(moment, way):
         it = await Absence(moment, way).begin()
         await it.restart_operator()
         it.resume()
+        if (moment, way) == ("in flight", "hangs"):
+            await asyncio.sleep(15)  # Its first look at that member has to time out.
         for _ in range(300):
             await asyncio.sleep(0.1)
             assert it.queue.free == 1
@@ -167,8 +147,8 @@ def test_a_resumed_run_takes_its_lock_over_while_no_place_is_free(reason):
     timeless(main())
 
 
-@pytest.mark.parametrize(("tells", "free"), [(True, 0), (False, 1)])
-def test_a_member_at_work_keeps_the_place_and_a_silent_one_until_its_timeout(tells, free):
+@pytest.mark.parametrize("tells", [True, False])
+def test_a_member_at_work_keeps_the_place_past_its_timeout(tells):
     async def main():
         queue = RunQueue(limit=1)
         world = World([300.0] * 3, tells=tells, strikes={"defragment": Fault.ANSWER_LOST})
@@ -176,7 +156,7 @@ def test_a_member_at_work_keeps_the_place_and_a_silent_one_until_its_timeout(tel
         await asyncio.sleep(55)
         assert (world.state.reason, queue.free) == ("WaitingForMember", 0)
         await asyncio.sleep(45)
-        assert queue.free == free
+        assert queue.free == 0
 
     timeless(main())
 
