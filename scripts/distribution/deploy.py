@@ -224,6 +224,9 @@ def _printable(text: str) -> str:
 def _settings(options: argparse.Namespace, earlier: Object, source: dict[str, str]) -> list[str]:
     """Helm's flags for the values that change. All others stay."""
     settings = {f"image.{key}": value for key, value in source.items()}
+    if source.get("registry") == image.REPOSITORY.partition("/")[0]:
+        # The chart takes this host for its default, which that value would replace.
+        settings["global.imageRegistry"] = ""
     if earlier.get("image", {}).get("pullPolicy") == "Never":
         settings["image.pullPolicy"] = "IfNotPresent"
     if options.profile:

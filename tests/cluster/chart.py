@@ -95,6 +95,16 @@ def named(manifests: list[Manifest], kind: str, name: str) -> Manifest:
     return found
 
 
+def pods(manifests):
+    """The spec of each Pod, and of each template of one."""
+    for each in manifests:
+        spec = each.get("spec", {})
+        spec = spec.get("jobTemplate", {}).get("spec", spec)
+        spec = spec.get("template", {}).get("spec", spec)
+        if "containers" in spec:
+            yield spec
+
+
 def wait_bound(plane: ControlPlane, manifests: list[Manifest], account: str) -> None:
     """Wait until the authorizer knows every role that was just bound to the account.
 

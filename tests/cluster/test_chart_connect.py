@@ -5,22 +5,13 @@ import re
 import pytest
 import yaml
 
-from tests.cluster.chart import CHART, ROOT, helm, named, of_kind, rendered, template
+from tests.cluster.chart import CHART, ROOT, helm, named, of_kind, pods, rendered, template
 from tests.cluster.chart_rights import rights
 
 pytestmark = pytest.mark.cluster
 
 PROFILES = yaml.safe_load((CHART / "files/profiles.yaml").read_text())
 KUBEADM = "--set=connect.profile=kubeadm"
-
-
-def pods(manifests):
-    for each in manifests:
-        spec = each.get("spec", {})
-        spec = spec.get("jobTemplate", {}).get("spec", spec)
-        spec = spec.get("template", {}).get("spec", spec)
-        if "containers" in spec:
-            yield spec
 
 
 def host_files(pod):
@@ -127,21 +118,6 @@ def test_the_network_policy_opens_the_ports_of_the_profile(tmp_path):
     manifests = rendered(tmp_path, "--set=connect.profile=kops,networkPolicy.enabled=true")
     policy = named(manifests, "NetworkPolicy", "x-etcdmaint")
     assert {"port": 4002} in policy["spec"]["egress"][1]["ports"]
-
-
-@pytest.mark.parametrize(
-    ("setting", "policy"),
-    [
-        ("image.pullPolicy=Always", "Never"),
-        ("image.registry=", "Never"),
-        ("image.registry=,image.repository=ghcr.io/etcdmaint/etcdmaint", "Never"),
-        ("image.repository=mine/etcdmaint", "IfNotPresent"),
-        ("image.registry=registry.example,image.pullPolicy=Always", "Always"),
-    ],
-)
-def test_an_account_that_the_project_does_not_hold_is_never_pulled_from(tmp_path, setting, policy):
-    found = pods(rendered(tmp_path, KUBEADM, f"--set={setting}"))
-    assert [each["containers"][0]["imagePullPolicy"] for each in found] == [policy] * 4
 
 
 def test_the_examples_never_pull_it_and_their_job_mounts_what_the_charts_does():

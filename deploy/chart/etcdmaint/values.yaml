@@ -7,7 +7,8 @@ enabled: true
 replicaCount: 2
 
 image:
-  # -- For a private registry, copy the image there and set this to its host.
+  # -- For a private registry, copy the image there and set this to its host. A host in `repository`
+  # replaces this default. So does global.imageRegistry: see docs/how-to/install.md#the-image.
   registry: ghcr.io
   repository: etcdmaint/etcdmaint
   # -- Default: the chart's appVersion.
@@ -17,7 +18,7 @@ image:
   # -- Applies to your own registry. No image is published under the default name, so that is never pulled.
   pullPolicy: IfNotPresent
 # -- For a registry that needs a login: [{name: SECRET}], in the release's namespace, and with
-# connect.profile also in kube-system.
+# connect.profile also in kube-system. Those of global.imagePullSecrets are added.
 imagePullSecrets: []
 
 connect:

@@ -10,6 +10,7 @@ connect:
   extraArgs: [--metrics-port=2381]
   securityContext: {seLinuxOptions: {type: spc_t}}
 image: {pullPolicy: Always}
+global: {imagePullSecrets: [company]}
 compression: {migrationObject: etcd-ops/main}
 brake: {duration: 20m}
 operator: {listenAddress: "0.0.0.0:9090", maxConcurrentRuns: 6}

@@ -898,6 +898,7 @@ spec:
       terminationGracePeriodSeconds: 100
       imagePullSecrets:
         - name: pull
+        - name: company
       priorityClassName: "system-cluster-critical"
       securityContext:
         fsGroup: 65532
@@ -1054,6 +1055,7 @@ spec:
       hostNetwork: true
       imagePullSecrets:
       - name: pull
+      - name: company
       affinity:
         nodeAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -1183,6 +1185,7 @@ spec:
           hostNetwork: true
           imagePullSecrets:
           - name: pull
+          - name: company
           affinity:
             nodeAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
@@ -1778,6 +1781,7 @@ spec:
       priorityClassName: "system-cluster-critical"
       imagePullSecrets:
         - name: pull
+        - name: company
       securityContext:
         fsGroup: 65532
         runAsGroup: 65532

@@ -40,7 +40,7 @@ spec:
   {{- end }}
   # The host's configuration names etcd by a loopback address.
   hostNetwork: true
-  {{- with .Values.imagePullSecrets }}
+  {{- with include "etcdmaint.pullSecrets" . | fromYamlArray }}
   imagePullSecrets: {{- toYaml . | nindent 2 }}
   {{- end }}
   affinity:

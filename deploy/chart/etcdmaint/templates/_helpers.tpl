@@ -84,31 +84,6 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- default (include "etcdmaint.fullname" .) .Values.leaderElection.leaseName -}}
 {{- end -}}
 
-{{- define "etcdmaint.image" -}}
-{{- $repository := .Values.image.repository -}}
-{{- if .Values.image.registry -}}
-{{- $repository = printf "%s/%s" .Values.image.registry $repository -}}
-{{- end -}}
-{{- if .Values.image.digest -}}
-{{- printf "%s@%s" $repository .Values.image.digest -}}
-{{- else -}}
-{{- printf "%s:%s" $repository (default .Chart.AppVersion .Values.image.tag) -}}
-{{- end -}}
-{{- end -}}
-
-{{/* Not empty if the image is in a registry account that this project does not hold. `make publish` adds the annotation. */}}
-{{- define "etcdmaint.unpublished" -}}
-{{- $image := include "etcdmaint.image" . -}}
-{{- if ne (regexFind "^[^:@]*" $image) (index .Chart.Annotations "etcdmaint.io/published-image") -}}
-{{- regexFind "^((ghcr|([a-z0-9-]+[.])?docker)[.]io/)?etcdmaint/" $image -}}
-{{- end -}}
-{{- end -}}
-
-{{/* The Pods get etcd's keys: whoever registers that account must not be able to supply their image. */}}
-{{- define "etcdmaint.pullPolicy" -}}
-{{- if include "etcdmaint.unpublished" . }}Never{{ else }}{{ .Values.image.pullPolicy }}{{ end -}}
-{{- end -}}
-
 {{- define "etcdmaint.podSecurityContext" -}}
 {{- if .Values.openshift -}}
 {{- omit (.Values.podSecurityContext | default dict) "runAsUser" "runAsGroup" "fsGroup" | toYaml -}}
@@ -196,7 +171,7 @@ Until you upgrade, you can keep the policy to the resources that you may need to
   verbs: [get]
 {{- end -}}
 
-{{/* What features.storageCompression needs besides. */}}
+{{/* What features.storageCompression needs besides, unless compression.configMaps names them. */}}
 {{- define "etcdmaint.compressionRules" -}}
 # The file of a StorageCompressionConfiguration is published in one.
 - apiGroups: [""]

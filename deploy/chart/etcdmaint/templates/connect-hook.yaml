@@ -16,7 +16,7 @@ name, which completes without a Pod. `helm template` renders none.
 {{- $earlier := omit .spec.template.metadata.labels "controller-uid" "batch.kubernetes.io/controller-uid" }}
 {{- $_ := set $pod.metadata "labels" (include "etcdmaint.merged" (list $earlier $pod.metadata.labels) | fromYaml) }}
 {{- if hasPrefix "v3." $.Capabilities.HelmVersion.Version }}
-{{- $_ := set (first $pod.spec.containers) "image" (first .spec.template.spec.containers).image }}
+{{- $_ := mergeOverwrite (first $pod.spec.containers) (pick (first .spec.template.spec.containers) "image" "imagePullPolicy") }}
 {{- end }}
 {{- $labels := include "etcdmaint.labelsWith" (list $ (dict "app.kubernetes.io/component" "prune")) | fromYaml }}
 ---

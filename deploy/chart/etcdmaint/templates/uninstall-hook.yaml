@@ -168,7 +168,7 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . | quote }}
       {{- end }}
-      {{- with .Values.imagePullSecrets }}
+      {{- with include "etcdmaint.pullSecrets" . | fromYamlArray }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
       securityContext: {{- include "etcdmaint.podSecurityContext" . | nindent 8 }}

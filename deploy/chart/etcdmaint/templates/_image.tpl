@@ -1,0 +1,54 @@
+{{/*
+The image without its tag or digest. A host in image.repository, or else global.imageRegistry, replaces the default
+of image.registry, and no registry that the user has chosen. `make publish` changes that default, and adds the annotation.
+*/}}
+{{- define "etcdmaint.imageName" -}}
+{{- $registry := .Values.image.registry | default "" -}}
+{{- $repository := .Values.image.repository -}}
+{{- $published := index .Chart.Annotations "etcdmaint.io/published-image" -}}
+{{- if has $registry (list "" "ghcr.io" (splitList "/" $published | first)) -}}
+{{- $isPublished := eq (print $registry "/" $repository) $published -}}
+{{- /* As a container runtime reads a name: the first of several parts is a host if it is localhost, or has a dot, a colon or a capital. */ -}}
+{{- if and (regexMatch "^(localhost|[^/]*[.:A-Z][^/]*)/" $repository) (not $isPublished) -}}
+{{- $registry = "" -}}
+{{- else if or $isPublished (ne $repository "etcdmaint/etcdmaint") -}}
+{{- /* A mirror would fetch the unpublished name from its account. */ -}}
+{{- $registry = (.Values.global).imageRegistry | default $registry | trimSuffix "/" -}}
+{{- end -}}
+{{- end -}}
+{{- list $registry $repository | compact | join "/" -}}
+{{- end -}}
+
+{{- define "etcdmaint.image" -}}
+{{- if .Values.image.digest -}}
+{{- printf "%s@%s" (include "etcdmaint.imageName" .) .Values.image.digest -}}
+{{- else -}}
+{{- printf "%s:%s" (include "etcdmaint.imageName" .) (default .Chart.AppVersion .Values.image.tag) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Not empty if the image is in a registry account that this project does not hold. */}}
+{{- define "etcdmaint.unpublished" -}}
+{{- $name := include "etcdmaint.imageName" . -}}
+{{- if ne $name (index .Chart.Annotations "etcdmaint.io/published-image") -}}
+{{- regexFind "(?i)^((ghcr[.]io|([a-z0-9-]+[.])*docker[.](io|com))(:[0-9]+)?/)?etcdmaint/" $name -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The Pods get etcd's keys: whoever registers that account must not be able to supply their image. */}}
+{{- define "etcdmaint.pullPolicy" -}}
+{{- if include "etcdmaint.unpublished" . }}Never{{ else }}{{ .Values.image.pullPolicy }}{{ end -}}
+{{- end -}}
+
+{{/* imagePullSecrets, and then the others of global.imagePullSecrets, as a YAML list. */}}
+{{- define "etcdmaint.pullSecrets" -}}
+{{- $secrets := .Values.imagePullSecrets | default list -}}
+{{- $global := (.Values.global).imagePullSecrets | default list -}}
+{{- range ternary $global (list $global) (kindIs "slice" $global) | compact -}}
+{{- $name := . -}}
+{{- if kindIs "map" . }}{{ $name = required "global.imagePullSecrets: each entry must be a name, or {name: SECRET}" .name }}{{ end -}}
+{{- $secret := dict "name" (toString $name) -}}
+{{- if not (has $secret $secrets) }}{{ $secrets = append $secrets $secret }}{{ end -}}
+{{- end -}}
+{{- toYaml $secrets -}}
+{{- end -}}
