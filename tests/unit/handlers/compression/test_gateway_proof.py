@@ -25,6 +25,7 @@ from tests.unit.storage.fake_etcd import FakeEtcd
 KNOWN = KnownServers(("a:6443", "b:6443"), ("a", "b"), (), ())
 PROVEN, DOWN = Routes(2, 2), Routes(2, 1, "one is down")
 BYPASSED = Routes(2, 1, "one reads etcd directly", bypassed=True)
+REFUSED = Routes(2, 0, "the operator may not get and list configmaps named etcdmaint-probe")
 
 
 class Scene:
@@ -51,7 +52,7 @@ def scene(monkeypatch):
     return Scene(monkeypatch)
 
 
-@pytest.mark.parametrize("probe", [DOWN, BYPASSED])
+@pytest.mark.parametrize("probe", [DOWN, BYPASSED, REFUSED])
 async def test_compression_begins_only_with_a_new_proof_for_every_api_server(scene, probe):
     scene.etcd.write(KEY, FRAME)
     assert not await scene.compresses(PROVEN, wanted=())
@@ -76,6 +77,7 @@ async def test_compression_does_not_begin_for_encrypted_values(scene):
     [
         ([DOWN], True, False, True),
         ([DOWN], False, False, False),
+        ([REFUSED], True, False, True),
         ([BYPASSED], True, False, False),
         ([BYPASSED, PROVEN], True, False, True),
         ([BYPASSED], True, True, True),
@@ -88,6 +90,15 @@ async def test_once_frames_exist_only_a_certain_bypass_stops_it(
     scene.etcd.write(KEY, FRAME if has_frames else BARE)
     scene.etcd.nospace, scene.clock.time = nospace, 700
     assert await scene.compresses(*probes) is goes_on
+
+
+@pytest.mark.parametrize(("probe", "resumes"), [(REFUSED, False), (DOWN, True), (PROVEN, True)])
+async def test_a_refused_probe_does_not_end_the_pause_after_a_bypass(scene, probe, resumes):
+    await scene.compresses(PROVEN)
+    scene.etcd.write(KEY, FRAME)
+    scene.clock.time = 700
+    assert not await scene.compresses(BYPASSED)
+    assert await scene.compresses(probe) is resumes
 
 
 async def test_a_proof_ends_when_an_api_server_restarts(scene):
