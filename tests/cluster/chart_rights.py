@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from tests.cluster.chart import Manifest
+import re
+
+from tests.cluster.chart import ROOT, Manifest
 
 
 def rights(role: Manifest) -> dict[tuple[str, str], set[str]]:
@@ -15,3 +17,12 @@ def rights(role: Manifest) -> dict[tuple[str, str], set[str]]:
                     key = (group, f"{resource}[{name}]" if name else resource)
                     found.setdefault(key, set()).update(rule["verbs"])
     return found
+
+
+def least_rights(folder):
+    """Write the values file of the security page, and return its path."""
+    (text,) = re.findall(
+        r"(?ms)^```yaml\n(.*?)^```$", (ROOT / "docs/concepts/security.md").read_text()
+    )
+    (folder / "least-rights.yaml").write_text(text)
+    return folder / "least-rights.yaml"

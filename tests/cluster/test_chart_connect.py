@@ -105,7 +105,6 @@ def test_the_cron_job_may_write_only_the_two_secrets(tmp_path):
         ("connect.files={/tls/server-ca.key}", "key of a CA"),
         ("connect.files={/ssl/ca-key.pem}", "key of a CA"),
         ("watchNamespaces={a}", "watchNamespaces"),
-        ("secretNamespaces={a}", "secretNamespaces"),
     ],
 )
 def test_what_cannot_work_is_refused_with_its_cause(tmp_path, setting, cause):

@@ -71,7 +71,8 @@ features:
   # metrics of the API servers.
   storageCompression: false
 # -- Namespaces of EtcdConnections that use TLS or a password: the operator may read the Secrets there. With
-# features.etcdClusters it may everywhere, and with watchNamespaces in those namespaces.
+# features.etcdClusters it may everywhere, and with watchNamespaces in those namespaces. With
+# connect.profile it may always read the chart's own two Secrets, so this can be empty.
 secretNamespaces: [kube-system]
 # -- Namespaces whose objects may use this cluster's own etcd where it answers without credentials, besides
 # kube-system and the operator's own. Name none that a tenant can write to.
@@ -82,6 +83,12 @@ compression:
   # StorageVersionMigrations, with features.storageCompression. Empty: it gets no right to create any.
   # This object also wins over every other one for the same etcd.
   migrationObject: kube-system/kube-etcd
+  # -- Every resource that is compressed or has compressed values, such as configmaps or reports.example.com,
+  # also without gateways. The operator may get and list those named etcdmaint-probe. Empty: of any resource.
+  probedResources: []
+  # -- NAMESPACE/NAME of the ConfigMaps that the operator may get and update. It may create others only in these
+  # namespaces. A StorageCompressionConfiguration NAME has the ConfigMap NAME-storage-compression. Empty: all.
+  configMaps: []
 
 brake:
   # -- Install the CRD EtcdBrake and the admission policy that enforces it, for `etcdmaint brake`. Only one

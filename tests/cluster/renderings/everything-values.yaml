@@ -11,7 +11,10 @@ connect:
   securityContext: {seLinuxOptions: {type: spc_t}}
 image: {pullPolicy: Always}
 global: {imagePullSecrets: [company]}
-compression: {migrationObject: etcd-ops/main}
+compression:
+  migrationObject: etcd-ops/main
+  probedResources: [configmaps, reports.example.com]
+  configMaps: [etcd-ops/main-storage-compression]
 brake: {duration: 20m}
 operator: {listenAddress: "0.0.0.0:9090", maxConcurrentRuns: 6}
 uninstallHook: {wait: 2m}

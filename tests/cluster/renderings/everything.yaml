@@ -421,13 +421,13 @@ rules:
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get]
-# The file of a StorageCompressionConfiguration is published in one.
-- apiGroups: [""]
-  resources: [configmaps]
-  verbs: [get, create, update]
 # Each API server is asked for an object of this name, which does not exist: a gateway has to see the request.
-- apiGroups: ["*"]
-  resources: ["*"]
+- apiGroups: [""]
+  resources: ["configmaps"]
+  resourceNames: [etcdmaint-probe]
+  verbs: [get, list]
+- apiGroups: ["example.com"]
+  resources: ["reports"]
   resourceNames: [etcdmaint-probe]
   verbs: [get, list]
 # The addresses of the API servers.
@@ -655,6 +655,31 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
+  name: x-etcdmaint-compression
+  namespace: "etcd-ops"
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: x
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: etcdmaint
+    app.kubernetes.io/part-of: etcdmaint
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: etcdmaint-VERSION
+    team: storage
+rules:
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: ["main-storage-compression"]
+  verbs: [get, update]
+# A name cannot be required of what is not there yet.
+- apiGroups: [""]
+  resources: [configmaps]
+  verbs: [create]
+---
+# Source: etcdmaint/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
   name: x-etcdmaint-control-plane
   namespace: kube-system
   labels:
@@ -680,6 +705,11 @@ rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [list]
+# Whether `kubeadm upgrade` keeps the flags of the API servers.
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [kubeadm-config]
+  verbs: [get]
 ---
 # Source: etcdmaint/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -771,6 +801,30 @@ roleRef:
   name: x-etcdmaint-renew
 subjects:
 - {kind: ServiceAccount, name: x-etcdmaint-renew, namespace: kube-system}
+---
+# Source: etcdmaint/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: x-etcdmaint-compression
+  namespace: "etcd-ops"
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: x
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: etcdmaint
+    app.kubernetes.io/part-of: etcdmaint
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: etcdmaint-VERSION
+    team: storage
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: x-etcdmaint-compression
+subjects:
+  - kind: ServiceAccount
+    name: x-etcdmaint
+    namespace: sys
 ---
 # Source: etcdmaint/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1

@@ -8,6 +8,8 @@ secretNamespaces: [kube-system]
 controlPlaneNamespaces: []
 compression:
   migrationObject: kube-system/kube-etcd
+  probedResources: []
+  configMaps: []
 brake:
   enabled: false
   resources: []

@@ -19,6 +19,7 @@ had is left alone: if it is missing, the user has removed it with null.
 {{- /* The same holds for these, up to 0.10.0. */ -}}
 {{- include "etcdmaint.fill" (list .Values.serviceMonitor (pick $added.serviceMonitor "job")) -}}
 {{- include "etcdmaint.fill" (list .Values.prometheusRule (pick $added.prometheusRule "excludeAlerts")) -}}
+{{- include "etcdmaint.fill" (list .Values (dict "compression" (pick $added.compression "probedResources" "configMaps"))) -}}
 {{- end -}}
 
 {{/* A key with only comments below it is null, and Helm then drops the defaults of that whole section. */}}

@@ -6,12 +6,8 @@
 {{- if eq .Values.connect.profile "k0s" }}
 {{- fail "connect.profile=k0s: each etcd member of k0s listens on 127.0.0.1 only, so no Pod can reach them all. Use the command line with a tunnel to each controller, or make etcd listen on the hosts' addresses: see docs/reference/support-matrix.md#k0s" }}
 {{- end }}
-{{- if .Values.watchNamespaces }}
-{{- if not (has "kube-system" .Values.watchNamespaces) }}
+{{- if and .Values.watchNamespaces (not (has "kube-system" .Values.watchNamespaces)) }}
 {{- fail "connect.profile creates its objects in kube-system: add that to watchNamespaces" }}
-{{- end }}
-{{- else if and .Values.rbac.create (not .Values.features.etcdClusters) (not (has "kube-system" .Values.secretNamespaces)) }}
-{{- fail "connect.profile creates its Secrets in kube-system: add that to secretNamespaces" }}
 {{- end }}
 {{- $labels := include "etcdmaint.labels" . | fromYaml }}
 # A Job applies its values only while this ConfigMap and the Deployment have its hash.

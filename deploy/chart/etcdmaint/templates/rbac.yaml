@@ -13,12 +13,16 @@ rules:
 {{ include "etcdmaint.secretRules" . }}
 {{- end }}
 {{- if .Values.features.storageCompression }}
+{{- if not .Values.compression.configMaps }}
 {{ include "etcdmaint.compressionRules" . }}
+{{- end }}
 # Each API server is asked for an object of this name, which does not exist: a gateway has to see the request.
-- apiGroups: ["*"]
-  resources: ["*"]
+{{- range .Values.compression.probedResources | default (list "*.*") }}
+- apiGroups: [{{ splitList "." . | rest | join "." | quote }}]
+  resources: [{{ splitList "." . | first | quote }}]
   resourceNames: [etcdmaint-probe]
   verbs: [get, list]
+{{- end }}
 # The addresses of the API servers.
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
@@ -53,7 +57,8 @@ roleRef:
   name: {{ include "etcdmaint.fullname" . | quote }}
 subjects: {{- toYaml $subjects | nindent 2 }}
 {{- if not .Values.features.etcdClusters }}
-{{- range .Values.secretNamespaces }}
+{{- $namespaces := .Values.secretNamespaces | default list }}
+{{- range ternary (append $namespaces "kube-system" | uniq) $namespaces (not (empty .Values.connect.profile)) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -63,6 +68,9 @@ metadata:
   labels: {{- include "etcdmaint.labels" $ | nindent 4 }}
 rules:
 {{ include "etcdmaint.secretRules" $ }}
+{{- if not (has . $namespaces) }}
+  resourceNames: [kube-etcd-ca, kube-etcd-client]
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -89,7 +97,7 @@ metadata:
 rules:
 {{ include "etcdmaint.watchRules" $ }}
 {{ include "etcdmaint.secretRules" $ }}
-{{- if $.Values.features.storageCompression }}
+{{- if and $.Values.features.storageCompression (not $.Values.compression.configMaps) }}
 {{ include "etcdmaint.compressionRules" $ }}
 {{- end }}
 ---
@@ -104,6 +112,42 @@ roleRef:
   kind: Role
   name: {{ include "etcdmaint.fullname" $ | quote }}
 subjects: {{- toYaml $subjects | nindent 2 }}
+{{- end }}
+{{- if .Values.features.storageCompression }}
+{{- $configMaps := dict }}
+{{- range .Values.compression.configMaps }}
+{{- $_ := set $configMaps (dir .) (append (get $configMaps (dir .) | default list) (base .)) }}
+{{- end }}
+{{- range $namespace, $names := $configMaps }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ include "etcdmaint.fullname" $ }}-compression
+  namespace: {{ $namespace | quote }}
+  labels: {{- include "etcdmaint.labels" $ | nindent 4 }}
+rules:
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: {{ toJson $names }}
+  verbs: [get, update]
+# A name cannot be required of what is not there yet.
+- apiGroups: [""]
+  resources: [configmaps]
+  verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ include "etcdmaint.fullname" $ }}-compression
+  namespace: {{ $namespace | quote }}
+  labels: {{- include "etcdmaint.labels" $ | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ include "etcdmaint.fullname" $ }}-compression
+subjects: {{- toYaml $subjects | nindent 2 }}
+{{- end }}
 {{- end }}
 {{- if or (not .Values.watchNamespaces) (has "kube-system" .Values.watchNamespaces) }}
 ---
@@ -128,6 +172,13 @@ rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [list]
+{{- if .Values.compression.configMaps }}
+# Whether `kubeadm upgrade` keeps the flags of the API servers.
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [kubeadm-config]
+  verbs: [get]
+{{- end }}
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

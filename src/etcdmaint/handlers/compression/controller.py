@@ -28,6 +28,7 @@ from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.compression._doubt import in_doubt
 from etcdmaint.handlers.compression._readable import ReadableCheck
+from etcdmaint.handlers.compression._rights import explain_refusal
 from etcdmaint.handlers.compression.audit import count_stored
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
 from etcdmaint.handlers.compression.rollout import RolloutCache
@@ -305,8 +306,9 @@ class CompressionController(Controller[TrackedConfiguration]):
             # The ConfigMap may be a frame that this API server cannot read. Gateways are checked without it.
             if error.retryable and not (isinstance(error, MaybeUnreadable) and it.failures.count):
                 raise
+            seen = _fail_publishing(seen, error)
             is_denied = error.status == HTTPStatus.FORBIDDEN
-            return _fail_publishing(replace(seen, lacks_rights=is_denied), error)
+            return await explain_refusal(self._deps.api, seen) if is_denied else seen
         return replace(seen, config_map=existing)
 
     # Act

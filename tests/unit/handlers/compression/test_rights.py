@@ -1,0 +1,59 @@
+"""What the conditions say of a right that the operator lacks. etcd and the API servers are fakes."""
+
+import itertools
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.api.conditions import find_condition
+from etcdmaint.kube.client import Forbidden, MaybeUnreadable, NotFound
+from etcdmaint.kube.resources import CONFIG_MAPS
+from etcdmaint.rollout import _readers, routes
+from tests.unit.clock import FakeClock
+from tests.unit.handlers.compression.world import Api, World
+from tests.unit.kube.api_servers import ApiServers
+
+LIST_IT = "Add ns/policy-storage-compression to the chart's value compression.configMaps"
+
+
+@pytest.mark.parametrize(
+    ("kubeadm_config", "step"),
+    [
+        (Forbidden("no", status=403), "features.storageCompression=true"),
+        (NotFound("none"), LIST_IT),
+        (MaybeUnreadable("a frame", status=500), LIST_IT),
+    ],
+)
+async def test_a_refused_config_map_is_named_with_the_value_that_grants_it(
+    monkeypatch, kubeadm_config, step
+):
+    class Refusing(Api):
+        async def get(self, resource, namespace, name, **how):
+            if resource is not CONFIG_MAPS:
+                return await super().get(resource, namespace, name, **how)
+            refusal = Forbidden(f"cannot get {name}", status=403)
+            raise kubeadm_config if name == "kubeadm-config" else refusal
+
+    async with World(monkeypatch, Refusing()).running() as world:
+        world.put()
+        await world.until(lambda: world.said("Published") == ("False", "Forbidden"))
+    conditions = world.api.objects[COMPRESSIONS.plural, "ns", "policy"]["status"]["conditions"]
+    published, ready = (find_condition(conditions, kind) for kind in ("Published", "Ready"))
+    assert "cannot get policy-storage-compression" in published["message"]
+    assert step in published["message"]
+    assert (ready["status"], step in ready["message"]) == ("False", True)
+    assert world.maps == {}
+
+
+@pytest.mark.parametrize("gateways", [[], [Mock()]], ids=["without gateways", "with one"])
+async def test_frames_do_not_count_as_readable_while_their_probe_is_refused(monkeypatch, gateways):
+    servers = ApiServers({"a": itertools.repeat(True)})
+    servers.may_get = False
+    monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=gateways))
+    monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
+    checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
+    found = await _readers.probe(checker, Mock(), ["configmaps"])
+    condition = _readers.readable(found, old=["a:6443"])
+    assert condition.status is None
+    assert "may not get and list configmaps named etcdmaint-probe" in condition.message
