@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Coroutine
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any, Protocol, TypeVar
 
@@ -46,6 +47,13 @@ class SystemClock:
 
 async def wait_for_event(clock: Clock, seconds: float, event: asyncio.Event) -> bool:
     """Wait for the event, but no longer than so many seconds; whether it came."""
+    # A fleet waits here a thousand times at once. The loop's own timer takes half the CPU and memory of two
+    # tasks. For an event that is set, it would not let other tasks run.
+    if type(clock) is SystemClock and not event.is_set():
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await event.wait()
+        return event.is_set()
     async with asyncio.TaskGroup() as group:
         slept = group.create_task(clock.sleep(seconds))
         came = group.create_task(event.wait())
