@@ -29,6 +29,7 @@ from etcdmaint.defrag.scheduling.policy import decide
 from etcdmaint.defrag.scheduling.policy_record import Attempt, NewRun, Sample, Situation
 from etcdmaint.errors import ClusterNotReady, InvalidInput, SpaceExceeded
 from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.handlers._policy_index import PolicyIndex
 from etcdmaint.handlers.policy_runs import (
     RunIndex,
     cluster_fault,
@@ -111,12 +112,14 @@ class PolicyController(Controller[PolicyState]):
         self._defrags = defrags
         self._cluster_of = deps.resolver.key
         self._runs = RunIndex()
+        self._index = PolicyIndex[PolicyState]()
         self._clusters: dict[str, Controller[Any]] = {}
         self._cluster_ids: dict[ClusterKey, int] = {}
         self._claims: dict[str, ClusterKey] = {}
         """The clusters for which policies, by their UIDs, are about to make a run."""
         self._left: dict[str, SharedObject] = {}
         """The unfinished runs that are left to another controller, by their UIDs."""
+        self.listeners.append(self._index.note)
         defrags.listeners.append(self._on_run)
 
     def know_clusters(self, *controllers: Controller[Any]) -> None:
@@ -127,7 +130,7 @@ class PolicyController(Controller[PolicyState]):
 
     def _on_cluster(self, cluster: Tracked, exists: bool) -> None:
         spec = generation_of(cluster.obj)
-        for it in self:
+        for it in self._index.naming(cluster.ref):
             if self._cluster_of(it.obj) == cluster.ref.key:
                 if it.cluster_generation != spec:
                     it.cluster_generation, it.samples = spec, ()  # perhaps of another etcd
@@ -138,18 +141,18 @@ class PolicyController(Controller[PolicyState]):
         controller = self._clusters.get(key[-1])
         if controller is None or not controller.listed:
             return None
-        found = (each.obj for each in controller if each.ref.key == key)
-        return cluster_fault(key, next(found, None))
+        found = controller.find(key)
+        return cluster_fault(key, found.obj if found else None)
 
     def _is_healthy_connection(self, key: ClusterKey) -> bool:
         """By its status: a new policy has no sample until the next measurement."""
-        for each in self._clusters.get(ETCD_CONNECTIONS.kind, ()):
-            if each.ref.key == key:
-                conditions = part_of(each.obj, "status").get("conditions") or ()
-                healthy = find_condition(conditions, ConnectionCondition.HEALTHY) or {}
-                said = healthy.get("status"), healthy.get("observedGeneration")
-                return said == ("True", generation_of(each.obj))
-        return False
+        connections = self._clusters.get(ETCD_CONNECTIONS.kind)
+        if connections is None or (found := connections.find(key)) is None:
+            return False
+        conditions = part_of(found.obj, "status").get("conditions") or ()
+        healthy = find_condition(conditions, ConnectionCondition.HEALTHY) or {}
+        said = healthy.get("status"), healthy.get("observedGeneration")
+        return said == ("True", generation_of(found.obj))
 
     def track(self, ref: ObjectRef, obj: Json) -> PolicyState:
         """Nothing is known of its cluster yet."""
@@ -164,11 +167,14 @@ class PolicyController(Controller[PolicyState]):
 
     def watches(self, cluster: ObjectRef) -> bool:
         """Whether a policy acts on the state of this cluster, so that it is to be measured (P20)."""
-        return any(_when(it) is not None and self._cluster_of(it.obj) == cluster.key for it in self)
+        return any(
+            _when(it) is not None and self._cluster_of(it.obj) == cluster.key
+            for it in self._index.naming(cluster)
+        )
 
     def awaits_free_space(self, cluster: ObjectRef) -> bool:
         """Whether a policy has no run at work, and would make a real one if this full cluster had more room."""
-        for it in self:
+        for it in self._index.naming(cluster):
             if it.cluster == cluster.key:
                 with suppress(InvalidInput):
                     policy, status = (
@@ -200,7 +206,7 @@ class PolicyController(Controller[PolicyState]):
             no_space=no_space or AlarmKind.NOSPACE in found.alarms,
             members=found.members,
         )
-        for it in self:
+        for it in self._index.naming(cluster):
             if (it.cluster or self._cluster_of(it.obj)) != cluster.key:
                 continue
             it.samples = (*it.samples, sample)[-2:]
@@ -232,9 +238,11 @@ class PolicyController(Controller[PolicyState]):
         if run.ref.uid not in self._runs.unfinished:
             if cluster is not None:
                 self._on_run_end(run, cluster)
-            waiting = sorted((each for each in self if each.waits), key=_since)
-            for each in waiting[: max(0, self._free)]:
-                each.changed.set()
+            # The first list brings thousands of finished runs, and no policy waits before it has ended.
+            if self._defrags.listed:
+                waiting = sorted((each for each in self if each.waits), key=_since)
+                for each in waiting[: max(0, self._free)]:
+                    each.changed.set()
 
     def _on_run_end(self, run: Tracked, cluster: ClusterKey) -> None:
         """Outdate what was measured before, whoever has created the run."""

@@ -5,12 +5,14 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from prometheus_client import REGISTRY, generate_latest
 
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ConnectionMember
+from etcdmaint.api.defrag import EtcdDefragStatus
 from etcdmaint.compaction.progress import Progress
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.clusters.cluster_object import ClusterObject
@@ -19,6 +21,7 @@ from etcdmaint.handlers.compression.controller import CompressionController, Com
 from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.controller import Controller
+from etcdmaint.handlers.runtime.status import phase_of
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.observability.metrics import MEMBER_DB_RECLAIMED
@@ -130,6 +133,25 @@ def test_whatever_a_status_has_is_read_without_an_error(status: dict[str, Any]) 
     """D52."""
     with shown(runs(status).show_metrics) as value:
         assert value("runs", operation="defragment", phase="") == 1
+
+
+@pytest.mark.parametrize("phase", ["Pending", "Failed", "failed", "", None, [], {}, 1])
+def test_a_phase_is_read_as_the_whole_status_would_be(phase):
+    obj = {"status": {"phase": phase}}
+    assert phase_of(obj) is (EtcdDefragStatus.of(obj).phase or phase_of({}))
+
+
+def test_a_run_is_parsed_again_only_when_it_has_changed_and_is_forgotten_with_its_object():
+    known_runs = runs({"phase": "Running"})
+    labels = {"operation": "defragment"}
+    with shown(known_runs.show_metrics) as value:
+        assert value("runs", phase="Running", **labels) == 1
+        with patch.object(EtcdDefragStatus, "of", side_effect=AssertionError):
+            assert value("runs", phase="Running", **labels) == 1
+        known(known_runs, "run-0", "a", status={"phase": "Complete"})
+        assert value("runs", phase="Complete", **labels) == 1
+    known_runs.on_delete("a/run-0")
+    assert not known_runs._metrics._summaries
 
 
 def test_only_a_running_run_has_a_start() -> None:

@@ -15,6 +15,7 @@ from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.defrag import DefragCondition, EtcdDefragStatus, StatusRow
 from etcdmaint.api.metadata import asks_for_dry_run, generation_of
+from etcdmaint.api.objects import part_of
 from etcdmaint.api.vocabulary import Phase
 from etcdmaint.defrag._dry_run_result import plan_of
 from etcdmaint.defrag.record import MemberRow, RunState
@@ -24,7 +25,8 @@ from etcdmaint.quantities import format_bytes
 
 def phase_of(obj: Mapping[str, Any]) -> Phase:
     """The phase of an EtcdDefrag; NEW where it has none yet."""
-    return EtcdDefragStatus.of(obj).phase or Phase.NEW
+    phase = part_of(obj, "status").get("phase")
+    return next((each for each in Phase if each == phase), Phase.NEW)
 
 
 def read_state(obj: Mapping[str, Any], member_ids: Mapping[str, int] | None = None) -> RunState:
