@@ -14,6 +14,7 @@ from collections import Counter
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from uuid import uuid4
 
 from etcdmaint.api.names import CLUSTER_LABEL, POLICY_LABEL
 from etcdmaint.kube.resources import FIELD_MANAGER
@@ -37,6 +38,7 @@ from tests.cluster.objects import (
 from tests.cluster.operators import grant_in
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
+from tests.controlplane.gateway import text
 from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
 
@@ -44,6 +46,7 @@ NAMESPACE = "fleet"
 ETCDS = 8
 HISTORY = 20
 RULE = {"all": True}
+TXN_OPS = 128
 
 
 def real_status(folder, plane, program=None):
@@ -71,7 +74,7 @@ def moved_back(status, days, minutes):
     return json.loads(re.sub(r"\d{4}-\d\d-\d\dT[\d:]{8}", earlier, json.dumps(status)))
 
 
-def add_policy(plane, number, status, history=HISTORY):
+def add_policy(plane, number, status, history=HISTORY, namespace=NAMESPACE):
     """Create a policy that is due in half a day, and its finished runs."""
     name = f"e{number}"
     spec = {"clusterRef": {"name": name, "kind": "EtcdConnection"}, "rule": RULE}
@@ -79,7 +82,7 @@ def add_policy(plane, number, status, history=HISTORY):
         "schedule": schedule_at(datetime.now(UTC) + timedelta(hours=12)),
         "when": {"noSpace": True, "quotaUsageAbove": "80%"},
     }
-    policy = create(plane, NAMESPACE, "EtcdDefragPolicy", name, spec | triggers)
+    policy = create(plane, namespace, "EtcdDefragPolicy", name, spec | triggers)
     owner = {
         "apiVersion": DEFRAG_API,
         "kind": "EtcdDefragPolicy",
@@ -88,13 +91,38 @@ def add_policy(plane, number, status, history=HISTORY):
         "controller": True,
     }
     labels = {POLICY_LABEL: name, CLUSTER_LABEL: name}
-    for night in range(history):
-        run = f"{name}-{night}"
-        create(plane, NAMESPACE, "EtcdDefrag", run, spec, ownerReferences=[owner], labels=labels)
-        path = path_of("etcddefrags", NAMESPACE, f"{run}/status")
-        finished = {"status": moved_back(status, night, number)}
+    if history:
+        create(
+            plane,
+            namespace,
+            "EtcdDefrag",
+            f"{name}-0",
+            spec,
+            ownerReferences=[owner],
+            labels=labels,
+        )
+        path = path_of("etcddefrags", namespace, f"{name}-0/status")
+        finished = {"status": moved_back(status, 0, number)}
         # The operator warns of each run whose status another manager has written.
-        plane.api.request("PATCH", f"{path}?fieldManager={FIELD_MANAGER}", finished)
+        run = plane.api.request("PATCH", f"{path}?fieldManager={FIELD_MANAGER}", finished)
+        store_copies(plane, run, {f"{name}-{night}": night for night in range(1, history)})
+
+
+def store_copies(plane, run, days_by_name):
+    """Put older copies of a run into the API server's etcd. Thousands would take minutes through its API."""
+    metadata = {key: value for key, value in run["metadata"].items() if key != "resourceVersion"}
+    prefix = f"/registry/{DEFRAG_API.split('/')[0]}/etcddefrags/{metadata['namespace']}"
+    puts = []
+    for name, days in days_by_name.items():
+        copy = run | {
+            "metadata": metadata | {"name": name, "uid": str(uuid4())},
+            "status": moved_back(run["status"], days, 0),
+        }
+        put = {"key": text(f"{prefix}/{name}".encode()), "value": text(json.dumps(copy).encode())}
+        puts.append({"request_put": put})
+    for first in range(0, len(puts), TXN_OPS):
+        body = {"success": puts[first : first + TXN_OPS]}
+        plane.etcd.members[0].gateway.post("/v3/kv/txn", body, timeout=60)
 
 
 def run_policies(plane, operator, names):
