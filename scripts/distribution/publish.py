@@ -196,10 +196,41 @@ def push(options: argparse.Namespace) -> None:
             done = subprocess.run(command, capture_output=True, text=True, check=False)
             if done.returncode:
                 raise registry.refusal(done.stderr)
-    # Last: `attach` takes no files without them, so none that the registry has refused.
-    release.write_checksums(options.files)
+        # Late: `attach` takes no files without them, so none that the registry has refused.
+        release.write_checksums(options.files)
+        write_subjects(registry, digest, options.files)
     print(f"chart: oci://{registry}/charts/etcdmaint, version {image.version()}")
     print(f"files: {options.files}")
+
+
+def write_subjects(registry: Registry, image_digest: str, files: Path) -> None:
+    """List all that is published for the attestation, beside the folder and in the form of sha256sum.
+
+    If the registry does not tell the chart's digest, there is no list, and publishing goes on.
+    """
+    target = Path(f"{files.resolve()}.sha256")
+    target.unlink(missing_ok=True)
+    try:
+        chart_digest = _chart_digest(registry)
+    except RegistryError as error:
+        print(f"publish: warning: nothing can be attested: {error}", file=sys.stderr)
+        return
+    digests = {
+        f"{registry}/etcdmaint": image_digest.removeprefix("sha256:"),
+        f"{registry}/charts/etcdmaint": chart_digest.removeprefix("sha256:"),
+        **{path.name: release.checksum(path) for path in sorted(files.iterdir())},
+    }
+    target.write_text("".join(f"{digest}  {name}\n" for name, digest in digests.items()))
+
+
+def _chart_digest(registry: Registry) -> str:
+    """The digest of the chart's manifest, which Helm has made."""
+    name = f"{registry}/charts/etcdmaint:{image.version()}"
+    command = [str(program("crane")), "digest", name]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise RegistryError(f"cannot read {name}: {done.stderr.strip().rpartition('Error: ')[2]}")
+    return done.stdout.strip()
 
 
 def attach(options: argparse.Namespace) -> None:

@@ -37,6 +37,12 @@ def rendered(user, chart, *flags):
     return set(re.findall(r'image: "?([^\s"]+)"?\n +imagePullPolicy: (\w+)', text))
 
 
+def subjects(path):
+    return {
+        name: f"sha256:{digest}" for digest, name in map(str.split, path.read_text().splitlines())
+    }
+
+
 def is_cache(step):
     return step.get("uses", "").startswith("actions/cache@")
 
@@ -73,7 +79,7 @@ def test_the_workflows_pin_their_actions_hold_no_logic_and_only_the_jobs_that_pu
                     assert re.fullmatch(
                         r"make [^;&|$\n]+|sudo env [^;&|\n]+ (\.ci/\w+|make [\w-]+)", step["run"]
                     )
-    assert sorted(writers) == ["deploy", "publish"]
+    assert sorted(writers) == ["attest", "deploy", "publish"]
     assert all("run" not in step for step in WORKFLOWS["site"]["jobs"]["deploy"]["steps"])
 
 
@@ -93,6 +99,17 @@ def test_a_release_needs_both_scripts_and_restores_no_cache():
     assert not any({"if", "continue-on-error"} & job.keys() for job in jobs.values())
     caches = [step for job in jobs.values() for step in steps_of(job) if is_cache(step)]
     assert {step.get("if") for step in caches} == {"github.ref_type != 'tag'"}
+
+
+def test_the_attestation_follows_publishing_and_its_job_runs_none_of_our_code():
+    jobs = WORKFLOWS["release"]["jobs"]
+    assert jobs["attest"]["needs"] == "publish"
+    assert [name for name, job in jobs.items() if "attest" in job.get("needs", ())] == []
+    assert [name for name, job in jobs.items() if "id-token" in job["permissions"]] == ["attest"]
+    download, attest = (step["with"] for step in jobs["attest"]["steps"])
+    upload = jobs["publish"]["steps"][-1]["with"]
+    assert upload["name"] == download["name"]
+    assert Path(upload["path"]).name == Path(attest["subject-checksums"]).name
 
 
 @pytest.mark.parametrize(("name", "script"), [("ci", ".ci/run"), ("platforms", ".ci/platforms")])
@@ -173,6 +190,9 @@ def test_the_commands_of_the_release_workflow_publish_everything(tmp_path, user,
     assert re.fullmatch(r"glibc-2\.28-\S+\.src\.rpm", sources["glibc"])
     assert f"gh release upload v{VERSION} {sources['glibc']}" in said
     subprocess.run(["sha256sum", "--check", "--quiet", "SHA256SUMS"], cwd=folder, check=True)
+    listed = clone / workflow["jobs"]["publish"]["steps"][-1]["with"]["path"]
+    in_registry = {f"{host}/some-owner/{each}" for each in ("etcdmaint", "charts/etcdmaint")}
+    assert subjects(listed).keys() == files | in_registry
     platforms = yaml.safe_load((folder / "etcdmaint.yaml").read_text())["spec"]["platforms"]
     assert [each["selector"]["matchLabels"]["arch"] for each in platforms] == ["amd64", "arm64"]
     for each in platforms:
@@ -197,6 +217,9 @@ def test_publishing_needs_a_login_can_be_repeated_and_replaces_no_version(
     assert make(user, *command, f"BUILDS={first}").returncode == 0
     names = [f"{host}/again/{each}:{VERSION}" for each in ("etcdmaint", "charts/etcdmaint")]
     digests = [output(user, "crane", "digest", name).strip() for name in names]
+    files = {path.name: f"sha256:{release.checksum(path)}" for path in (tmp_path / "out").iterdir()}
+    in_registry = dict(zip((name.rpartition(":")[0] for name in names), digests, strict=True))
+    assert subjects(tmp_path / "out.sha256") == in_registry | files
     # Helm would write this zone's time into the manifest, also within the same second.
     again = make(user | {"TZ": "Asia/Tokyo"}, *command, f"BUILDS={first}")
     assert f"@{digests[0]}, for amd64" in again.stdout, again.stderr
@@ -217,7 +240,7 @@ def test_publishing_needs_a_login_can_be_repeated_and_replaces_no_version(
     assert "run `make publish` first" in make(user, "publish-files", *command[1:]).stderr
 
 
-def test_a_registry_that_fails_is_not_taken_to_lack_the_version(tmp_path):
+def test_a_registry_that_fails_is_not_taken_to_lack_the_version(tmp_path, capsys):
     class Failing(BaseHTTPRequestHandler):
         def do_GET(self):
             self.send_response(200 if self.path == "/v2/" else 400)
@@ -231,6 +254,13 @@ def test_a_registry_that_fails_is_not_taken_to_lack_the_version(tmp_path):
         try:
             with pytest.raises(RegistryError, match="400 Bad Request"):
                 Registry(f"127.0.0.1:{server.server_port}").has_chart(tmp_path, VERSION)
+            # After the push, such a failure costs only the attestation.
+            (tmp_path / "out.sha256").write_text("of an earlier run")
+            publish.write_subjects(
+                Registry(f"127.0.0.1:{server.server_port}"), "", tmp_path / "out"
+            )
+            assert "nothing can be attested" in capsys.readouterr().err
+            assert not (tmp_path / "out.sha256").exists()
         finally:
             server.shutdown()
 
