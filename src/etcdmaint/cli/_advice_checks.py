@@ -14,9 +14,10 @@ from typing import Any
 
 import click
 
-from etcdmaint.cli._pod_advice import OF_RESTARTS, pod_advice
+from etcdmaint.cli._pod_advice import OF_RESTARTS
+from etcdmaint.cli._way_advice import another_user
 from etcdmaint.cli.exits import missing_package
-from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
+from etcdmaint.cli.reports.refusals import BREAK_LOCK, next_step
 from etcdmaint.cli.runs._preconditions import require_served, require_unpaused, state_before_round
 from etcdmaint.cli.runs.run_options import RunOptions
 from etcdmaint.cli.runs.terminal import TerminalRun
@@ -47,10 +48,6 @@ from etcdmaint.etcd.cluster import ask_any
 
 _AS_ASKED = frozenset({"WouldDefragment", "BelowThreshold", "NotSelected", "Learner"})
 _TOO_LARGE = frozenset({NoDiskSpace.reason, "TurnTooLong"})
-_REMEDIES = NEXT_STEPS | {
-    LockHeld.reason: f"wait for it. {BREAK_LOCK}",
-    PermissionDenied.reason: "give it another --user",
-}
 
 
 class _CopyTooLarge(Exception):
@@ -103,8 +100,7 @@ async def _asked(connection: ConnectionOptions, facts: Facts) -> Facts:
         except (RunOver, EtcdmaintError) as error:
             if call.verb is Verb.RESCUE and error.reason in OF_RESTARTS and await restarts():
                 return  # The rescue waits for such Pods.
-            remedy = pod_advice(error.reason) or _REMEDIES.get(error.reason, "")
-            obstacles[call] = _refusal(str(error), remedy)
+            obstacles[call] = _refusal(str(error), _remedy(error.reason))
         except click.ClickException as error:
             obstacles[call] = _refusal(error.format_message())
 
@@ -115,6 +111,12 @@ async def _asked(connection: ConnectionOptions, facts: Facts) -> Facts:
         copy_is_too_large=facts.copy_is_too_large or bool(too_large),
         unknown=(*facts.unknown, *sorted(unknown.difference(facts.unknown))),
     )
+
+
+def _remedy(reason: str) -> str:
+    if reason == LockHeld.reason:
+        return f"wait for it. {BREAK_LOCK}"
+    return another_user() if reason == PermissionDenied.reason else next_step(reason)
 
 
 def _refusal(why: str, remedy: str = "") -> str:
@@ -171,7 +173,7 @@ async def _rescue(connection: ConnectionOptions, call: Call) -> str:
     async with await connection.open() as cluster:
         _, root = await ask_any(cluster, lambda member: is_root(member, timeout))
     if not root:
-        return f"Give the next command another --user: {NOT_ROOT}."
+        return f"For the next command, {another_user()}: {NOT_ROOT}."
     return await _brake(connection, call)
 
 

@@ -24,6 +24,7 @@ from etcdmaint.cli import aliases, stray_errors
 from etcdmaint.cli._other_tools import refusal
 from etcdmaint.cli._pod_advice import repeat_flags
 from etcdmaint.cli._suggestions import similar_commands
+from etcdmaint.cli._way_advice import note_ways
 from etcdmaint.cli.console import print_note, program
 from etcdmaint.cli.exits import (
     MEANINGS,
@@ -211,6 +212,7 @@ def run(arguments: Sequence[str] | None = None) -> int:
         return _explain(found)
     finally:
         repeat_flags("")
+        note_ways()
     return int(result) if isinstance(result, int) else ExitCode.DONE
 
 

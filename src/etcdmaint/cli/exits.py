@@ -8,7 +8,7 @@ from __future__ import annotations
 from enum import IntEnum
 
 from etcdmaint import errors
-from etcdmaint.cli._pod_advice import pod_advice
+from etcdmaint.cli._way_advice import error_advice
 from etcdmaint.errors import EtcdmaintError
 
 
@@ -64,7 +64,7 @@ _ADVICE: tuple[tuple[type[EtcdmaintError], str], ...] = (
     ),
     (
         errors.MemberUnreachable,
-        "check --endpoints (or --profile, --connection) and the network; through NAT use --etcd-address-map",
+        "check --endpoints and the network; through NAT use --etcd-address-map",
     ),
     (
         errors.RPCTimeout,
@@ -84,8 +84,8 @@ _ADVICE: tuple[tuple[type[EtcdmaintError], str], ...] = (
     (errors.LearnerRefused, "give a voting member in --endpoints too"),
 )
 _NO_ANSWER = (
-    "over a slow connection, give a longer --dial-timeout; otherwise check --endpoints (or --profile, "
-    "--connection) and the member's log"
+    "over a slow connection, give a longer --dial-timeout; otherwise check --endpoints and the "
+    "member's log"
 )
 
 NOT_ON_WINDOWS = (
@@ -110,16 +110,16 @@ def sentence(error: EtcdmaintError) -> str:
         from etcdmaint.etcd.reachability import Unreachable
 
         if error.observed == Unreachable.NOT_RESPONDING:
-            return f"{text}; {pod_advice(error.reason) or _NO_ANSWER}"
+            return f"{text}; {error_advice(error.observed) or _NO_ANSWER}"
     for kind, advice in _ADVICE:
         if isinstance(error, kind):
-            return text if advice in text else f"{text}; {pod_advice(error.reason) or advice}"
+            return text if advice in text else f"{text}; {error_advice(error.reason) or advice}"
     return text
 
 
 def advice_for(reason: str) -> str:
     """What to do about an error of which only the reason is left; empty where nothing is known."""
-    return pod_advice(reason) or next(
+    return error_advice(reason) or next(
         (advice for kind, advice in _ADVICE if kind.reason == reason), ""
     )
 

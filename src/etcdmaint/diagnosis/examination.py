@@ -326,8 +326,9 @@ class Examination:
         held = any(facts.growth_of(each).full_in < HOUR for each in holders(facts))
         if self.report.forecast is None and full_in is None and not (facts.alarms or held):
             self._unknown.append(
-                "When etcd will be full: that takes hours of measurements. --connection shows those of the "
-                "operator." + (f" {pace.seen}" if pace and pace.history_rate else "")
+                "When etcd will be full: that takes hours of measurements. To see those of the operator, "
+                "name etcd only by --connection."
+                + (f" {pace.seen}" if pace and pace.history_rate else "")
             )
         full_in = full_in and max(full_in - elapsed, 0)
         return replace(facts, pace=pace, full_in=full_in, full_by=full_by)

@@ -113,11 +113,12 @@ def damaged(facts: Facts) -> Iterator[Finding]:
 
 
 def not_connected(
-    error: EtcdmaintError, *, leaderless: bool = False, login: bool = False
+    error: EtcdmaintError, *, leaderless: bool = False, login: bool = False, way: str = ""
 ) -> Finding:
     """The endpoints do not lead to one cluster. `leaderless`: the metrics of one say that it has no leader.
 
     With a `login`, that is the first call, and a call that times out has reached a member that serves.
+    `way` is the flag that names this etcd, unless etcdctl's do.
     """
     faults = endpoint_faults(error) if isinstance(error, EtcdError) else []
     if login and not leaderless and any(isinstance(each, RPCTimeout) for each in faults):
@@ -137,7 +138,7 @@ def not_connected(
         )
         return Finding(State.DAMAGED, f"{error}.", steps=steps)
     why = why_unreachable(error) if isinstance(error, EtcdError) else Unreachable.UNKNOWN
-    advice = [Step(why.advice)]
+    advice = [Step(why.advice_beside(way))]
     if why.may_be_down and why not in (Unreachable.POD_NOT_RUNNING, Unreachable.NOT_FORWARDED):
         advice += [_RESTARTS] if why is Unreachable.REFUSED else []
         advice.append(
@@ -287,6 +288,15 @@ def _majority(facts: Facts) -> tuple[State, str]:
     return State.AT_RISK, f"{counted}: there is a majority, and if the rest is down, {more}."
 
 
+def _way(facts: Facts) -> str:
+    named = {
+        "--connection": facts.connection,
+        "--statefulset": facts.statefulset,
+        "--profile": facts.profile,
+    }
+    return next((flag for flag, name in named.items() if name), "")
+
+
 def _advice(
     facts: Facts, members: list[MemberReport], role: Role, *, removable: bool
 ) -> list[Step]:
@@ -307,7 +317,7 @@ def _advice(
             names.setdefault(member.unreachable or Unreachable.UNKNOWN, []).append(member.name)
     for why, them in names.items():
         flag = Effect.SETS_FLAG if why is Unreachable.BAD_ADDRESS else Effect.NONE
-        text = f"{', '.join(them)}: {why.advice}"
+        text = f"{', '.join(them)}: {why.advice_beside(_way(facts))}"
         steps.append(Step(text, role=role, effect=Effect.RESTORES_MEMBER | flag))
         steps += [_RESTARTS] if why is Unreachable.REFUSED else []
     if Unreachable.OTHER_CLUSTER in names:

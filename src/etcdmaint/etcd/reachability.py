@@ -47,6 +47,10 @@ class Unreachable(StrEnum):
         """What to do about it, in whole sentences."""
         return _ADVICE[self]
 
+    def advice_beside(self, flag: str) -> str:
+        """The same for a command whose etcd is named by this flag, which refuses some others."""
+        return _BESIDE.get(flag, {}).get(self, self.advice)
+
     @property
     def may_be_down(self) -> bool:
         """Whether a member that does not run can look like this."""
@@ -67,13 +71,38 @@ _SILENT = frozenset(
         Unreachable.NOT_FORWARDED,
     }
 )
-_ADDRESSES = "list an address of every member in --endpoints, or use --etcd-address-map."
-_IF_IT_RUNS = f"If the member runs, {_ADDRESSES}"
+
+
+def _about_addresses(remedy: str) -> dict[Unreachable, str]:
+    if_it_runs = f"If the member runs, {remedy}"
+    return {
+        Unreachable.REFUSED: f"Start the member if it is stopped. {if_it_runs}",
+        Unreachable.NO_ROUTE: f"Check the member's host and the route to it. {if_it_runs}",
+        Unreachable.NAME_NOT_RESOLVED: f"Check the DNS record of the member. {if_it_runs}",
+        Unreachable.CONNECT_TIMEOUT: f"Check the member's host and the firewall. {if_it_runs}",
+        Unreachable.NOT_ETCD: f"Another program answers at this address: {remedy}",
+        Unreachable.OTHER_MEMBER: f"Another member answers at this address: {remedy}",
+        Unreachable.OTHER_CLUSTER: "Another cluster answers at this address. Check whether the member was "
+        f"restored or started anew on its own. Otherwise {remedy}",
+    }
+
+
+def _about_certificates(source: str) -> dict[Unreachable, str]:
+    return {
+        Unreachable.CERTIFICATE_UNTRUSTED: f"Check that the CA {source} has signed the member's certificate.",
+        Unreachable.CLIENT_CERTIFICATE: f"Check that there is a client certificate {source}, that it has not "
+        "expired, and that the member's --trusted-ca-file accepts it.",
+        Unreachable.TLS_REQUIRED: f"The member requires TLS. It needs https:// addresses, and a CA {source}.",
+        Unreachable.TLS_NOT_SERVED: "Use an address at which the member serves TLS.",
+        Unreachable.TLS_FAILED: f"Check the CA and the client certificate {source}. The member's log names "
+        "what it refused.",
+    }
+
+
 _ADVICE = {
-    Unreachable.REFUSED: f"Start the member if it is stopped. {_IF_IT_RUNS}",
-    Unreachable.NO_ROUTE: f"Check the member's host and the route to it. {_IF_IT_RUNS}",
-    Unreachable.NAME_NOT_RESOLVED: f"Check the DNS record of the member. {_IF_IT_RUNS}",
-    Unreachable.CONNECT_TIMEOUT: f"Check the member's host and the firewall. {_IF_IT_RUNS}",
+    **_about_addresses(
+        "list an address of every member in --endpoints, or use --etcd-address-map."
+    ),
     Unreachable.NOT_RESPONDING: "The address accepts connections. Read the member's log before you "
     "restart it: it may be starting, defragmenting, at its limit of open files, or waiting for its disk or "
     "its peers.",
@@ -93,16 +122,34 @@ _ADVICE = {
     Unreachable.TLS_NOT_SERVED: "Use an address at which the member serves TLS, or use http:// without "
     "--cacert, --cert and --key.",
     Unreachable.TLS_FAILED: "Check --cacert, --cert and --key. The member's log names what it refused.",
-    Unreachable.NOT_ETCD: f"Another program answers at this address: {_ADDRESSES}",
-    Unreachable.OTHER_MEMBER: f"Another member answers at this address: {_ADDRESSES}",
-    Unreachable.OTHER_CLUSTER: "Another cluster answers at this address. Check whether the member was "
-    f"restored or started anew on its own. Otherwise {_ADDRESSES}",
     Unreachable.AUTH: "Give --user and the password of a user with the role root.",
     Unreachable.POD_NOT_RUNNING: "Read the Pod's events, and its log with `kubectl logs --previous`. "
     "If etcd is full, a probe may restart it: `etcdmaint rescue` waits for such Pods.",
     Unreachable.NOT_FORWARDED: "The member may be running. Check its Pod's log and node, and whether "
     "`kubectl port-forward` reaches the Pod.",
     Unreachable.UNKNOWN: "Try again, and read the member's log.",
+}
+_BESIDE = {
+    "--connection": {
+        **_about_addresses("check the EtcdConnection's spec.endpoints, or use --etcd-address-map."),
+        **_about_certificates("in the EtcdConnection's spec.tls"),
+        Unreachable.BAD_ADDRESS: "Correct the member's --advertise-client-urls, or list its address in the "
+        "EtcdConnection's spec.endpoints.",
+        Unreachable.CERTIFICATE_NAME: "Set the EtcdConnection's spec.tls.serverName to a name that the "
+        "member's certificate has. Or issue a certificate for this address.",
+        Unreachable.TLS_NOT_SERVED: "Use an address at which the member serves TLS, or use http:// without "
+        "the EtcdConnection's spec.tls.",
+        Unreachable.AUTH: "Check the Secret in the EtcdConnection's spec.auth. It needs the present password "
+        "of a user with the role root.",
+    },
+    "--statefulset": {
+        **_about_addresses("check on which address and port etcd listens in its Pod."),
+        **_about_certificates("in use"),
+        Unreachable.BAD_ADDRESS: "Correct the member's --advertise-client-urls.",
+        Unreachable.CERTIFICATE_NAME: "Issue a certificate for the member's advertised name.",
+        Unreachable.TLS_REQUIRED: "The member requires TLS. Give the CA with --cacert.",
+    },
+    "--profile": _about_certificates("on this host"),
 }
 _BY_CLASS: dict[type[EtcdError], Unreachable] = {
     errors.TLSFailed: Unreachable.TLS_FAILED,

@@ -8,6 +8,7 @@ import click
 import pytest
 
 from etcdmaint.cli._pod_advice import repeat_flags
+from etcdmaint.cli._way_advice import note_ways
 from etcdmaint.cli.runs._crash_loop import CrashLoop
 from etcdmaint.cli.source.connection import with_connection
 from etcdmaint.defrag.record import MemberRow
@@ -30,6 +31,7 @@ def hosting(tmp_path, monkeypatch):
         monkeypatch.setenv("KUBECONFIG", str(started.kubeconfig))
         yield started
     repeat_flags("")
+    note_ways()
 
 
 def reached(*flags, etcd="--statefulset=etcd"):

@@ -20,6 +20,7 @@ from etcdmaint.api.names import (
     ETCDMAINT_VERSION,
 )
 from etcdmaint.cli import console
+from etcdmaint.cli._way_advice import note_ways
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import KEYSPACE, SIZE, TEXT, output_option
 from etcdmaint.cli.signals import run
@@ -160,6 +161,7 @@ def connect(
         raise InvalidInput(
             "--user", "is not written into Kubernetes: make the EtcdConnection yourself"
         )
+    note_ways("connect", connection.way)
     place = connection.place
     if place and place.denied and (advice := advice_in_pod(place.profile)):
         console.print_note(f"warning: this Pod may not read the host's configuration. {advice}")

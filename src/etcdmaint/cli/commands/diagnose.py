@@ -181,7 +181,7 @@ def diagnose(
             leaderless = isinstance(error, EtcdError) and await has_no_leader(error, access, port)
             seconds = round(time.monotonic() - began, 1)
             found = without_connection(
-                error, seconds, leaderless=leaderless, login=bool(access.login)
+                error, seconds, leaderless=leaderless, login=bool(access.login), way=connection.way
             )
             if connection.unnamed and nothing_listens(error):
                 flags = [each for each in shlex.split(connection.flags) if each.startswith(_OF_API)]

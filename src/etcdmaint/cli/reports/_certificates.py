@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from etcdmaint.cli._way_advice import is_way
 from etcdmaint.etcd.reachability import SET_SERVER_NAME
-
-_BY_NAME = (
-    "list every member in --endpoints by a name that its certificate has (with --connection, set "
-    "spec.tls.serverName)"
-)
 
 
 def for_wrong_name(message: str, step: str) -> tuple[str, str]:
     """Return the message and the next step. Both stay as they are for any other fault."""
-    if SET_SERVER_NAME in message:
-        return message.replace(SET_SERVER_NAME, ""), _BY_NAME
-    return message, step
+    if SET_SERVER_NAME not in message:
+        return message, step
+    if is_way("--connection"):
+        step = "set the EtcdConnection's spec.tls.serverName to a name that the certificate has"
+    elif is_way("--statefulset"):
+        step = "issue a certificate for the member's advertised name"
+    else:
+        step = "list every member in --endpoints by a name that its certificate has"
+    return message.replace(SET_SERVER_NAME, ""), step

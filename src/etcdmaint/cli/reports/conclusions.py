@@ -188,10 +188,15 @@ def conclude(facts: Facts, seconds: float) -> Diagnosis:
 
 
 def without_connection(
-    error: EtcdmaintError, seconds: float, *, leaderless: bool = False, login: bool = False
+    error: EtcdmaintError,
+    seconds: float,
+    *,
+    leaderless: bool = False,
+    login: bool = False,
+    way: str = "",
 ) -> Diagnosis:
     """The diagnosis where the endpoints do not lead to one cluster."""
-    finding = not_connected(error, leaderless=leaderless, login=login)
+    finding = not_connected(error, leaderless=leaderless, login=login, way=way)
     failed = CheckName.SAME_DATA if finding.state is State.DAMAGED else CheckName.MEMBERS
     checks = (
         name.failed(str(error))

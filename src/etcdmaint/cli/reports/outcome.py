@@ -7,12 +7,12 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import Any
 
-from etcdmaint.cli._pod_advice import pod_advice
+from etcdmaint.cli._way_advice import another_user
 from etcdmaint.cli.console import CommandResult, document_of, print_line, print_note, print_table
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.reports._certificates import for_wrong_name
 from etcdmaint.cli.reports.refusals import ACCEPT_DOWN as ACCEPT_DOWN
-from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
+from etcdmaint.cli.reports.refusals import BREAK_LOCK, next_step
 from etcdmaint.cli.runs.terminal import took
 from etcdmaint.defrag._dry_run_result import WOULD_DEFRAGMENT, reclaim_clause, would_reclaim
 from etcdmaint.defrag.record import Ending, MemberRow, Outcome, Phase, Role, RunResult
@@ -185,14 +185,14 @@ def _trouble(result: RunResult, *, waited: bool) -> str:
     # A run that has lost its lock ends as HELD too, but at once.
     ran_out = waited and (ending is Ending.DEFERRED or state.reason == LockHeld.reason)
     by_ending = _ADVICE | _AFTER_WAITING if ran_out else _ADVICE
-    advice = by_ending.get(ending) or advice_for(state.reason) or NEXT_STEPS.get(state.reason)
+    advice = by_ending.get(ending) or advice_for(state.reason) or next_step(state.reason)
     if ending is Ending.DEFERRED and state.reason in {*UNREACHABLE, DEFRAGMENTING}:
-        advice = f"{advice}; {pod_advice(state.reason) or NEXT_STEPS[state.reason]}"
+        advice = f"{advice}; {next_step(state.reason)}"
     elif state.reason in DIFFERENCES or (state.reason in _LASTING and ending is Ending.DEFERRED):
-        advice = pod_advice(state.reason) or NEXT_STEPS.get(state.reason, "")
+        advice = next_step(state.reason)
     elif state.reason == PermissionDenied.reason:
-        advice = "or give another --user"  # The message begins with the role.
-    text, advice = for_wrong_name(text, advice or "")
+        advice = f"or {another_user()}"  # The message begins with the role.
+    text, advice = for_wrong_name(text, advice)
     return f"{text.rstrip('.')}; {advice}" if advice else text
 
 
@@ -200,7 +200,7 @@ def _before_real_run(reason: str) -> str:
     """Say what removes an obstacle that a dry run has found."""
     if reason == LockHeld.reason:
         return _ADVICE[Ending.HELD]
-    return advice_for(reason) or NEXT_STEPS.get(reason, "")
+    return advice_for(reason) or next_step(reason)
 
 
 def _none_is_due(rows: Collection[MemberRow]) -> bool:

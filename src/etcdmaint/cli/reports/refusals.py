@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from etcdmaint.cli._way_advice import refusal_advice
+
 ACCEPT_DOWN = "--accept-down MEMBER goes on without a member that is down"
 FULL = (
     "etcd is full (NOSPACE) and takes no writes.\n"
@@ -51,3 +53,8 @@ NEXT_STEPS = {
     "NoDiskSpace": "enlarge the member's volume, then run this again with the new --volume-size, if any",
 }
 """By the reason of a run. The messages of other reasons name the next step themselves."""
+
+
+def next_step(reason: str) -> str:
+    """Return the step that fits the running command's flags; "" if the message names it."""
+    return refusal_advice(reason) or NEXT_STEPS.get(reason, "")

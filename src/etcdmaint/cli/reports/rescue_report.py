@@ -10,7 +10,6 @@ from fractions import Fraction
 from typing import TYPE_CHECKING, Any
 
 from etcdmaint.api import _stored_text as stored_text
-from etcdmaint.cli._pod_advice import pod_advice
 from etcdmaint.cli.console import (
     CommandResult,
     print_line,
@@ -19,7 +18,7 @@ from etcdmaint.cli.console import (
 )
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.reports._certificates import for_wrong_name
-from etcdmaint.cli.reports.refusals import BREAK_LOCK, NEXT_STEPS
+from etcdmaint.cli.reports.refusals import BREAK_LOCK, next_step
 from etcdmaint.diagnosis._meaning.quotas import Files, raised_quota, shared_has_room, shared_quota
 from etcdmaint.diagnosis._remedies.cures import where_flags_are
 from etcdmaint.health.quota import HEADROOM_LIMIT
@@ -140,7 +139,7 @@ def refused(
     if statuses and refusal.reason in {*UNREACHABLE, "MemberNotStarted"}:
         # A member without a leader may not know of an alarm.
         if not any(each.leader for each in statuses):
-            cure = pod_advice("NoQuorum") or NEXT_STEPS["NoQuorum"]
+            cure = next_step("NoQuorum")
             step = f"no member that answers has a leader: {cure}. If members exit, run {_diagnose(flags)}"
         elif not any("alarm:" in text for each in statuses for text in each.errors):
             step = f"no alarm is armed, so there is nothing to rescue. Run {_diagnose(flags)}"
@@ -214,9 +213,7 @@ def _next_step(ending: Ending, reason: str, flags: str) -> str:
         return after_silence(reason, flags)
     if ending is Ending.FAILED and (advice := advice_for(reason)):
         return advice  # the login fails, for example
-    return (pod_advice(reason) or NEXT_STEPS.get(reason)) or (
-        BREAK_LOCK if ending is Ending.HELD else advice_for(reason)
-    )
+    return next_step(reason) or (BREAK_LOCK if ending is Ending.HELD else advice_for(reason))
 
 
 def _unsafe_advice(versions: tuple[str, ...]) -> str:

@@ -116,11 +116,15 @@ class EtcdInPods:
         why, password = why_unreachable(error), self.credentials.password
         if isinstance(error, errors.AuthenticationFailed) and password:
             return f"The password is from {password.source}. Give another with --user"
-        if why is Unreachable.AUTH and self.credentials.pair:
-            return "Name a Secret with root's certificate in --client-secret, or give --user"
+        pair = self.credentials.pair
+        name = "Name a Secret with {} in --client-secret"
+        if pair and pair[0].source == "--cert":
+            name = "Give {} with --cert and --key"
+        if why is Unreachable.AUTH and pair:
+            return name.format("root's certificate") + ", or give --user"
         if why in (Unreachable.TLS_REQUIRED, Unreachable.CLIENT_CERTIFICATE):
-            return "Name a Secret with a client certificate in --client-secret, and check --cacert"
-        return why.advice if type(error) is errors.MemberUnreachable else ""
+            return name.format("a client certificate") + ", and check --cacert"
+        return why.advice_beside("--statefulset") if type(error) is errors.MemberUnreachable else ""
 
 
 def given_credentials(flags: Mapping[str, Any]) -> Credentials:
@@ -162,7 +166,8 @@ async def reach(
             login = await credentials.find_login(reader, pod)
         except Forbidden as error:
             flags = "--cacert, --cert and --key, or --user" if secure else "--user"
-            raise click.ClickException(f"{error}. Without it, give {flags}") from None
+            instead = " instead of --client-secret" if client_secret else ""
+            raise click.ClickException(f"{error}. Without it, give {flags}{instead}") from None
         certified = {p.name: await certified_names(reader, p) if tls else [] for p in found.pods}
         size, size_source = context.params.get("volume_size"), "--volume-size"
         if size is None:

@@ -10,11 +10,22 @@ import click
 from etcdmaint.cli.exits import cause, one_line
 from etcdmaint.errors import MemberUnreachable
 
-_ADVICE = (
-    "No etcd was named: give --endpoints, --profile or --connection. For an etcd in Pods, give "
-    "--statefulset. If you have only a kubeconfig, "
+_ONLY_KUBECONFIG = (
+    "If you have only a kubeconfig, "
     "`etcdmaint storage scan --from-apiserver` shows what the cluster stores"
 )
+
+
+def naming_flags() -> str:
+    """List the flags by which the running command can be told its etcd."""
+    context = click.get_current_context()
+    options = (each for each in context.command.params if isinstance(each, click.Option))
+    offered = {each.opts[0] for each in options if not each.hidden}
+    if context.params.get("in_etcd") is False:
+        offered.discard("--statefulset")
+    flags = ("--endpoints", "--profile", "--connection", "--statefulset")
+    *first, last = (each for each in flags if each in offered)
+    return f"{', '.join(first)} or {last}"
 
 
 def nothing_listens(error: BaseException) -> bool:
@@ -33,4 +44,5 @@ def explained() -> Iterator[None]:
     except (MemberUnreachable, ExceptionGroup) as raised:
         if not nothing_listens(error := cause(raised)):
             raise
-        raise click.ClickException(f"{one_line(str(error)).rstrip('.')}. {_ADVICE}") from error
+        advice = f"No etcd was named: give {naming_flags()}. {_ONLY_KUBECONFIG}"
+        raise click.ClickException(f"{one_line(str(error)).rstrip('.')}. {advice}") from error

@@ -93,11 +93,15 @@ async def check_etcd(
     """Refuse keys that are not the API servers' own: what they have says nothing about them."""
     prefix, timeout = keyspace.root.decode("utf-8", "replace"), connection.command_timeout
     if why := await unproven_reason(cluster, api, prefix, timeout=timeout):
-        remedy = "Name the EtcdConnection by --connection"
+        instead = f" instead of {connection.way or '--endpoints'}"
+        remedy = "Name the EtcdConnection by --connection" + (
+            "" if connection.object_name else instead
+        )
         if why == ANOTHER_UID:
             remedy = (
                 "Give the --kubeconfig of the cluster that this etcd serves, and name etcd by --endpoints "
-                "or --profile. If you meant the present cluster, name its own etcd"
+                f"or --profile{instead if connection.object_name else ''}. If you meant the present cluster, "
+                "name its own etcd"
             )
         raise click.ClickException(
             f"it is not proven that the API servers store their objects in this etcd, below {prefix}: {why}. "

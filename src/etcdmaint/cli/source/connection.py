@@ -20,6 +20,7 @@ import click
 from click.core import ParameterSource
 
 from etcdmaint.cli._pod_advice import repeat_flags
+from etcdmaint.cli._way_advice import note_ways
 from etcdmaint.cli.console import print_note
 from etcdmaint.cli.options import (
     ADDRESS_MAP,
@@ -36,7 +37,7 @@ from etcdmaint.cli.options import (
     grouped,
     option,
 )
-from etcdmaint.cli.source._unnamed import explained
+from etcdmaint.cli.source._unnamed import explained, naming_flags
 from etcdmaint.cli.source.file_input import FILE_OPTIONS, checking_file
 from etcdmaint.errors import AuthNotEnabled, InvalidInput
 from etcdmaint.host.known_places import DEFAULT_ENDPOINT as DEFAULT_ENDPOINT
@@ -217,6 +218,15 @@ class ConnectionOptions:
         return self.target.access.login is not None and not self._auth_is_off
 
     @property
+    def way(self) -> str:
+        """The flag that names this etcd; "" if etcdctl's flags do."""
+        if self.object_name:
+            return "--connection"
+        if self.pods:
+            return "--statefulset"
+        return "--profile" if self.place else ""
+
+    @property
     def why_no_kubernetes(self) -> str:
         """Why there is no `named_kubernetes`."""
         if self.pods:
@@ -266,7 +276,7 @@ class ConnectionOptions:
                 return await ClusterClient.connect(seeds, access, **keywords)
             except AuthNotEnabled:
                 self._auth_is_off = True
-                login = "the password" if self.pods else "--user"
+                login = "the password" if self.pods or self.object_name else "--user"
                 print_note(
                     f"auth is off on this etcd, so {login} means nothing here and every client may do "
                     "anything; going on without it"
@@ -318,6 +328,7 @@ def with_connection(
 
     @functools.wraps(command)
     def collected(*arguments: Any, connection: ConnectionOptions, **keywords: Any) -> Any:
+        note_ways(connection.way)
         source = click.get_current_context().get_parameter_source
         if source("keyspace") is ParameterSource.DEFAULT:
             from etcdmaint.cli.source.storage_prefix import detected
@@ -420,8 +431,7 @@ def _chosen(
     elif all(values[name] in (None, ()) for name in _ETCDCTL):
         if changes:
             raise click.UsageError(
-                "say which etcd is meant, by --statefulset, --profile, --connection or --endpoints: "
-                "this command changes it"
+                f"say which etcd is meant, by {naming_flags()}: this command changes it"
             )
         place = only_place(Path(root or "/"))
         unnamed = place is None
@@ -473,6 +483,6 @@ def _described(ref: ObjectName, kubernetes: Kubernetes, address_map: str | None)
     async def read() -> Target:
         cluster = ClusterRef(name=ref.name, kind=ClusterKind.ETCD_CONNECTION)
         async with kubernetes.api() as api:
-            return await Clusters(api, addresses).find(ref.namespace, cluster)
+            return await Clusters(api, addresses, is_operator=False).find(ref.namespace, cluster)
 
     return run(read())

@@ -47,16 +47,22 @@ def target_from(
         if not (place.cluster and place.cluster.plaintext):
             cacert, cert, key = str(place.ca), str(place.certificate), str(place.key)
     asked_for_tls = bool(cacert or cert or key) or insecure_transport is False
-    seeds = _seeds(endpoints, asked_for_tls=asked_for_tls)
+    seeds = _seeds(endpoints, asked_for_tls=asked_for_tls, of_profile=bool(place and cacert))
     tls = None
     if asked_for_tls or seeds[0].secure:
-        tls = _tls(cacert, cert, key, advice_in_pod(place.profile) if place else "")
+        try:
+            tls = _tls(cacert, cert, key, advice_in_pod(place.profile) if place else "")
+        except InvalidInput as error:
+            if place is None:
+                raise
+            raise InvalidInput("--profile", error.fault) from error
         if place is not None:
             tls = replace(tls, server_name=place.server_name)
     elif user and not allow_plaintext_password:
+        how = "" if place else ": give https:// endpoints and the CA with --cacert"
         raise InvalidInput(
             "--user",
-            "passwords are only sent over TLS: give https:// endpoints and the CA with --cacert. If this etcd "
+            f"passwords are only sent over TLS{how}. If this etcd "
             "has no TLS, --allow-plaintext-password sends the password unencrypted (in an EtcdConnection: "
             "spec.auth.allowPlaintextPassword)",
         )
@@ -81,7 +87,9 @@ def read_address_map(path: str | None) -> AddressMap:
     return AddressMap.load(path, field="--etcd-address-map") if path else AddressMap()
 
 
-def _seeds(endpoints: tuple[str, ...], *, asked_for_tls: bool) -> tuple[Endpoint, ...]:
+def _seeds(
+    endpoints: tuple[str, ...], *, asked_for_tls: bool, of_profile: bool
+) -> tuple[Endpoint, ...]:
     # etcdctl reads the list as CSV, and ignores empty entries.
     entries = (
         each.strip().strip('"') for each in ",".join(endpoints or (DEFAULT_ENDPOINT,)).split(",")
@@ -90,6 +98,9 @@ def _seeds(endpoints: tuple[str, ...], *, asked_for_tls: bool) -> tuple[Endpoint
     parsed = [Endpoint.parse(text, secure=asked_for_tls, field="--endpoints") for text in texts]
     seeds = tuple(dict.fromkeys(parsed))
     plain = [seed for seed in seeds if not seed.secure]
+    if plain and of_profile:
+        fault = f"{plain[0]} is not encrypted, but this host's etcd has TLS: write https://"
+        raise InvalidInput("--endpoints", fault)
     if plain and asked_for_tls:
         raise InvalidInput(
             "--endpoints",

@@ -21,7 +21,8 @@ from etcdmaint.kube.resources import SECRETS
 
 _PASSWORD = "ETCD_ROOT_PASSWORD"  # noqa: S105  # a variable's name
 _FOR_CLIENTS = {ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE}
-_GIVE_PAIR = "Name a Secret with a client certificate in --client-secret, or give --cert and --key"
+_NAME_PAIR = "Name a Secret with a client certificate in --client-secret"
+_GIVE_PAIR = f"{_NAME_PAIR}, or give --cert and --key"
 # OpenSSL expands only such wildcards, and takes others by the letter. gRPC expands more.
 _WILDCARD = re.compile(r"\*(\.(?!-)[a-z\d-]+(?<!-)){2,}")
 _VERIFIABLE = re.compile(r"(\*\.)?[^.*]{1,63}(\.[^.*]{1,63})*")
@@ -153,7 +154,7 @@ async def _named_pair(reader: Reader, name: str) -> tuple[Credential, Credential
     refs = [KeyRef(SECRETS, name, each) for each in names]
     certificate, key = [Credential(ref, await reader.value(ref)) for ref in refs]
     if why := _unfit(certificate.value):
-        raise CredentialsUnavailable(f"{certificate.source} {why}. {_GIVE_PAIR}")
+        raise CredentialsUnavailable(f"{certificate.source} {why}. {_NAME_PAIR}")
     return certificate, key
 
 

@@ -35,7 +35,7 @@ from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.resources import ETCD_CLUSTERS, ETCD_MEMBERS, ETCD_SNAPSHOTS, PODS, ObjectRef
 from etcdmaint.kube.targets import cozystack
 from etcdmaint.kube.targets._namespace_hint import namespace_hint
-from etcdmaint.kube.targets.credentials import make_login, make_tls, read_secret
+from etcdmaint.kube.targets.credentials import SecretData, make_login, make_tls, read_secret
 from etcdmaint.kube.targets.own_etcd import OwnEtcdCheck
 from etcdmaint.target import Controllers, Fields, Target
 
@@ -60,6 +60,8 @@ class Clusters:
     control_plane_namespaces: frozenset[str] | None = None
     """Those whose objects may use this cluster's own etcd without credentials; None for all."""
     handshakes: Handshakes | None = field(default=None, compare=False, repr=False)
+    is_operator: bool = True
+    """Whether `api` has the rights that the chart grants, and not a person's."""
     _seen: WeakValueDictionary[object, LastSeen] = field(
         default_factory=WeakValueDictionary, init=False, compare=False, repr=False
     )
@@ -99,7 +101,7 @@ class Clusters:
         login = None
         if spec.auth is not None:
             ref = spec.auth.credentials_secret_ref
-            secret = await read_secret(self.api, namespace, ref.name)
+            secret = await self._secret(namespace, ref.name)
             login = (
                 Login("root", secret.text(ref.password_key))
                 if ref.password_key
@@ -148,14 +150,23 @@ class Clusters:
         check = OwnEtcdCheck(ref, access, int(metadata["resourceVersion"]))
         return replace(access, check_member=check)
 
+    async def _secret(self, namespace: str, name: str) -> SecretData:
+        remedy = (
+            f"Let the operator get this Secret, or add {namespace} to the Helm chart's value "
+            "secretNamespaces, which lets it get every Secret there"
+        )
+        return await read_secret(
+            self.api, namespace, name, if_denied=remedy if self.is_operator else ""
+        )
+
     async def _tls(self, namespace: str, spec: TlsSpec) -> Tls:
-        authority = await read_secret(self.api, namespace, spec.ca_secret_ref.name)
+        authority = await self._secret(namespace, spec.ca_secret_ref.name)
         key = spec.ca_secret_ref.key
         if (ref := spec.client_cert_secret_ref) is None:
             return make_tls(authority, key, server_name=spec.server_name)
         pair = ref.certificate_key, ref.private_key_key
         try:
-            identity = await read_secret(self.api, namespace, ref.name)
+            identity = await self._secret(namespace, ref.name)
             # It was named for an identity, so an empty one is a mistake, not a choice.
             for each in pair:
                 identity.require(each)
@@ -179,15 +190,14 @@ class Clusters:
         tls = login = None
         if secrets := cozystack.tls_secrets(cluster):
             authority, identity = [
-                await read_secret(self.api, namespace, secret) if secret else None
-                for secret in secrets
+                await self._secret(namespace, secret) if secret else None for secret in secrets
             ]
             assert authority is not None
             tls = make_tls(authority, identity=identity)
         if secret := cozystack.root_secret(cluster):
             if tls is None:
                 raise CredentialsUnavailable(f"EtcdCluster {name} has auth, but no TLS")
-            login = make_login(await read_secret(self.api, namespace, secret), user="root")
+            login = make_login(await self._secret(namespace, secret), user="root")
         uid = cluster["metadata"]["uid"]
         access = Access(
             tls=tls,

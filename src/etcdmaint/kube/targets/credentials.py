@@ -47,8 +47,13 @@ class SecretData:
         return text
 
 
-async def read_secret(api: KubeApi, namespace: str, name: str) -> SecretData:
-    """Read a Secret. Raises CredentialsUnavailable, or KubeError when the API does not answer."""
+async def read_secret(
+    api: KubeApi, namespace: str, name: str, *, if_denied: str = ""
+) -> SecretData:
+    """Read a Secret. `if_denied` follows the API server's refusal, which names the user and the right.
+
+    Raises CredentialsUnavailable, or KubeError when the API does not answer.
+    """
     try:
         secret = await api.get(SECRETS, namespace, name)
     except NotFound:
@@ -57,9 +62,10 @@ async def read_secret(api: KubeApi, namespace: str, name: str) -> SecretData:
         if error.status == 401:
             # Our own credentials, for the moment: nothing is wrong with the Secret.
             raise
+        # The client's own words for the request come first.
+        refusal = str(error).split(": ", 1)[-1].rstrip(".")
         raise CredentialsUnavailable(
-            f"Secret {namespace}/{name} may not be read: the Kubernetes API denies it. The Helm "
-            "chart's value secretNamespaces lists the namespaces where the operator may read Secrets"
+            f"Secret {namespace}/{name} may not be read: {refusal}{if_denied and '. '}{if_denied}"
         ) from None
     data: dict[str, bytes] = {}
     for key, value in (secret.get("data") or {}).items():

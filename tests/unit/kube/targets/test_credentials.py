@@ -8,9 +8,13 @@ from typing import Any
 
 import pytest
 
+from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.errors import CredentialsUnavailable
+from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import SECRETS
+from etcdmaint.kube.targets.clusters import Clusters
 from etcdmaint.kube.targets.credentials import SecretData, make_login, make_tls, read_secret
 from tests.unit.kube.fakes import FakeApi
 from tests.unit.kube.targets.objects import AUTHORITY, CA, PAIR, secret
@@ -110,3 +114,22 @@ def test_keys_never_touch_the_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     make_tls(CA, identity=secret(tls_crt=PAIR.certificate, tls_key=PAIR.key))
     assert list(tmp_path.iterdir()) == []
+
+
+async def test_the_operator_is_told_the_missing_right_and_the_charts_value():
+    refusal = 'User "operator" cannot get resource "secrets" in API group "" in the namespace "ns"'
+
+    class Refusing(FakeApi):
+        async def get(self, resource, *names):
+            if resource == SECRETS:
+                raise Forbidden(f"GET /api/v1/namespaces/ns/secrets/ca: {refusal}", status=403)
+            return await super().get(resource, *names)
+
+    api = Refusing()
+    spec = {"endpoints": ["https://etcd.invalid"], "tls": {"caSecretRef": {"name": "ca"}}}
+    metadata = {"name": "etcd", "creationTimestamp": "2026-01-01T00:00:00Z"}
+    api.put(ETCD_CONNECTIONS, {"metadata": metadata, "spec": spec})
+    with pytest.raises(CredentialsUnavailable) as refused:
+        await Clusters(api, AddressMap()).find("ns", ClusterRef(name="etcd", kind="EtcdConnection"))
+    assert str(refused.value).startswith(f"Secret ns/ca may not be read: {refusal}. ")
+    assert "add ns to the Helm chart's value secretNamespaces" in str(refused.value)

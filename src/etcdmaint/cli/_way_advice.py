@@ -1,0 +1,106 @@
+"""Fits the advice after a failure to the way in which the running command was told its etcd.
+
+The usual advice names etcdctl's flags. --connection, --statefulset and --profile each refuse some of those.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextvars import ContextVar
+
+_WAYS: ContextVar[tuple[str, ...]] = ContextVar("ways", default=())
+_ACCEPT_DOWN = "--accept-down MEMBER goes on without a member that is down"
+_ENDPOINTS = "the EtcdConnection's spec.endpoints"
+_SECRETS = "the Secrets that the EtcdConnection names"
+_ADDRESSES = "if the members run but their addresses do not work from here, use --etcd-address-map"
+_NAMES_ADDRESS = "and that the certificate names this address"
+_OWN_CERTIFICATE = (
+    "and the member's own certificate; --accept-down MEMBER goes on without that member"
+)
+_TLS = {
+    "--connection": _SECRETS,
+    "--statefulset": "the CA and the client certificate",
+    "--profile": "the CA and the client certificate on this host",
+}
+_AFTER_ERROR: Mapping[str, Mapping[str, str]] = {
+    "--connection": {
+        "TLSFailed": f"check {_SECRETS}, {_NAMES_ADDRESS}",
+        "MemberUnreachable": f"check {_ENDPOINTS} and the network; through NAT use --etcd-address-map",
+        "NotResponding": "over a slow connection, give a longer --dial-timeout; otherwise check "
+        f"{_ENDPOINTS} and the member's log",
+        "NotEtcd": f"put etcd's client address into {_ENDPOINTS} (usually port 2379)",
+        "Learner": f"add a voting member to {_ENDPOINTS}",
+        "AuthenticationRequired": "name a Secret with a password in the EtcdConnection's spec.auth",
+        "AuthenticationFailed": "check the password in the Secret of the EtcdConnection's spec.auth",
+        "AuthNotEnabled": "remove the EtcdConnection's spec.auth: this etcd does not ask for a user",
+        "PermissionDenied": f"maintenance needs a user with the role root: put one into {_SECRETS}",
+    },
+    "--statefulset": {
+        "TLSFailed": f"check {_TLS['--statefulset']}, and the member's log",
+        "MemberUnreachable": "check the member's Pod",
+        **dict.fromkeys(
+            ("RPCTimeout", "NotResponding"),
+            "read the Pod's log. If the member is being defragmented, wait for that. Over a slow "
+            "connection, give a longer --command-timeout",
+        ),
+        "NoQuorum": "get a majority of the Pods to run",
+        **dict.fromkeys(
+            ("WrongMember", "MixedClusters"),
+            "a Pod may have started with other data, or none: `etcdmaint diagnose` says what to do",
+        ),
+        "ConnectionLost": "ask `etcdmaint status` how the members are before anything else",
+        "NotEtcd": "check that this StatefulSet runs etcd itself, and no proxy",
+        "Learner": "get the Pod of a voting member to run",
+    },
+    "--profile": {"TLSFailed": f"check {_TLS['--profile']}, {_NAMES_ADDRESS}"},
+    "connect": dict.fromkeys(
+        ("AuthenticationRequired", "PermissionDenied"),
+        "this command writes no password into Kubernetes: make the EtcdConnection yourself, with spec.auth",
+    ),
+}
+_AFTER_REFUSAL: Mapping[str, Mapping[str, str]] = {
+    "--connection": {
+        **dict.fromkeys(("MemberUnreachable", "ConnectionLost"), f"{_ADDRESSES}; {_ACCEPT_DOWN}"),
+        "RPCTimeout": "read the member's log. If it is being defragmented, wait for that, and end a backup "
+        f"of it that is stuck. Otherwise, {_ADDRESSES}; {_ACCEPT_DOWN}",
+        **dict.fromkeys(("WrongMember", "NotEtcd"), _ADDRESSES),
+        "TLSFailed": f"check {_SECRETS}, {_OWN_CERTIFICATE}",
+        "NoQuorum": f"start the members that are down; {_ADDRESSES}",
+        "MixedClusters": f"list only members of one cluster in {_ENDPOINTS}",
+    },
+    "--statefulset": {
+        **_AFTER_ERROR["--statefulset"],
+        "MemberUnreachable": f"check the member's Pod; {_ACCEPT_DOWN}",
+        "TLSFailed": f"check {_TLS['--statefulset']}, {_OWN_CERTIFICATE}",
+    },
+    "--profile": {"TLSFailed": f"check {_TLS['--profile']}, {_OWN_CERTIFICATE}"},
+}
+
+
+def note_ways(*ways: str) -> None:
+    """Note the flag that names the running command's etcd, and the command if it refuses more flags."""
+    _WAYS.set(ways)
+
+
+def is_way(flag: str) -> bool:
+    """Whether this flag names the running command's etcd."""
+    return flag in _WAYS.get()
+
+
+def error_advice(reason: str) -> str:
+    """Return the next step after an error of any command; "" if the usual one holds."""
+    return _look_up(_AFTER_ERROR, reason)
+
+
+def refusal_advice(reason: str) -> str:
+    """Return the next step after a refused run; "" if the usual one holds."""
+    return _look_up(_AFTER_REFUSAL, reason)
+
+
+def another_user() -> str:
+    """Return the words for running a command as another user of etcd."""
+    return f"put another user into {_SECRETS}" if is_way("--connection") else "give another --user"
+
+
+def _look_up(table: Mapping[str, Mapping[str, str]], reason: str) -> str:
+    return next(filter(None, (table.get(way, {}).get(reason) for way in _WAYS.get())), "")
