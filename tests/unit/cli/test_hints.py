@@ -165,9 +165,9 @@ def test_the_files_of_a_profile_are_not_called_by_the_flags_that_it_refuses(run,
 @pytest.mark.parametrize(
     ("command", "flags"),
     [
-        ("defrag", "--endpoints, --profile, --connection or --statefulset"),
-        ("protect --keep=2m", "--endpoints or --profile"),
-        ("storage purge jobs --in-etcd", "--endpoints, --profile, --connection or --statefulset"),
+        ("defrag", "--statefulset, --profile, --connection or --endpoints"),
+        ("protect --keep=2m", "--profile or --endpoints"),
+        ("storage purge jobs --in-etcd", "--statefulset, --profile, --connection or --endpoints"),
     ],
 )
 def test_a_command_without_an_etcd_offers_only_its_own_ways(etcdmaint, command, flags):

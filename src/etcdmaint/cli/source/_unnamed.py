@@ -23,7 +23,7 @@ def naming_flags() -> str:
     offered = {each.opts[0] for each in options if not each.hidden}
     if context.params.get("in_etcd") is False:
         offered.discard("--statefulset")
-    flags = ("--endpoints", "--profile", "--connection", "--statefulset")
+    flags = ("--statefulset", "--profile", "--connection", "--endpoints")
     *first, last = (each for each in flags if each in offered)
     return f"{', '.join(first)} or {last}"
 
