@@ -1,0 +1,127 @@
+"""The limits of a rewrite's portions and defragmentations, on an etcd whose measurements the test sets."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from etcdmaint.errors import ClusterNotHealthy
+from etcdmaint.health.room import QuotaUsage, ValueSizes, file_room, headroom, room_in_batch
+from etcdmaint.rollout._batches import Batches, RoomMaker
+from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.rollout.plan import PendingValue
+from etcdmaint.storage.scan import EVERYTHING
+
+MIB = 1 << 20
+QUOTA = 2 << 30
+LARGE = ValueSizes.of([(MIB, 1000)])
+
+
+def usage(in_use, file, **more):
+    return QuotaUsage(int(in_use * QUOTA), QUOTA, int((1 - file) * QUOTA), **more)
+
+
+def stored(revision, size):
+    return SimpleNamespace(mod_revision=revision, key=b"", value=range(size))
+
+
+def worklist(number, size, span=EVERYTHING):
+    """Values that lie side by side, and keep their size."""
+    work = Worklist([span])
+    work.take([stored(at, size) for at in range(number)])
+    work.add(PendingValue(at, b"%d" % at, size) for at in range(number))
+    return work
+
+
+class Etcd:
+    """Nothing that is done to it changes `usage`. `batches` has the bytes between compactions."""
+
+    def __init__(self, usage):
+        self.usage = usage
+        self.portions = []
+        self.batches = [0]
+        self.compact = AsyncMock(side_effect=lambda: self.batches.append(0))
+        self.defragment = AsyncMock(side_effect=[None] * 10)
+
+    async def measure(self):
+        return self.usage
+
+    async def write(self, values):
+        self.portions.append(sum(each.size for each in values))
+        self.batches[-1] += self.portions[-1]
+
+    async def rewrite(self, work, *, defragments=True, feed=None):
+        maker = RoomMaker(self.compact, self.defragment if defragments else None, feed)
+        await Batches(work, self.measure, self.write, maker).run()
+
+
+async def test_small_neighbors_are_read_before_a_compaction_is_asked_for():
+    async def feed(_progress, take):
+        take([stored(at, 100) for at in range(100, 200)])
+
+    etcd = Etcd(usage(0.5, 0.94, values=LARGE))
+    await etcd.rewrite(worklist(100, 1000, (b"a", b"b")), feed=feed)
+    assert etcd.batches == [100_000]
+
+
+async def test_a_portion_has_at_most_8_mib_however_much_room_there_is():
+    etcd = Etcd(usage(0.1, 0.1))
+    await etcd.rewrite(worklist(40, MIB))
+    assert sum(etcd.portions) == 40 * MIB
+    assert max(etcd.portions) <= 8 * MIB
+
+
+async def test_what_was_written_counts_while_another_compaction_hides_it():
+    etcd = Etcd(usage(0.5, 0.9))
+    await etcd.rewrite(worklist(300, MIB), defragments=False)
+    # The file has not grown, but a compaction beside a backup copies each new value once.
+    assert max(etcd.batches) <= file_room(etcd.usage)
+
+
+async def test_a_defragmentation_that_has_made_no_room_is_not_repeated():
+    etcd = Etcd(usage(0.5, 0.96))
+    with pytest.raises(ClusterNotHealthy, match="no room"):
+        await etcd.rewrite(worklist(10, MIB))
+    assert (etcd.defragment.await_count, etcd.portions) == (1, [])
+
+
+@pytest.mark.parametrize(("reason", "defragmentations"), [("MembersDiffer", 0), ("NoRoom", 1)])
+async def test_a_refused_compaction_gets_a_defragmentation_only_for_room(reason, defragmentations):
+    etcd = Etcd(usage(0.5, 0.96))
+    etcd.compact.side_effect = ClusterNotHealthy(reason, "refused")
+    with pytest.raises(ClusterNotHealthy, match="refused"):
+        await etcd.rewrite(worklist(10, MIB))
+    assert etcd.defragment.await_count == defragmentations
+
+
+async def test_after_a_defragmentation_without_gain_the_batches_go_on_without_more():
+    etcd = Etcd(usage(0.5, 0.93))
+    await etcd.rewrite(worklist(200, MIB))
+    assert len(etcd.batches) > 5
+    assert etcd.defragment.await_count == 1
+
+
+def test_unread_neighbors_count_as_the_largest_values():
+    work = worklist(100, 1000, (b"a", b"b"))
+    assert work.fits_at_once(usage(0.5, 0.94))
+    assert not work.fits_at_once(usage(0.5, 0.94, values=LARGE))
+
+
+def test_a_value_that_stays_on_a_page_has_the_whole_page_copied():
+    work = Worklist([EVERYTHING])
+    work.take([stored(at, 1800) for at in range(3000)])
+    work.add(PendingValue(at, b"%d" % at, 0) for at in range(0, 3000, 3))
+    empty = usage(0.1, 0.9)
+    assert file_room(empty) - work.room(empty, 0, 1000, 0) >= 1000 * 4096
+
+
+def test_a_batch_leaves_the_headroom_in_which_nospace_can_be_disarmed():
+    nearly_full = usage(0.89, 0.89)
+    assert room_in_batch(nearly_full, 0, 1) == headroom(nearly_full) < file_room(nearly_full)
+
+
+def test_a_batch_leaves_room_for_the_compaction_of_earlier_history():
+    compacted = usage(0.5, 0.9, values=LARGE)
+    assert room_in_batch(compacted, 30 * MIB, 10, 0, 0) >= 30 * MIB
+    assert room_in_batch(replace(compacted, history=100), 30 * MIB, 10, 0, 0) < 0
