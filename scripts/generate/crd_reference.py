@@ -42,6 +42,9 @@ those of the object's own namespace.
 Use it if the installed CRD lacks that field. Cozystack's controller ignores both. |
 | `etcdmaint.io/allow-unsafe-version` | EtcdDefrag, EtcdDefragPolicy | An etcd version, such as `3.5.2`, \
 that may be defragmented although it is known to lose data. A policy copies it to its runs. |
+| `etcdmaint.io/wait-for-writes` | EtcdDefrag | Any value but `false`: the run \
+[waits while clients write much](defragmentation.md#while-clients-write-much). \
+A migration sets it on its runs. |
 | `etcdmaint.io/compaction-interval` | EtcdCluster | As `spec.compaction.interval` of an EtcdConnection. |
 | `etcdmaint.io/quota-protection` | EtcdCluster | The fields of an EtcdConnection's `spec.quotaProtection`, \
 such as `earlyCompaction,rescue,minHistory=2m`. |

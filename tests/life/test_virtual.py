@@ -23,8 +23,6 @@ SAMPLE = (0, 3, 7, 12, 13, 22, 26)
 FAILED = (2, 29, 37, 53, 76, 93, 112, 116, 143, 147, 656, 802)
 """A seed that has ever failed stays here. Any change of what `Scene.draw` draws makes other scenes of them."""
 LIMITS = {
-    # As in 802, but the turn is that of a rescue.
-    147: ("it was not Protected afterwards", "is now of cluster"),
     # A frozen operator notices a power cut so late that the probe can have caused the restart.
     656: (
         "a run did not defragment ['host-2'] and end, with Ready and Healthy True",
@@ -58,6 +56,17 @@ def test_the_default_setup_ends_no_worse_than_its_twin_and_goes_on_working(seed)
         assert any(cause in line for line in log)
         pytest.xfail(f"{cause}: docs/reference/defragmentation.md states this limit")
     assert faults == []
+
+
+def test_a_migration_defragments_only_after_a_burst():
+    """Early compaction holds this burst, unless a member is blocked."""
+    scene = Scene.draw(147)
+    replacement, _ = scene.events
+    outcome, log = play(replace(scene, events=(replacement,)))
+    assert (outcome.refused, outcome.faults) == (0, [])
+    migration, _, _ = "\n".join(log).partition("the events have ended")
+    assert "the migration has failed" not in migration
+    assert migration.index("WriteBurst") < migration.index("etcd: turn")
 
 
 def test_a_rescue_does_not_wait_for_a_run_whose_cluster_was_restored():

@@ -12,6 +12,7 @@ from etcdmaint.api.names import (
     ALLOW_UNSAFE_VERSION_ANNOTATION,
     DRY_RUN_ANNOTATION,
     PAUSED_ANNOTATION,
+    WAIT_FOR_WRITES_ANNOTATION,
 )
 from etcdmaint.api.objects import part_of
 from etcdmaint.api.schema import OBJECTS, Model, Status, parse
@@ -34,6 +35,11 @@ def asks_for_dry_run(run: Mapping[str, Any]) -> bool:
     """Whether an EtcdDefrag is a dry run, by its spec or its annotation (D8), however odd its spec is."""
     annotations = part_of(run, "metadata").get("annotations")
     return part_of(run, "spec").get("dryRun") is True or is_dry_run(annotations)
+
+
+def waits_for_writes(annotations: object) -> bool:
+    """Whether the annotation has a run wait while clients write much: any value but `false` does."""
+    return _switched_on(annotations, WAIT_FOR_WRITES_ANNOTATION)
 
 
 def _switched_on(annotations: object, name: str) -> bool:

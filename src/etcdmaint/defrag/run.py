@@ -45,6 +45,7 @@ class RunRequest:
     to a person. NOSPACE is disarmed with files of at most `disarm_below` of their quota. A run that
     `waits_for_room` begins no member while the writes of its turn may fill etcd, and skips a leader whose
     transfer has no room; any other warns. With `leader_may_stay`, such a leader is treated as with `Auto`.
+    A run that `waits_for_writes` has the same wait for writes, but skips no leader.
     """
 
     name: str
@@ -65,6 +66,7 @@ class RunRequest:
     disarm_below: Fraction = HEADROOM_LIMIT
     waits_for_room: bool = False
     leader_may_stay: bool = False
+    waits_for_writes: bool = False
 
     @property
     def of_policy(self) -> bool:

@@ -205,6 +205,7 @@ class DefragController(Controller[SharedObject]):
             age=own.api.age(it.obj),
             unattended=True,
             waits_for_room=bool(controller_of(it.obj)),
+            waits_for_writes=defrag.waits_for_writes,
         )
         key = (it.ref.namespace, cluster.name, cluster.kind)
         deps = RunDependencies(

@@ -15,7 +15,7 @@ from typing import Final, TypeVar
 
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.defrag import ETCD_DEFRAGS
-from etcdmaint.api.names import Resource
+from etcdmaint.api.names import WAIT_FOR_WRITES_ANNOTATION, Resource
 from etcdmaint.compression.resources import Location
 from etcdmaint.kube.client import Conflict, Json, KubeApi, KubeError, NotFound, Unavailable
 from etcdmaint.kube.resources import FIELD_MANAGER, ObjectRef
@@ -57,11 +57,15 @@ def migration(name: str, group: str, plural: str) -> Json:
 
 
 def defragmentation(metadata: Json, cluster_ref: Json) -> Json:
-    """Build the EtcdDefrag that gives back the space of the old revisions, on every member."""
+    """Build the EtcdDefrag that gives back the space of the old revisions, on every member.
+
+    No person chooses its moment, and a member that is blocked in a burst of writes can arm NOSPACE.
+    """
+    annotations = {**metadata.get("annotations", {}), WAIT_FOR_WRITES_ANNOTATION: "true"}
     return {
         "apiVersion": ETCD_DEFRAGS.api_version,
         "kind": ETCD_DEFRAGS.kind,
-        "metadata": metadata,
+        "metadata": {**metadata, "annotations": annotations},
         "spec": {"clusterRef": cluster_ref, "rule": {"all": True}},
     }
 

@@ -29,6 +29,7 @@ from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.handlers.runtime import _kopf_loop
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.kube.leases import LeaseTiming
+from etcdmaint.rollout.migrations import defragmentation
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.rollout.portions import migrate_in_portions
 from etcdmaint.storage.value_sizes import ValueSizeSampler
@@ -556,11 +557,7 @@ class _Chore:
     async def defragment(self):
         stage, self._runs = self._stage, self._runs + 1
         await stage.until(lambda: stage.api.up and stage.etcd.door, 300)
-        spec = {"clusterRef": story.default_setup(())[1]["clusterRef"], "rule": {"all": True}}
-        stage._create(
-            path_of("etcddefrags", NAMESPACE, f"migration-{self._runs}"),
-            DEFRAG_API,
-            "EtcdDefrag",
-            spec,
-        )
+        cluster = story.default_setup(())[1]["clusterRef"]
+        run = defragmentation({"name": f"migration-{self._runs}"}, cluster)
+        stage.api.serve("POST", path_of("etcddefrags", NAMESPACE), run)
         await stage.until(stage.is_idle, 900)

@@ -37,6 +37,7 @@ def decide(transfer=None, **observed):
 
 
 PERSON, BURST, COMPACTS = {"of_policy": False}, {"burst": True}, {"compaction_wait": 200}
+MIGRATION = PERSON | {"waits_for_writes": True}
 PATRONI = Lease(ttl=30, age=4, size=200, renewed_at=10)
 API_SERVER = Lease(ttl=15, age=4, size=200, of_kubernetes=True)
 BEGUN = Leases(events(60).sample[:10])
@@ -45,6 +46,7 @@ TABLE = {
     "quiet": ({}, "BEGIN"),
     "burst": (BURST, "MAKE_WAY WriteBurst"),
     "burst, a person": (BURST | PERSON, "BEGIN !NoRoomForWrites"),
+    "burst, a migration": (BURST | MIGRATION, "MAKE_WAY WriteBurst"),
     "burst, dry": (BURST | {"dry_run": True}, "BEGIN !NoRoomForWrites"),
     "burst, not due": (BURST | {"due": False}, "BEGIN"),
     "burst, NOSPACE": (BURST | {"full": True}, "BEGIN"),
@@ -54,6 +56,7 @@ TABLE = {
     "a flood, too fast for a turn": (BURST | grows(83, 47, 40), "MAKE_WAY WriteBurst"),
     "writes fit": ({"write_rate": QUOTA / 150}, "BEGIN"),
     "writes do not fit": ({"write_rate": QUOTA / 100}, "MAKE_WAY NoRoomForWrites"),
+    "nor in a migration": (MIGRATION | {"write_rate": QUOTA / 100}, "MAKE_WAY NoRoomForWrites"),
     "they fit even less later": (grows(83, 55, 100), "BEGIN !NoRoomForWrites"),
     "writes, no quota": (sizes(83, 55, None) | {"write_rate": QUOTA}, "BEGIN"),
     "compaction": (COMPACTS, "WAIT Compacting"),

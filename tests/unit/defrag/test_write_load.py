@@ -46,8 +46,9 @@ def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, **reques
     return timeless(main()), began, waits
 
 
-def test_a_policys_run_waits_for_the_end_of_a_burst_without_the_lock():
-    state, began, waits = play(burst=(0, 600), waits_for_room=True)
+@pytest.mark.parametrize("flag", ["waits_for_room", "waits_for_writes"])
+def test_a_run_of_a_policy_or_a_migration_waits_for_the_end_of_a_burst_without_the_lock(flag):
+    state, began, waits = play(burst=(0, 600), **{flag: True})
     assert (state.defragmented, waits) == (3, {(Phase.PENDING, "WriteBurst")})
     assert 600 <= began[0] < 620
 

@@ -27,10 +27,11 @@ _MAY_FILL: Final = "etcd may fill up during the defragmentation"
 
 
 def writes(it: Inputs) -> Result:
-    """A policy's run waits while the writes of a turn may not fit. Any other warns."""
+    """A run of a policy or a migration waits while the writes of a turn may not fit. Any other warns."""
     if not it.due or not (load := _load(it)):
         return GO
-    if it.of_policy and not (it.dry_run or _waiting_is_worse(it, _BURST_LASTS)):
+    may_wait = it.of_policy or it.waits_for_writes
+    if may_wait and not (it.dry_run or _waiting_is_worse(it, _BURST_LASTS)):
         return wait(NoRoom(*load, it.member_id, it.expected))
     return replace(GO, warnings=(("NoRoomForWrites", _MAY_FILL, load[1]),))
 

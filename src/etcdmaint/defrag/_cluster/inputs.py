@@ -48,6 +48,7 @@ class Inputs:
     expected: float = 0.0
     due: bool = True
     of_policy: bool = False
+    waits_for_writes: bool = False
     dry_run: bool = False
     full: bool = False
     """Whether NOSPACE is armed."""
