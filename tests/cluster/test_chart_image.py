@@ -55,6 +55,7 @@ OF_A_PUBLISHED_CHART = {
     DEFAULT: [
         ((None, None, None), DEFAULT, PULLED),
         ((None, None, CORP), f"{CORP}/etcdmaint/etcdmaint", PULLED),
+        (("", "platform/etcdmaint", CORP), f"{CORP}/platform/etcdmaint", PULLED),
         (("", None, CORP), "etcdmaint/etcdmaint", NEVER),
     ],
     "host.example:5000/my.team/etcdmaint": [
