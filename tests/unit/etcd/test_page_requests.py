@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 import gzip
+import socket
+import struct
 from collections import deque
 from unittest.mock import Mock
 from weakref import WeakSet
@@ -175,6 +177,7 @@ async def test_a_client_keeps_the_second_connection_until_it_is_closed(server):
         assert [(await cluster.metrics(1)).defrag_count for _ in range(4)] == [1, 2, 3, 4]
     await server.all_are_closed()
     assert server.asked == [0, 1, 1, 1]
+    assert server.heads[0].startswith(b"GET /metrics HTTP/1.1\r\n")
     assert b"\r\nAccept-Encoding: gzip\r\n" in server.heads[0]
     assert shared.readable_pages == {1: server.at}
 
@@ -184,9 +187,16 @@ async def test_without_a_client_no_connection_is_kept(server):
     await server.all_are_closed()
 
 
+def reset(writer):
+    linger = struct.pack("ii", 1, 0)
+    writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger)
+    writer.transport.abort()
+
+
 @pytest.mark.parametrize(
     "mishap",
     [
+        pytest.param(reset, id="reset"),
         pytest.param(lambda writer: writer.transport.abort(), id="closed"),
         pytest.param(lambda writer: writer.write(b"HTTP/1.1 408 -\r\n\r\n"), id="a proxy gave up"),
         pytest.param(lambda w: (w.write(as_etcd(9)[:-20]), w.close()), id="half a page"),
