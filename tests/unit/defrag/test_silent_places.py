@@ -4,13 +4,14 @@ The limit is one run. Each etcd is a fake. tests/etcd/test_sweep_places.py pause
 """
 
 import asyncio
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
 
 from etcdmaint.defrag._locking.lock import LOCK_KEY
 from etcdmaint.defrag.admission import Queued, RunQueue
-from etcdmaint.errors import MemberUnreachable, RPCTimeout
+from etcdmaint.errors import CredentialsUnavailable, MemberUnreachable, RPCTimeout
 from etcdmaint.etcd.reachability import Unreachable
 
 from .places import asked, elsewhere, other_process, start
@@ -135,6 +136,16 @@ def test_a_successor_that_reaches_no_member_goes_by_its_dial(seconds, shown, kee
     timeless(main())
 
 
+def test_a_successor_that_cannot_dial_keeps_no_place():
+    async def main():
+        it = await Silence().begin()
+        it.connect_fails = CredentialsUnavailable("the Secret is gone")
+        await it.restart_operator()
+        assert not await it.holds_up_others()
+
+    timeless(main())
+
+
 def test_a_killed_member_gets_no_place_from_others_that_hang():
     async def main():
         it = await Silence(Unreachable.REFUSED).begin()
@@ -155,9 +166,10 @@ def test_stopping_the_member_frees_the_place():
     timeless(main())
 
 
-def test_a_run_of_slow_turns_keeps_its_place_to_its_end():
+def test_a_run_of_slow_turns_keeps_its_place_to_its_end_also_in_a_short_wait():
     async def main():
         it = await Silence(None, takes=100.0).begin(5)
+        it.world.members[1].lags_until = 110.0
         other, later = elsewhere(it.queue)
         while not it.run.done():
             assert (it.queue.free <= 0, asked(other)) == (True, 0)
@@ -226,9 +238,9 @@ def test_nor_one_that_has_begun_and_has_given_its_place_up(left_for):
 
 def test_full_etcds_take_that_place_one_at_a_time_and_the_silent_run_waits_for_them():
     async def main():
-        it = await Silence(None, takes=120.0).begin()
+        it = await Silence(None, takes=74.0).begin(60)
         first, run = elsewhere(it.queue, 40.0, nospace=True)
-        await asyncio.sleep(5)
+        await asyncio.sleep(12)
         second, _ = elsewhere(it.queue, name="a/second", cluster_id=3, nospace=True)
         await asyncio.sleep(60)
         assert (asked(first), run.done()) == (2, False)
@@ -299,3 +311,23 @@ def test_of_two_full_etcds_that_of_the_namespace_with_fewer_runs_goes_first():
     with pytest.raises(Queued):
         queue.check(own)
     queue.check(foreign)
+
+
+@pytest.mark.parametrize("is_silent", [False, True])
+def test_a_full_etcd_passes_a_run_that_is_next_only_beside_a_silent_member(is_silent):
+    queue = RunQueue(limit=1)
+    first, returning, full = (queue.arrive(f"a/{n}", "2026", f"ref{n}") for n in range(3))
+    returning.running = returning.idle = returning.crowded = full.full = True
+    first.silent = is_silent
+    assert queue.has_room("a", (), full=True) == is_silent
+    with nullcontext() if is_silent else pytest.raises(Queued):
+        queue.check(full)
+
+
+def test_a_resumed_run_does_not_wait_for_its_own_place_and_has_it_for_good_at_its_next_member():
+    queue = RunQueue(limit=1)
+    ticket = queue.arrive("a/run", "", "ref")
+    ticket.silent = True
+    queue.start(ticket, 1)
+    queue.take_place(ticket)
+    assert not queue.has_room("b", (), full=True)
