@@ -3,11 +3,13 @@
 One replica of the image's program runs under a CFS quota, and is probed and scraped as the chart asks. Its
 EtcdConnections have compaction and quota protection, and share real etcds of three members (see `fleet`).
 
-hung   30 clusters at 100m. All but one hang, and 45 s later that one is filled. After its rescue, they return.
-fleet  200 clusters at 200m, each with a policy and its 20 finished runs (see `bench_policies`). Once all are
-       Ready, the policies are due in the same minute.
+rescue  30 clusters at 100m. One is filled three times: while the others are idle, once they have hung for
+        45 s, and while each of them has a run to do.
+fleet   200 clusters at 200m, each with a policy and its 20 finished runs (see `bench_policies`). Once all are
+        Ready, the policies are due in the same minute. Each etcd holds 8 MiB, and no run moves a leader: in
+        a shared etcd, that would change the status of every connection.
 
-Each version has servers of its own, one after the other. `--before=CHECKOUT` adds the bundle of another
+The versions run side by side, each with servers of its own. `--before=CHECKOUT` adds the bundle of another
 checkout, and ETCDMAINT_BEFORE a version as it is installed. Each wait has a limit, and a scene ends if its
 clusters do not become Ready. It fails if this checkout misses a goal. No memory limit is enforced.
 """
@@ -25,6 +27,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 
 from scripts.distribution import bundle
@@ -32,7 +35,7 @@ from tests.bench import bench_policies, starved
 from tests.bench.bench_policies import NAMESPACE
 from tests.bench.fleet import CLUSTERS, add_connection, memory_limit
 from tests.bench.page import installations, table
-from tests.cluster.objects import condition, install_crds, path_of, runs
+from tests.cluster.objects import ask, condition, install_crds, path_of, runs
 from tests.cluster.operators import grant_in
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
@@ -45,6 +48,13 @@ BEFORE = "etcdmaint before"
 QUOTA = 32 << 20
 HANG = 45
 """Seconds for which the others hang before the one is filled."""
+RESCUE = 60
+"""The goal for a rescue beside other work, in seconds."""
+MULTIPLE = 2.5
+"""… and as a multiple of the rescue alone."""
+LIVE = 8 << 20
+COMPLETE_RUNS = 15
+"""The goal for the fleet's first three minutes."""
 WITHOUT_METRICS = "Clients that read a snapshot are not noticed"
 """The note of a run that has gone on without a member's /metrics."""
 
@@ -52,7 +62,8 @@ WITHOUT_METRICS = "Clients that read a snapshot are not noticed"
 class Stage:
     """The servers of one scene and one version, and the figures that were taken on them."""
 
-    def __init__(self, folder, stack, program, options):
+    def __init__(self, folder, stack, version, program, options):
+        self.version = version
         self.folder = folder
         self.program = program
         self.options = options
@@ -90,7 +101,7 @@ class Stage:
         self.operator = self._stack.enter_context(operator)
 
     def note(self, row, figure, *, missed=False):
-        print(f"  {row}: {figure}", file=sys.stderr, flush=True)
+        print(f"  {self.version}: {row}: {figure}", file=sys.stderr, flush=True)
         self.figures[row] = str(figure)
         if missed:
             self.missed.append(row)
@@ -157,40 +168,78 @@ def refuses(door, size):
     return False
 
 
-def play_hung(stage):
+def time_rescue(stage, etcd, beside, goal=None):
+    """Fill the etcd, and return the seconds until it accepts writes again, or None."""
+    door = etcd.members[0].gateway
+    wait_until(lambda: refuses(door, 400_000), "etcd is full", 120, pause=0)
+    began = time.monotonic()
+    rescued = stage.time(
+        f"A rescue {beside}",
+        lambda: refuses(door, 1) is False,
+        wanted=1,
+        since=began,
+        limit=180,
+        goal=goal,
+    )
+    return time.monotonic() - began if rescued else None
+
+
+def play_rescue(stage):
     count = stage.options.clusters
-    own, shared = stage.start_etcds(2)
+    own, *shared = stage.start_etcds(max(2, min(count, stage.options.etcds)))
     for number in range(count):
-        stage.connect(number, shared if number else own)
+        stage.connect(number, shared[number % len(shared)] if number else own)
     stage.start_operator()
     if not stage.time_readiness("the start", since=stage.operator.began, limit=240):
         stage.missed.append("All Ready after the start")
         return
-    for member in shared.members:
+    alone = time_rescue(stage, own, "alone")
+    for play in rescue_beside_hung, rescue_beside_runs:
+        wait_until(lambda: stage.having("Protected") == count, "all are protected", 300, pause=2)
+        beside, seconds = play(stage, own, shared)
+        if alone and seconds:
+            row = f"… {beside}, as a multiple (goal: {MULTIPLE})"
+            stage.note(row, f"{seconds / alone:.1f}", missed=seconds > MULTIPLE * alone)
+    stage.note_memory("in all")
+
+
+def rescue_beside_hung(stage, own, shared):
+    members = [member for etcd in shared for member in etcd.members]
+    for member in members:
         member.pause()
     time.sleep(HANG)
-    door = own.members[0].gateway
-    wait_until(lambda: refuses(door, 400_000), "etcd is full", 120, pause=0)
-    stage.time(
-        "The full one accepts writes again",
-        lambda: refuses(door, 1) is False,
-        wanted=1,
-        since=time.monotonic(),
-        limit=120,
-        goal=90,
-    )
+    beside = "while the others hang"
+    seconds = time_rescue(stage, own, beside, goal=RESCUE)
     # A condition that has never turned False says nothing about their return.
-    stage.note("Shown as not Ready before their return", count - stage.having("Ready"))
-    for member in shared.members:
+    not_ready = stage.options.clusters - stage.having("Ready")
+    stage.note("Shown as not Ready before their return", not_ready)
+    for member in members:
         member.resume()
-    stage.time_readiness("their return", since=time.monotonic(), limit=90, goal=60)
-    stage.note_memory("in all")
+    stage.time_readiness("their return", since=time.monotonic(), limit=120, goal=60)
+    return beside, seconds
+
+
+def rescue_beside_runs(stage, own, _shared):
+    plane = stage.plane
+    for number in range(1, stage.options.clusters):
+        ask(plane, NAMESPACE, name=f"e{number}", cluster=f"e{number}")
+
+    def has_begun():
+        return any(each.get("status", {}).get("startedAt") for each in runs(plane, NAMESPACE))
+
+    wait_until(has_begun, "a run has begun", 300, pause=2)
+    beside = "beside the others' runs"
+    seconds = time_rescue(stage, own, beside, goal=RESCUE)
+    stage.note("Runs that had ended by then", len(bench_policies.ended_runs(stage.operator)))
+    return beside, seconds
 
 
 def play_fleet(stage):
     plane = stage.plane
     count = stage.options.clusters
     etcds = stage.start_etcds(min(count, stage.options.etcds))
+    for etcd in etcds:
+        etcd.fill(bytes_live=LIVE, value_size=20_000, compact=False)
     stage.connect(0, etcds[0])
     status = bench_policies.real_status(stage.folder, plane, stage.program)
     unmeasured = {"status": {"conditions": None}}
@@ -211,7 +260,7 @@ def run_policies(stage):
     count = stage.options.clusters
     # The operator has at least half a minute to learn of the new schedules.
     due = (datetime.now(UTC) + timedelta(seconds=90)).replace(second=0, microsecond=0)
-    change = {"spec": {"schedule": bench_policies.schedule_at(due)}}
+    change = {"spec": {"schedule": bench_policies.schedule_at(due), "leaderTransfer": "Never"}}
     for number in range(count):
         plane.api.request("PATCH", path_of("etcddefragpolicies", NAMESPACE, f"e{number}"), change)
     stage.time(
@@ -228,28 +277,34 @@ def run_policies(stage):
         if datetime.fromisoformat(run["metadata"]["creationTimestamp"]) >= due
     ]
     phases = Counter(each.get("phase", "without a status") for each in made)
-    stage.note("Runs", ", ".join(f"{n} {phase}" for phase, n in sorted(phases.items())) or "none")
+    stage.note(
+        f"Runs (goal: {COMPLETE_RUNS} Complete)",
+        ", ".join(f"{n} {phase}" for phase, n in sorted(phases.items())) or "none",
+        missed=phases["Complete"] < COMPLETE_RUNS,
+    )
     stage.note(
         "Runs that went on without /metrics",
         sum(WITHOUT_METRICS in json.dumps(each) for each in made),
     )
-    stage.note("Ready at the end", stage.having("Ready"))
+    ready = stage.having("Ready")
+    stage.note("Ready at the end (goal: all)", ready, missed=ready < count)
 
 
 SCENES = {
-    "hung": (play_hung, {"clusters": 30, "cpu": 100}),
+    "rescue": (play_rescue, {"clusters": 30, "cpu": 100}),
     "fleet": (play_fleet, {"clusters": CLUSTERS, "cpu": 200}),
 }
 
 
-def measure(play, program, options):
+def measure(play, options, version, program):
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
-        stage = Stage(Path(folder), stack, program, options)
+        stage = Stage(Path(folder), stack, version, program, options)
         play(stage)
         stage.note_health()
         if options.logs:
             options.logs.mkdir(parents=True, exist_ok=True)
-            print(f"  {shutil.copy(stage.operator.log, options.logs)}", file=sys.stderr)
+            kept = options.logs / f"{play.__name__} {version}.log"
+            print(f"  {shutil.copy(stage.operator.log, kept)}", file=sys.stderr)
     return stage
 
 
@@ -282,7 +337,7 @@ def parse_options():
     add("--only", choices=("now", "before"), help="measure one version")
     add("--clusters", type=int, help="in place of the scene's number")
     add("--cpu", type=int, metavar="MILLICORES", help="in place of the scene's quota")
-    add("--etcds", type=int, default=bench_policies.ETCDS, help="the real etcds of the fleet")
+    add("--etcds", type=int, default=bench_policies.ETCDS, help="the number of real etcds")
     add("--history", type=int, default=bench_policies.HISTORY, help="finished runs of each policy")
     add("--patience", type=float, default=1, help="multiplies the limit of each wait")
     add("--logs", type=Path, metavar="FOLDER", help="keep the operator's logs there")
@@ -309,10 +364,10 @@ def main():
         sizes = {name: getattr(given, name) or value for name, value in defaults.items()}
         options = argparse.Namespace(**(vars(given) | sizes))
         title = f"{scene}: {options.clusters} clusters at {options.cpu}m"
-        stages = {}
-        for version, program in versions.items():
-            print(f"{title}, {version}", file=sys.stderr, flush=True)
-            stages[version] = measure(play, program, options)
+        print(title, file=sys.stderr, flush=True)
+        with ThreadPoolExecutor() as pool:
+            played = pool.map(partial(measure, play, options), versions, versions.values())
+            stages = {each.version: each for each in played}
         names = dict.fromkeys(row for each in stages.values() for row in each.figures)
         rows = [(row, *(each.figures.get(row, "-") for each in stages.values())) for row in names]
         print(table((title, *stages), rows), end="\n\n", flush=True)

@@ -91,7 +91,7 @@ class StarvedOperator(DeployedOperator):
         self.began = None
         self._startup = _probe(address, "startup")
         self._millicores = millicores
-        self._group = _cpu_groups() / f"etcdmaint-bench-{os.getpid()}"
+        self._group = _cpu_groups() / f"etcdmaint-bench-{os.getpid()}-{self.port}"
         self._over = threading.Event()
         self._cleanup = ExitStack()
         enter = 'echo $$ >"$0" && exec "$@"'
@@ -106,6 +106,7 @@ class StarvedOperator(DeployedOperator):
             # Under the quota, even its exit takes seconds.
             stack.callback(self._allow, "max" if has_cgroup_v2() else -1)
             self._allow(self._millicores * 100)
+            self._raise_weight()
             self.began = time.monotonic()
             self.server.start()
             threading.Thread(target=self._call_as_the_chart_asks, daemon=True).start()
@@ -126,6 +127,11 @@ class StarvedOperator(DeployedOperator):
         """Set the CPU time for each tenth of a second."""
         name = "cpu.max" if has_cgroup_v2() else "cpu.cfs_quota_us"
         (self._group / name).write_text(str(microseconds))
+
+    def _raise_weight(self):
+        """Have it get its whole quota on a busy machine."""
+        name, weight = ("cpu.weight", 800) if has_cgroup_v2() else ("cpu.shares", 8192)
+        (self._group / name).write_text(str(weight))
 
     def _call_as_the_chart_asks(self):
         while not self._startup.call():
