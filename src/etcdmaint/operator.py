@@ -38,6 +38,7 @@ from etcdmaint.etcd.endpoint import AddressMap
 from etcdmaint.file_limit import raise_file_limit
 from etcdmaint.handlers._ended_brakes import warn_of_ended_brakes
 from etcdmaint.handlers.clusters._contenders import ClusterContenders, ConnectionContenders
+from etcdmaint.handlers.clusters._outages import Outages
 from etcdmaint.handlers.clusters.cluster import ClusterController
 from etcdmaint.handlers.clusters.compaction import show_compactors
 from etcdmaint.handlers.clusters.connection import ConnectionController
@@ -168,6 +169,9 @@ class _Term:
         policies.know_clusters(connections, clusters)
         policies.after_run += (connections.note_run, clusters.note_run)
         self.defrags.clusters = protections
+        outages = Outages(protections, (connections, clusters), policies)
+        deps.precedence.is_rescuing = outages.is_rescuing
+        deps.precedence.is_urgent = outages.is_urgent
         floods = ConnectionFloods(deps, protections[0])
         connections.protection = floods
         protections[0].on_condition = floods.on_condition = connections.wake
@@ -229,7 +233,7 @@ class Operator:
         )
         self._handshakes = Handshakes()
         self._build(address_map, lease_timing)
-        self._heartbeat = Heartbeat(self._clock, metrics.EVENT_LOOP_LAG.observe)
+        self._heartbeat = Heartbeat(self._clock, self._note_lag)
         self.live: Checks = {"loop": self._heartbeat}
         self.ready: Checks = {"kubernetes": self._unreachable}
 
@@ -271,6 +275,10 @@ class Operator:
         self._contenders = ConnectionContenders(*contending), ClusterContenders(*contending)
         self._term = _Term(self._deps, options, self._protections, self._compactors)
         metrics.StateCollector(self._show_state)
+
+    def _note_lag(self, seconds: float) -> None:
+        metrics.EVENT_LOOP_LAG.observe(seconds)
+        self._deps.precedence.note_beat(seconds)
 
     def _controllers(self) -> tuple[Controller[Any], ...]:
         leading = self._term.controllers if self._term.begun else ()

@@ -327,6 +327,7 @@ class Admission:
                 await (await self._view.reach(heed_pause=False)).refresh()
             else:
                 await self._check_queue()
+                self.yield_to_rescue()
                 await self.check()
                 self._ticket.full = self._is_full()
             self._queue.start(self._ticket, self._view.cluster.cluster_id)
@@ -355,6 +356,11 @@ class Admission:
                 await self._view.close()
             raise
         self.granted, self._lacking, self._away = True, None, False
+
+    def yield_to_rescue(self) -> None:
+        """Raise Queued while a run that has not begun would slow the rescue of another etcd."""
+        if not self._ticket.full and self._deps.yields_to_rescue():
+            raise Queued("the operator is short of CPU, and first rescues another etcd")
 
     async def _check_queue(self) -> None:
         """Raise Queued while another run goes first.

@@ -214,6 +214,7 @@ class RunDependencies:
     `stop` is set to have the run end after the member in flight: its object is deleted, or the process ends.
     `is_wanted` is asked right before an early compaction: whether the object still asks for it.
     `holds_burst` says whether early compaction is holding a burst of writes.
+    `yields_to_rescue` says whether a run that has not begun is to leave the CPU to another etcd's rescue.
     """
 
     request: RunRequest
@@ -229,6 +230,7 @@ class RunDependencies:
     is_wanted: Callable[[], Awaitable[bool]] | None = None
     holds_burst: Callable[[], bool] = bool
     presence: Presence | None = None
+    yields_to_rescue: Callable[[], bool] = bool
 
     @property
     def is_rescue(self) -> bool:

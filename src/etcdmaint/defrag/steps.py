@@ -78,6 +78,7 @@ class Steps:
                 record.alarm_left = last_seen(self._lock, Kept.FAILED)
                 await self._conclude()
             elif self._deps.request.dry_run and not state.begun:
+                self._admission.yield_to_rescue()
                 await self._dry_run()
             else:
                 await self._admission.ask()

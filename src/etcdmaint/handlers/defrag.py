@@ -31,6 +31,7 @@ from etcdmaint.errors import (
 from etcdmaint.handlers._run_metrics import RunMetrics
 from etcdmaint.handlers.policy_runs import controller_of
 from etcdmaint.handlers.runtime._finished_run import corrected_status
+from etcdmaint.handlers.runtime._precedence import RoutineJob
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.environment import DefragEnvironment, write_record
@@ -208,6 +209,7 @@ class DefragController(Controller[SharedObject]):
             waits_for_writes=defrag.waits_for_writes,
         )
         key = (it.ref.namespace, cluster.name, cluster.kind)
+        start = RoutineJob(own.precedence, own.clock)
         deps = RunDependencies(
             request=request,
             environment=environment,
@@ -219,6 +221,7 @@ class DefragController(Controller[SharedObject]):
             instrumentation=own.instrumentation,
             count_reclaimed=partial(count_reclaimed, key),
             holds_burst=partial(self.holds_burst, key),
+            yields_to_rescue=lambda: start.delay(key) > 0,
         )
         return Sweep(deps, queue=own.queue, observer=own.observer)
 

@@ -172,6 +172,19 @@ class PolicyController(Controller[PolicyState]):
             for it in self._index.naming(cluster)
         )
 
+    def acts_on_no_space(self, cluster: ObjectRef) -> bool:
+        """Whether a policy has `when.noSpace` for this cluster. That is the default of any `when`."""
+        return any(
+            when.get("noSpace") is not False and self._cluster_of(it.obj) == cluster.key
+            for it in self._index.naming(cluster)
+            if (when := _when(it)) is not None
+        )
+
+    def routine_for(self, it: PolicyState) -> ClusterKey | None:
+        """A decision is routine, unless a late one could lose the run of a tick."""
+        has_deadline = "startingDeadlineSeconds" in part_of(it.obj, "spec")
+        return None if has_deadline else self._cluster_of(it.obj)
+
     def awaits_free_space(self, cluster: ObjectRef) -> bool:
         """Whether a policy has no run at work, and would make a real one if this full cluster had more room."""
         for it in self._index.naming(cluster):
@@ -378,6 +391,7 @@ class PolicyController(Controller[PolicyState]):
             for uid, other in (self._runs.unfinished | self._claims).items()
             if self._is_same_etcd(key, other) and uid not in it.abandoned
         }
+        is_full = bool(it.samples) and it.samples[-1].no_space
         awaited = self._deps.clock.monotonic() - max(it.sampled, it.since)
         return Situation(
             policy=policy,
@@ -391,7 +405,7 @@ class PolicyController(Controller[PolicyState]):
             samples=it.samples if _is_fresh(it.samples, self._deps.clock.now()) else (),
             busy=bool(unfinished),
             only_paused=unfinished <= self._runs.paused and not self._has_working_run(it),
-            room=self._deps.queue.has_room(it.ref.namespace, coming),
+            room=self._deps.queue.has_room(it.ref.namespace, coming, full=is_full),
             refusal=refusal,
             attempt=attempt,
             cluster_fault=self._cluster_fault(key),

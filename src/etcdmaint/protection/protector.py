@@ -30,6 +30,7 @@ from etcdmaint.errors import (
     AuthenticationRequired,
     EtcdmaintError,
     PermissionDenied,
+    RPCTimeout,
     SpaceExceeded,
 )
 from etcdmaint.etcd.client import MemberClient
@@ -42,6 +43,7 @@ from etcdmaint.protection._early_compaction.prevention import Prevention
 from etcdmaint.protection._floods.late_brake import LateBrake
 from etcdmaint.protection._fuse import Fuse
 from etcdmaint.protection._reasons import NotProtected
+from etcdmaint.protection._rescue.activity import RescueActivity
 from etcdmaint.protection._rescue.dialler import RescueDialler
 from etcdmaint.protection._rescue.healer import Healer
 from etcdmaint.protection._rescue.obstacles import Obstacles
@@ -106,6 +108,7 @@ class _BelievedEnvironment:
 
     environment: Environment
     sampler: Sampler
+    activity: RescueActivity
 
     async def look(self) -> Target:
         return self.sampler.believed(await self.environment.look())
@@ -114,6 +117,7 @@ class _BelievedEnvironment:
         return await self.environment.probes(target, cluster, member)
 
     async def record(self, state: RunState) -> None:
+        self.activity.note_sweep(state)
         await self.environment.record(state)
 
 
@@ -163,7 +167,9 @@ class Protector:
         self._find_brake = find_brake
         self._dialler = RescueDialler(connect)
         self._credentials = CredentialCheck(deps.clock, self._dialler, deps.timing.rpc_timeout)
-        self._deps = replace(deps, environment=_BelievedEnvironment(deps.environment, self.sampler))
+        self._activity = RescueActivity()
+        environment = _BelievedEnvironment(deps.environment, self.sampler, self._activity)
+        self._deps = replace(deps, environment=environment)
         self._refusal = WithdrawnRefusal()
         self._full_at = -math.inf
         self._full_since: datetime | None = None
@@ -174,7 +180,7 @@ class Protector:
         """Build all that holds rates and samples of the store. None of it is true after a restore."""
         self._restores = self.sampler.restores
         self._volume_warning = ""
-        self._healer = Healer(self._deps, self._dialler.connect)
+        self._healer = Healer(self._deps, self._dialler.connect, self._activity.pause)
         self._fuse = Fuse(self._clock, self.sampler)
         self._obstacles = Obstacles(self._deps, self.sampler, self._fuse)
         self._prevention = Prevention(self._deps, self.sampler, self._fuse)
@@ -186,6 +192,12 @@ class Protector:
     def urgent(self) -> bool:
         """Whether the quota is so near that slow work between two steps has to wait."""
         return self._prevention.urgent
+
+    @property
+    def is_rescuing(self) -> bool:
+        """Whether a rescue is at work. One that waits, is refused or finds no leader is not."""
+        in_outage = self._full_since is not None
+        return in_outage and self._activity.is_at_work and bool(self.sampler.voters)
 
     @property
     def _hold(self) -> Condition | None:
@@ -281,7 +293,11 @@ class Protector:
         except (PermissionDenied, AuthenticationRequired) as error:
             why = f"Protection needs an etcd user with the role root: {error}"
             self.condition = Condition(False, error.reason, why)
+            self._activity.pause()
         except EtcdmaintError as error:
+            # Calls also time out because this process lacks CPU time.
+            if not isinstance(error, RPCTimeout):
+                self._activity.pause()
             self._healer.recheck()
             self.condition = Condition(False, error.reason, str(error))
         if self._full_since:
@@ -410,6 +426,7 @@ class Protector:
             self._full_at = self._clock.monotonic()
             self.condition = Condition(None, "Rescuing", "etcd is full, and waits for its rescue.")
             if allowed.rescue:
+                self._activity.begin()
                 self._recorder.event(Severity.NORMAL, "Rescuing", self.condition.message)
             cause = self._fuse.cause = await self._find_cause(member, target.kubernetes_prefix)
             self._note(kind, self._full_since, cause=cause)
@@ -449,6 +466,7 @@ class Protector:
             outcome = await self._healer.heal(
                 member, self.sampler.sizes[member_id], find_obstacle, brake, find_remaining
             )
+        self._activity.pause()
         if outcome is None:
             if self._healer.is_overtaken:
                 self.incidents = self._refusal.withdraw(self.incidents, self._full_since)

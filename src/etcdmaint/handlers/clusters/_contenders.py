@@ -10,6 +10,7 @@ from __future__ import annotations
 from functools import partial
 
 from etcdmaint.api.connection import ETCD_CONNECTIONS
+from etcdmaint.api.objects import ClusterKey
 from etcdmaint.compaction.compactor import Compactors
 from etcdmaint.errors import EtcdError
 from etcdmaint.handlers.clusters._compacting_controller import CompactingController, Contender
@@ -41,6 +42,10 @@ class ContenderController(CompactingController[Contender]):
             self._deps, self._compactors, ref, etcd, "", is_wanted, posts_events=False
         )
         return Contender(ref, obj, etcd=etcd, compaction=request)
+
+    def routine_for(self, it: Contender) -> ClusterKey | None:
+        """Only dialling an etcd that does not answer is routine."""
+        return it.ref.key if it.etcd.client is None else None
 
     async def reconcile(self, it: Contender) -> float | None:
         """Stay connected, and in the election, for as long as the object asks for it."""

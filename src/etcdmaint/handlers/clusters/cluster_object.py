@@ -40,6 +40,8 @@ class ClusterObject(Contender):
     measurement: Measurement | None = None
     fault: str = ""
     """What is wrong with the annotation that asks for compaction; of an EtcdConnection the CRD judges that."""
+    was_full: bool = False
+    """Whether NOSPACE was armed when etcd last answered."""
 
 
 class ClusterObjectController(CompactingController[ClusterObject]):
@@ -69,19 +71,25 @@ class ClusterObjectController(CompactingController[ClusterObject]):
         compaction = CompactionRequest(self._deps, self._compactors, ref, etcd, reason, is_wanted)
         return ClusterObject(ref, obj, etcd=etcd, compaction=compaction)
 
+    def routine_for(self, it: ClusterObject) -> ClusterKey | None:
+        """Measuring is routine. The rounds of a compactor have a task of their own."""
+        return it.ref.key
+
     async def measure(self, it: ClusterObject) -> Measurement:
         """Measure the cluster of one object; at most 32 of a namespace are measured at the same time."""
         async with self._limit.place(it.ref.namespace):
             await self._refresh_sizes(it)
             if compactor := it.compaction.compactor:
                 it.etcd.note_compaction(compactor.progress.outcome.revision)
-            return await it.etcd.measure(it.generation, compaction_gap=self._compaction_gap(it))
+            found = await it.etcd.measure(it.generation, compaction_gap=self._compaction_gap(it))
+        if found.answered:
+            it.was_full = AlarmKind.NOSPACE in found.alarms
+        return found
 
     def note_run(self, cluster: ClusterKey) -> None:
         """A run has ended, and may have seen another quota: the next measurement reads /metrics too."""
-        for it in self:
-            if it.ref.key == cluster:
-                it.etcd.reread_metrics()
+        if it := self.find(cluster):
+            it.etcd.reread_metrics()
 
     def _compaction_gap(self, it: ClusterObject) -> float:
         """An API server compacts at its own interval, however long the object's is."""

@@ -89,16 +89,19 @@ class EtcdMonitor:
         self._compacted_to = 0
         self._was_compacted = False
 
-    async def open(self, generation: int, *, urgent: bool = False) -> ClusterClient | None:
+    async def open(
+        self, generation: int, *, urgent: bool = False, own_dial: bool = False
+    ) -> ClusterClient | None:
         """Connect, and again where the spec (by its generation) or a Secret has changed.
 
         `urgent` postpones the periodic reading of Secrets and members, which can take half a minute.
+        `own_dial` is as in `ConnectionPool.acquire`.
         Raises KubeError where the API server must be asked and does not answer.
         """
-        return await self._open(generation, urgent=urgent, check_seeds=False)
+        return await self._open(generation, urgent=urgent, check_seeds=False, own_dial=own_dial)
 
     async def _open(
-        self, generation: int, *, urgent: bool, check_seeds: bool
+        self, generation: int, *, urgent: bool, check_seeds: bool, own_dial: bool = False
     ) -> ClusterClient | None:
         # Another connection has found that the spec leads to another cluster.
         if self.target and (seen := self.target.access.last_seen) and seen.conflict:
@@ -109,7 +112,7 @@ class EtcdMonitor:
         stale = self._is_due(self._read_at, self._intervals.reread_secrets)
         try:
             if self._connection is None or stale or generation != self._generation:
-                self._connection = await self._connect(generation)
+                self._connection = await self._connect(generation, own_dial=own_dial)
                 self.client, self._read_at = self._connection.client, now
             interval = 0.0 if self._distrusted else self._intervals.refresh_members
             self._distrusted = False
@@ -156,7 +159,7 @@ class EtcdMonitor:
         if connection is not None:
             await self._deps.connections.release(connection)
 
-    async def _connect(self, generation: int) -> SharedConnection:
+    async def _connect(self, generation: int, *, own_dial: bool) -> SharedConnection:
         """A connection by what the object and its Secrets say now: the present one if that is the same."""
         ref = ClusterRef(name=self._ref.name, kind=ClusterKind(self._ref.resource.kind))
         try:
@@ -183,7 +186,7 @@ class EtcdMonitor:
         deps = self._deps
         dial = partial(deps.dial, target, timeout=self._intervals.rpc_timeout, keepalive=_KEEPALIVE)
         return await deps.connections.acquire(
-            self._ref.uid, address, dial, deps.clock, self._ref.namespace
+            self._ref.uid, address, dial, deps.clock, self._ref.namespace, own_dial=own_dial
         )
 
     async def measure(self, generation: int, *, compaction_gap: float = 0.0) -> Measurement:

@@ -22,6 +22,7 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.diagnosis.latest_writer import latest_writer
 from etcdmaint.errors import AuthenticationFailed, InvalidInput, TLSFailed
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.clusters._compaction_interval import interval_of
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
 from etcdmaint.handlers.clusters.incidents import IncidentWriter
@@ -64,6 +65,11 @@ class ProtectedCluster(Tracked):
     reread_at: float = -math.inf
     burst_at: float = -math.inf
     """When only early compaction last kept etcd from filling up."""
+
+    @property
+    def was_full(self) -> bool:
+        """Whether NOSPACE was armed when etcd last answered."""
+        return AlarmKind.NOSPACE in self.protector.sampler.alarms
 
     @property
     def proven(self) -> Condition | None:
@@ -144,6 +150,11 @@ class ProtectionController(Controller[ProtectedCluster]):
         """Whether it was asked to stop."""
         return it.stop.is_set()
 
+    def routine_for(self, it: ProtectedCluster) -> ClusterKey | None:
+        """Only dialling an etcd that does not answer is routine, unless it fell silent in a burst."""
+        is_dialling = it.etcd.client is None and it.etcd.error is not None
+        return it.ref.key if is_dialling and not self.holds_burst(it.ref.key) else None
+
     async def drain(self, timeout: float) -> bool:
         """Ask every rescue to stop after its member; whether all have within the seconds."""
         rescues = [it.task for it in self if it.task and it.protector.sampler.alarms]
@@ -170,11 +181,9 @@ class ProtectionController(Controller[ProtectedCluster]):
 
     def holds_burst(self, key: ClusterKey) -> bool:
         """Whether early compaction is holding a burst of writes to a cluster, or the burst only pauses."""
-        now = self._deps.clock.monotonic()
-        return any(
-            it.ref.key == key and (_is_in_burst(it) or now - it.burst_at < _PAUSE_OF_BURST)
-            for it in self
-        )
+        if (it := self.find(key)) is None:
+            return False
+        return _is_in_burst(it) or self._deps.clock.monotonic() - it.burst_at < _PAUSE_OF_BURST
 
     async def reconcile(self, it: ProtectedCluster) -> float | None:
         """Take one step of the protection, and record its incidents."""
@@ -206,7 +215,7 @@ class ProtectionController(Controller[ProtectedCluster]):
 
     async def _step(self, it: ProtectedCluster, allowed: Protection) -> tuple[float, Condition]:
         etcd, now = it.etcd, self._deps.clock.monotonic()
-        cluster = await etcd.open(it.generation, urgent=it.protector.urgent)
+        cluster = await etcd.open(it.generation, urgent=it.protector.urgent, own_dial=it.was_full)
         if cluster is None or etcd.target is None:
             assert etcd.error is not None
             it.protector.unreachable(Condition(False, etcd.error.reason, str(etcd.error)))

@@ -2,6 +2,7 @@
 
 Each user reads the object and its Secrets itself, and keeps the connection until it releases it. So neither
 waits for the other's requests to the Kubernetes API, and protection stays connected when the Lease is lost.
+Users that ask for a connection at the same time share one dial, also if it fails.
 """
 
 from __future__ import annotations
@@ -9,10 +10,11 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from weakref import WeakValueDictionary
 
 from etcdmaint.clock import Clock
+from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter
 
@@ -44,12 +46,22 @@ class SharedConnection:
             self.refreshing = False
 
 
+@dataclass(slots=True, weakref_slot=True)
+class _Dials:
+    """The dials for one object, which take turns. `address` and `error` are those of the latest failure."""
+
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    failures: int = 0
+    address: object = None
+    error: EtcdError | None = None
+
+
 class ConnectionPool:
     """Keeps the newest connection of each object, for as long as it has a user."""
 
     def __init__(self) -> None:
         self._newest: dict[str, SharedConnection] = {}
-        self._locks = WeakValueDictionary[str, asyncio.Lock]()
+        self._dials = WeakValueDictionary[str, _Dials]()
         self._limit = ConcurrencyLimiter(_DIALS_AT_ONCE, spare=_DIALS_AT_ONCE // 4)
 
     async def acquire(
@@ -59,13 +71,29 @@ class ConnectionPool:
         dial: Callable[[], Awaitable[ClusterClient]],
         clock: Clock,
         namespace: str = "",
+        *,
+        own_dial: bool = False,
     ) -> SharedConnection:
-        """Return the object's connection to this address, or dial one. Raises what `dial` raises."""
-        async with self._locks.setdefault(uid, asyncio.Lock()):
+        """Return the object's connection to this address, or dial one. Raises what `dial` raises.
+
+        If another user's dial fails while this one waits, that error is raised, unless `own_dial` is set.
+        """
+        dials = self._dials.setdefault(uid, _Dials())
+        failures = dials.failures
+        async with dials.lock:
             found = self._newest.get(uid)
             if found is None or found.address != address:
-                async with self._limit.place(namespace):
-                    client = await dial()
+                has_just_failed = dials.failures > failures and dials.address == address
+                if dials.error and has_just_failed and not own_dial:
+                    raise dials.error
+                try:
+                    async with self._limit.place(namespace):
+                        client = await dial()
+                except EtcdError as error:
+                    dials.failures += 1
+                    dials.address = address
+                    dials.error = error
+                    raise
                 found = SharedConnection(uid, address, client, clock.monotonic())
                 self._newest[uid] = found
             found.users += 1

@@ -26,6 +26,7 @@ from etcdmaint.errors import EtcdmaintError
 from etcdmaint.handlers.runtime._failing import NAMESPACE_FORBIDDEN, Failing
 from etcdmaint.handlers.runtime._object_cache import shared_copy
 from etcdmaint.handlers.runtime._pacer import Pacer
+from etcdmaint.handlers.runtime._precedence import RoutineJob
 from etcdmaint.handlers.runtime._summary import with_summary
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import (
@@ -157,6 +158,10 @@ class Controller(ABC, Generic[T]):
         """Whether the object needs no task: nothing is held for it, or to be done before it changes."""
         return False
 
+    def routine_for(self, it: T) -> ClusterKey | None:
+        """Return the cluster for which the next attempt is routine work, or None if it waits for no rescue."""
+        return None
+
     async def release(self, it: T) -> None:
         """Let go of what is held for an object that is gone, or when this process ends."""
 
@@ -201,8 +206,9 @@ class Controller(ABC, Generic[T]):
             self.failing.installed = True
             self._start(it)
         elif not _is_older(obj, it.obj):
-            before, it.obj = it.obj["metadata"], obj
-            if any(before.get(key) != metadata.get(key) for key in _INTENT):
+            before = _intent_of(it.obj)
+            it.obj = obj
+            if before != _intent_of(obj):
                 it.changed.set()
                 if it.task is None:
                     self._start(it)
@@ -342,6 +348,7 @@ class Controller(ABC, Generic[T]):
         try:
             while self._tracked.get(it.ref.uid) is it:
                 it.changed.clear()
+                intent = _intent_of(it.obj)
                 pause = await self._attempt(it)
                 if self.is_settled(it) and not it.changed.is_set():
                     return
@@ -351,12 +358,22 @@ class Controller(ABC, Generic[T]):
                     await wait_for_event(self._deps.clock, self._aligned(pause * share), it.changed)
                 share = 1.0
                 # Not the first attempt, on which an object's conditions wait after a start.
+                await self._wait_for_rescue(it, intent)
                 if self.paced:
                     await self._pacer.wait()
         finally:
             it.task = None
             self.failing.note_attempt(it.ref.uid)
             await self.release(it)
+
+    async def _wait_for_rescue(self, it: T, intent: list[object]) -> None:
+        """Delay routine work. The first attempt after a person's change is not routine."""
+        job = RoutineJob(self._deps.precedence, self._deps.clock)
+        while (cluster := self.routine_for(it)) and (delay := job.delay(cluster)):
+            if not self.knows(it.ref.uid) or _intent_of(it.obj) != intent:
+                return
+            # At random, so that the jobs do not all go on in the same moment.
+            await self._deps.clock.sleep(min(delay, self._random.uniform(1.0, _TICK)))
 
     def _aligned(self, pause: float) -> float:
         if not self.polls or pause < 2 * _TICK:
@@ -427,6 +444,10 @@ def watch_kind(
                 controller.check_kind()
             else:
                 controller.on_update({key: body[key] for key in body})
+
+
+def _intent_of(obj: Json) -> list[object]:
+    return [obj["metadata"].get(key) for key in _INTENT]
 
 
 def _is_older(obj: Json, known: Json) -> bool:

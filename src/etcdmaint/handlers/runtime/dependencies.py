@@ -10,6 +10,7 @@ from etcdmaint.defrag.admission import RunQueue
 from etcdmaint.defrag.run import Instrumentation, LeadershipCheck, Timing
 from etcdmaint.etcd.client import RpcObserver
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.handlers.runtime._precedence import Precedence
 from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.handlers.runtime.connection_pool import ConnectionPool
 from etcdmaint.kube.client import Conflict, Json, KubeApi, merge_patch, read_exactly
@@ -44,6 +45,7 @@ class Dependencies:
     connections: ConnectionPool = field(default_factory=ConnectionPool)
     lease_timing: LeaseTiming = field(default_factory=LeaseTiming)
     resolver: ClusterResolver = field(default_factory=ClusterResolver)
+    precedence: Precedence = field(default_factory=Precedence)
 
     async def dial(
         self, target: Target, *, timeout: float, keepalive: float = 10.0

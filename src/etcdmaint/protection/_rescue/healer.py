@@ -88,11 +88,14 @@ class _Unreported:
 class Healer:
     """Heals one cluster. Its methods raise EtcdmaintError, and can be called again."""
 
-    def __init__(self, deps: RunDependencies, connect: Connect) -> None:
+    def __init__(
+        self, deps: RunDependencies, connect: Connect, on_wait: Callable[[], None] = lambda: None
+    ) -> None:
         self.is_overtaken = False
         """Whether the last call of `heal` found that another client has taken a ticket."""
         self._deps = deps
         self._connect = connect
+        self._on_wait = on_wait
         self._timeout = deps.timing.rpc_timeout
         self._tickets = TicketLock(deps.clock, deps.timing, automatic=True)
         self._live = LiveData(deps.clock, self._timeout)
@@ -300,6 +303,7 @@ class Healer:
             tickets=self._tickets,
             brake=brake,
             check=partial(self._require_no_obstacle, find) if find else None,
+            on_wait=self._on_wait,
         )
         self._live.end_rest()
         self._live.defragmented = False

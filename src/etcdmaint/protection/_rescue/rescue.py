@@ -149,6 +149,8 @@ class Rescue:
     """It is set as soon as NOSPACE is disarmed, which then needs less room."""
     check: Callable[[ClusterClient, MemberClient, int], Awaitable[None]] | None = None
     """It gets the compacted revision or 0, and raises RunOver if defragmenting the members cannot help."""
+    on_wait: Callable[[], None] = lambda: None
+    """It is called before the rescue waits for members that come and go."""
     _braked: str = field(default="", init=False)
     _sweeps: list[RunResult] = field(default_factory=list, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
@@ -288,6 +290,7 @@ class Rescue:
                     told = failure.reason
                     guess = "" if told == DEFRAGMENTING else ", since a member may be restarting"
                     self.reporter.say(f"waiting{guess}: {failure}")
+            self.on_wait()
             if await wait_for_event(clock, 2 * timing.queue_interval, self.deps.stop):
                 raise RunOver(
                     Ending.STOPPED, StopRequested.reason, "stopped while a member is away"

@@ -2,12 +2,15 @@
 
 import asyncio
 
+import pytest
+
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.errors import MemberUnreachable, WrongMember
 from etcdmaint.handlers.clusters.etcd_monitor import ConnectionIntervals, EtcdMonitor
+from etcdmaint.handlers.runtime.connection_pool import ConnectionPool
 from etcdmaint.kube.client import Unavailable
 from etcdmaint.kube.resources import ObjectRef
-from tests.unit.clock import settle
+from tests.unit.clock import FakeClock, settle
 from tests.unit.handlers.etcds import World
 
 
@@ -109,3 +112,38 @@ async def test_near_the_quota_only_a_changed_spec_is_read_again():
     assert opening.result() is connection
     await world.connect(2, endpoints=["two:2379"])
     assert await protection.open(2, urgent=True) is world.dialled[1]
+
+
+async def dials_at_a_silent_etcd(*users, one_after_the_other=False):
+    """Each user is its address, and whether it dials by itself. Return the addresses that were dialled."""
+    pool, clock, dialled = ConnectionPool(), FakeClock(), []
+
+    async def acquire(address, own_dial):
+        async def dial():
+            dialled.append(address)
+            await settle()
+            raise MemberUnreachable(address)
+
+        with pytest.raises(MemberUnreachable, match=address) as raised:
+            await pool.acquire("uid", address, dial, clock, own_dial=own_dial)
+        return raised  # as a monitor keeps its error
+
+    if one_after_the_other:
+        [await acquire(*user) for user in users]
+    else:
+        await asyncio.gather(*(acquire(*user) for user in users))
+    return dialled
+
+
+async def test_users_that_wait_for_a_dial_share_its_failure():
+    assert await dials_at_a_silent_etcd(*[("one", False)] * 3) == ["one"]
+
+
+async def test_a_failure_is_not_shared_with_a_corrected_secret_or_the_protection_of_a_full_etcd():
+    assert await dials_at_a_silent_etcd(("one", False), ("two", False)) == ["one", "two"]
+    assert await dials_at_a_silent_etcd(("one", False), ("one", True)) == ["one", "one"]
+
+
+async def test_a_failure_from_before_a_user_came_is_not_its_answer():
+    users = [("one", False)] * 2
+    assert await dials_at_a_silent_etcd(*users, one_after_the_other=True) == ["one", "one"]

@@ -1,0 +1,140 @@
+"""Which work of a whole operator waits for a rescue. The operator is built, and not run."""
+
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from etcdmaint.api.conditions import Condition
+from etcdmaint.api.connection import ConnectionMember
+from etcdmaint.api.defrag import EtcdDefrag
+from etcdmaint.errors import MemberUnreachable
+from etcdmaint.etcd.types import AlarmKind
+from etcdmaint.handlers.runtime._precedence import LONGEST_WAIT
+from etcdmaint.health.measurement import Measurement, unreachable
+from etcdmaint.protection.protector import Protection
+from tests.unit.observability.replica import Replica, stamp
+
+REF = {"clusterRef": {"name": "etcd", "kind": "EtcdConnection"}}
+SILENT = MemberUnreachable("no answer")
+ROUTINE = {"measurement", "policy", "run", "protection", "compactor"}
+
+
+class Starved(Replica):
+    """It rescues a second etcd while its loop lags. The first one does not answer."""
+
+    def __init__(self, monkeypatch):
+        super().__init__(monkeypatch)
+        self.rescuer = self.track(self.protections[0], "other").protector = Mock(is_rescuing=True)
+        self.contender = self.track(self.contenders[0])
+        self.protected.allowed = Protection(rescue=True)
+        self.protected.etcd.error = SILENT
+        self.set_policy(when={})
+        now = self.track(self.runs, "now", spec=REF)
+        metadata = now.obj["metadata"] | {"creationTimestamp": stamp()}
+        now.obj = now.obj | {"metadata": metadata}
+        defrag = EtcdDefrag.parse(now.obj)
+        environment = Mock(cluster_ref=defrag.spec.cluster_ref)
+        monkeypatch.setattr("etcdmaint.handlers.defrag.Sweep", lambda deps, **_: deps)
+        self.run_deps = self.runs._sweep(now, defrag, environment, Mock())
+
+    def set_policy(self, **spec):
+        self.nightly = self.track(self.policies, "nightly", spec=REF | spec)
+
+    async def measure_as(self, found):
+        self.etcd.etcd.measure = AsyncMock(return_value=found)
+        await self.connections.measure(self.etcd)
+
+    def waiting(self):
+        for _ in range(3):
+            self.operator._note_lag(0.1)
+        jobs = {
+            "measurement": self.connections.routine_for(self.etcd),
+            "policy": self.policies.routine_for(self.nightly),
+            "protection": self.protections[0].routine_for(self.protected),
+            "compactor": self.contenders[0].routine_for(self.contender),
+            "floods": self.floods.routine_for(self.store),
+        }
+        holds_back = self.operator._deps.precedence.holds_back
+        waiting = {name for name, cluster in jobs.items() if cluster and holds_back(cluster)}
+        return waiting | {"run"} if self.run_deps.yields_to_rescue() else waiting
+
+
+@pytest.fixture
+async def replica(monkeypatch):
+    replica = Starved(monkeypatch)
+    assert replica.waiting() == ROUTINE
+    yield replica
+    await replica.close()
+
+
+def answered(*alarms):
+    well = Condition(True, "", "")
+    members = (ConnectionMember(member_id=1, role="leader"),)
+    return Measurement(well, well, members=members, alarms=frozenset(alarms))
+
+
+def test_nothing_waits_for_a_rescue_that_is_not_at_work(replica):
+    replica.rescuer.is_rescuing = False
+    assert replica.waiting() == set()
+
+
+def test_an_etcd_that_answers_is_protected_and_compacted(replica):
+    replica.protected.etcd.client = replica.contender.etcd.client = Mock()
+    assert replica.waiting() == {"measurement", "policy", "run"}
+
+
+def test_an_etcd_that_fell_silent_in_a_burst_is_dialled(replica):
+    replica.protected.burst_at = replica.seconds
+    assert replica.waiting() == ROUTINE - {"protection"}
+
+
+def test_nothing_waits_for_an_etcd_that_protection_last_saw_full(replica):
+    replica.protector.sampler.alarms = frozenset({AlarmKind.NOSPACE})
+    replica.protector.unreachable(Condition(False, SILENT.reason, ""))
+    assert replica.waiting() == set()
+
+
+async def test_nothing_waits_for_an_etcd_that_was_last_measured_full(replica):
+    await replica.measure_as(answered(AlarmKind.NOSPACE))
+    await replica.measure_as(unreachable(SILENT))
+    assert replica.waiting() == set()
+    await replica.measure_as(answered(AlarmKind.CORRUPT))
+    assert replica.waiting() == ROUTINE
+
+
+@pytest.mark.parametrize(
+    ("policy", "waiting"),
+    [
+        ({"when": {}}, set()),
+        ({"when": {"noSpace": True}}, set()),
+        ({"when": {"noSpace": False}}, ROUTINE),
+        ({"schedule": {"cron": "0 3 * * *"}}, ROUTINE),
+        ({"when": {}, "clusterRef": {"name": "etcd", "kind": "EtcdCluster"}}, ROUTINE),
+    ],
+)
+def test_nothing_waits_for_an_etcd_that_only_its_policy_would_heal(replica, policy, waiting):
+    replica.protected.allowed = Protection()
+    replica.set_policy(**policy)
+    assert replica.waiting() == waiting
+
+
+def test_a_policy_that_could_miss_its_tick_decides_in_time(replica):
+    replica.set_policy(startingDeadlineSeconds=30)
+    assert replica.waiting() == ROUTINE - {"policy"}
+
+
+def test_a_run_waits_for_a_minute_in_all(replica):
+    replica.seconds += LONGEST_WAIT - 1
+    assert "run" in replica.waiting()
+    replica.seconds += 1
+    assert "run" not in replica.waiting()
+
+
+@pytest.mark.parametrize("is_full", [False, True])
+async def test_protection_dials_an_etcd_that_was_last_seen_full_by_itself(replica, is_full):
+    replica.protector.sampler.alarms = frozenset([AlarmKind.NOSPACE] * is_full)
+    monitor = replica.protected.etcd
+    monitor._deps = Mock(clock=replica.operator._clock, clusters=AsyncMock())
+    acquire = monitor._deps.connections.acquire = AsyncMock(side_effect=SILENT)
+    await replica.protections[0]._step(replica.protected, Protection(rescue=True))
+    assert acquire.call_args.kwargs == {"own_dial": is_full}

@@ -1,0 +1,122 @@
+"""A rescue counts as at work only while it gets on. The etcd is pretended."""
+
+import asyncio
+from collections import defaultdict
+
+import pytest
+
+from etcdmaint.errors import PermissionDenied, RPCTimeout, WrongMember
+from tests.unit.defrag.pretended import QUOTA, now, timeless
+from tests.unit.protection.protected import RESCUE, Protection, fill, with_tickets
+from tests.unit.protection.restarting import beside
+
+
+@pytest.fixture
+def scene(monkeypatch):
+    """`scene.seen` has, for each kind of call, whether the rescue was at work during one."""
+    scene = with_tickets(monkeypatch)
+    timeless(scene.step(RESCUE))
+    scene.seen = defaultdict(set)
+    at = scene.at
+
+    async def noting(what, *arguments, **options):
+        scene.seen[what].add(scene.protector.is_rescuing)
+        return await at(what, *arguments, **options)
+
+    scene.at = noting
+    return scene
+
+
+def is_ever_at_work(scene):
+    return any(True in each for each in scene.seen.values())
+
+
+def test_it_is_at_work_through_compaction_and_defragmentations_and_not_afterwards(scene):
+    assert timeless(fill(scene)) == "Rescued"
+    assert [scene.seen[call] for call in ("compact", "defragment", "disarm")] == [{True}] * 3
+    assert not scene.protector.is_rescuing
+
+
+def test_a_rescue_that_is_off_is_never_at_work(scene):
+    early_only = Protection(rescue=False, retention=object())
+    assert timeless(fill(scene, early_only)) == "RescueOff"
+    assert not is_ever_at_work(scene)
+
+
+@pytest.mark.parametrize(
+    "obstacle",
+    [
+        lambda scene: setattr(scene, "live", QUOTA),
+        lambda scene: setattr(scene, "root", False),
+        lambda scene: scene.move_tickets(1),
+        lambda scene: scene.lose_lock(),
+        lambda scene: scene.turn_unhealthy(),
+    ],
+    ids=["live data", "no rights", "another replica", "a run", "unhealthy"],
+)
+def test_the_repeated_attempts_of_one_that_is_refused_or_waits_hold_up_nobody(scene, obstacle):
+    async def main():
+        obstacle(scene)
+        await fill(scene)
+        scene.seen.clear()
+        for _ in range(20):
+            await scene.sleep(2)
+            assert await scene.step(RESCUE) != "Rescued"
+
+    timeless(main())
+    assert scene.seen
+    assert not is_ever_at_work(scene)
+
+
+def test_one_that_was_refused_is_at_work_again_once_it_gets_on(scene):
+    async def main():
+        scene.turn_unhealthy()
+        assert await fill(scene) != "Rescued"
+        scene.shown.clear()
+        await scene.sleep(30)
+        assert await scene.step(RESCUE) == "Rescued"
+
+    timeless(main())
+    assert scene.seen["compact"] == scene.seen["defragment"] == {True}
+
+
+@pytest.mark.parametrize("call", ["compact", "defragment"])
+def test_it_is_not_at_work_while_it_waits_for_a_member(scene, call):
+    cut = asyncio.Event()
+    waiting = []
+
+    async def cut_power():
+        await cut.wait()
+        await scene.world.power_cut(scene.world.members[3], 40)
+
+    async def watch():
+        await cut.wait()
+        await asyncio.sleep(15)
+        until = now() + 20
+        while now() < until:
+            waiting.append(not scene.protector.is_rescuing)
+            await asyncio.sleep(0.5)
+
+    async def main():
+        scene.before(call, cut.set, takes=0.01)
+        async with beside(cut_power(), watch()):
+            assert await fill(scene) == "Rescued"
+
+    timeless(main())
+    assert set(waiting) == {True}
+
+
+@pytest.mark.parametrize(
+    ("error", "goes_on"), [(RPCTimeout, True), (WrongMember, False), (PermissionDenied, False)]
+)
+def test_only_a_timeout_may_come_from_the_lack_of_cpu(scene, error, goes_on):
+    async def fail(*_):
+        raise error("failed")
+
+    scene.protector._healer.heal = fail
+    timeless(fill(scene))
+    assert scene.protector.is_rescuing is goes_on
+    for member in scene.world.members.values():
+        member.down = True
+    timeless(scene.step(RESCUE))
+    assert not scene.protector.is_rescuing
