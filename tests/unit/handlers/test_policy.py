@@ -276,6 +276,17 @@ async def test_no_more_runs_are_made_than_can_begin_and_the_oldest_tick_goes_fir
     ]
 
 
+async def test_a_policy_that_waits_for_a_place_gets_it_as_soon_as_a_run_ends() -> None:
+    world = World(limit=1)
+    world.put("first")
+    world.put("second")
+    async with world.running():
+        await world.clock.advance(3601)
+        (run,) = world.api.created
+        await world.finish(run)
+        assert len(world.api.created) == 2
+
+
 async def test_two_policies_may_name_one_cluster() -> None:
     """P31: all members each week, and each night those that are worth it; the runs take turns (D3)."""
     world = World()

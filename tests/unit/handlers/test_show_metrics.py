@@ -118,6 +118,8 @@ def test_an_unfinished_run_without_a_task_is_orphaned_only_on_the_leader() -> No
         assert value("orphaned_runs") == 0
         controller._group = next(iter(controller)).task = object()
         assert value("orphaned_runs") == 1
+        list(controller)[1].obj["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+        assert value("orphaned_runs") == 0
 
 
 def test_runs_are_counted_by_phase_and_phases_without_any_are_zero() -> None:
@@ -206,6 +208,50 @@ def test_a_success_that_is_deleted_still_ends_an_earlier_failure() -> None:
         assert value("last_success_timestamp_seconds", **labels) == unix("2026-01-02T00:00:00Z")
         known_runs.on_delete("a/run-0")
         assert value("last_success_timestamp_seconds", **labels) is None
+
+
+OF_RUNS = LABELS | {"namespace": "a", "operation": "defragment"}
+EARLY, LATE = "2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"
+
+
+@pytest.mark.parametrize(("kept", "deleted"), [("Failed", "Failed"), ("Pending", "Complete")])
+def test_a_deleted_run_counts_only_as_a_success_beside_a_failure(kept, deleted):
+    known_runs = runs(
+        {"phase": kept, "completedAt": EARLY}, {"phase": deleted, "completedAt": LATE}
+    )
+    known_runs.on_delete("a/run-1")
+    with shown(known_runs.show_metrics) as value:
+        assert value("last_success_timestamp_seconds", **OF_RUNS) is None
+
+
+def test_an_end_that_is_less_than_a_minute_ahead_is_believed():
+    soon = "2026-06-01T00:00:59Z"
+    with shown(runs({"phase": "Complete", "completedAt": soon}).show_metrics) as value:
+        assert value("last_success_timestamp_seconds", **OF_RUNS) == unix(soon)
+
+
+def test_the_success_of_a_run_outlasts_its_connection():
+    known_runs = runs({"phase": "Complete", "completedAt": EARLY})
+    connections = House().connections
+    connections._group = object()
+    known_runs.clusters = [connections]
+    with shown(known_runs.show_metrics) as value:
+        assert value("last_success_timestamp_seconds", **OF_RUNS) == unix(EARLY)
+
+
+def test_a_pending_run_shows_no_start_and_no_result_whatever_times_it_has():
+    row = {"name": "m", "memberID": MEMBER["member_id"], "outcome": "Defragmented"}
+    status = {"phase": "Pending", "startedAt": EARLY, "completedAt": LATE, "members": [row]}
+    with shown(runs(status).show_metrics) as value:
+        run = {"namespace": "a", "name": "run-0", "operation": "defragment"}
+        assert value("run_start_timestamp_seconds", **run) is None
+        assert value("member_last_success_timestamp_seconds", **MEMBER | {"namespace": "a"}) is None
+
+
+def test_a_turn_within_one_second_is_shown_as_zero():
+    row = {"name": "m", "startedAt": EARLY, "finishedAt": EARLY}
+    with shown(runs({"phase": "Complete", "members": [row]}).show_metrics) as value:
+        assert value("longest_turn_seconds", **OF_RUNS) == 0
 
 
 def test_the_longest_turn_of_a_cluster_is_told_whatever_became_of_the_run() -> None:
