@@ -110,8 +110,8 @@ def test_unread_neighbors_count_as_the_largest_values():
 
 def test_a_value_that_stays_on_a_page_has_the_whole_page_copied():
     work = Worklist([EVERYTHING])
-    work.take([stored(at, 1800) for at in range(3000)])
-    work.add(PendingValue(at, b"%d" % at, 0) for at in range(0, 3000, 3))
+    work.take([stored(at, 1800) for at in range(2000)])
+    work.add(PendingValue(at, b"%d" % at, 0) for at in range(0, 2000, 2))
     empty = usage(0.1, 0.9)
     assert file_room(empty) - work.room(empty, 0, 1000, 0) >= 1000 * 4096
 
