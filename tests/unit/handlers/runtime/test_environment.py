@@ -268,6 +268,19 @@ class TestTheRecord:
             await around.record(self.RUNNING)
         assert len(api.writes) == 1
 
+    async def test_a_run_whose_writes_fail_still_notices_its_deletion(self, api: Api) -> None:
+        async def fail(*_: object) -> None:
+            raise Unavailable("a webhook does not answer")
+
+        around = environment(api, asked())
+        await around.record(RunState(phase=Phase.PENDING))
+        api.patch_status = fail
+        with pytest.raises(Unavailable):
+            await around.record(self.RUNNING)
+        api.objects.clear()
+        with pytest.raises(RunGone):
+            await around.record(self.RUNNING)
+
     async def test_a_conflict_is_met_by_computing_the_status_anew(self, api: Api) -> None:
         """What another client has written meanwhile into another field stays."""
         around = environment(api, asked())
