@@ -204,7 +204,7 @@ def loopback_advice(member: Member, members: Iterable[Member]) -> str:
         return ""
     return (
         " (it advertises only its own host's loopback address, as with k0s: open a tunnel to each "
-        "other host, and list every member in --endpoints)"
+        "other host, and list every member among the endpoints)"
     )
 
 
