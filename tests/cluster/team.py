@@ -5,7 +5,7 @@ with their own accounts.
 """
 
 import json
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
 import yaml
 
@@ -17,6 +17,7 @@ from tests.controlplane.certificates import LOOPBACK
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.processes import wait_until
 from tests.controlplane.tls import ClusterTls
+from tests.etcd.gateways import GatewayProcess
 
 HOST = "cp.example"
 CONNECTION = path_of("etcdconnections", "kube-system", "kube-etcd")
@@ -28,15 +29,20 @@ PROTECTED = {
 
 
 @contextmanager
-def reachable_plane(folder, quota=None, controllers=False):
+def reachable_plane(folder, quota=None, controllers=False, gateway=False):
     """A control plane whose etcd advertises an address that a Pod could reach."""
     tls = ClusterTls(folder / "tls", server_names=[*LOOPBACK, HOST])
     options = {"advertise": lambda _, url: [url.replace("127.0.0.1", HOST)], "tls": tls}
     (folder / "plane").mkdir()
     with (
         EtcdCluster(folder, size=1, quota_backend_bytes=quota, **options) as etcd,
+        GatewayProcess(folder, etcd) if gateway else nullcontext() as relay,
         ControlPlane(
-            folder / "plane", etcd=etcd, compaction_interval="0s", controllers=controllers
+            folder / "plane",
+            etcd=etcd,
+            etcd_urls=relay.urls if relay else (),
+            compaction_interval="0s",
+            controllers=controllers,
         ) as plane,
     ):
         plane.api.create_namespace("sys")
@@ -114,6 +120,11 @@ class Team:
         here = (f"--root={self.folder}/host", f"--endpoints={self.plane.etcd.client_urls[0]}")
         access = (self._map, f"--kubeconfig={self.plane.kubeconfig(user)}")
         return self.etcdmaint("connect", "--profile=kubeadm", *flags, *here, *access)
+
+    def command(self, *words):
+        """Run a command on the chart's connection, as an administrator."""
+        access = (self._map, f"--kubeconfig={self.plane.kubeconfig()}")
+        return self.etcdmaint(*words, "--connection=kube-system/kube-etcd", *access)
 
     @contextmanager
     def operator(self, address_map=None):

@@ -6,9 +6,10 @@ Kubernetes' Job controller runs here, because Helm waits for it in the chart's h
 import json
 
 import pytest
+import yaml
 
 from etcdmaint.cli.connect import store
-from tests.cluster.chart import CHART, ROOT, of_kind, rendered, template
+from tests.cluster.chart import CHART, ROOT, of_kind, pods, rendered, template
 from tests.cluster.objects import condition
 from tests.cluster.team import PROTECTED, RenderingTeam, Team, reachable_plane
 from tests.controlplane import apiserver
@@ -200,8 +201,11 @@ def test_the_hook_passes_a_policy_that_a_post_renderer_satisfies(team):
         wait_until(lambda: team.plane.kubectl(*probe, check=False).returncode, "the rule holds", 60)
         team.helm("install", "x", *flags, mode("protect"))
         jobs(team)
-        team.helm("upgrade", "x", *flags, mode("off"))
-        assert "pre-upgrade" in team.helm("get", "hooks", "x")
+        team.helm("upgrade", "x", *flags, mode("off"), "--set=image.registry=own.example")
+        hooks = yaml.safe_load_all(team.helm("get", "hooks", "x"))
+        (pod,) = pods(each for each in hooks if "pre-upgrade" in str(each))
+        # The earlier image is the unpublished one.
+        assert pod["containers"][0]["imagePullPolicy"] == "Never"
     finally:
         team.plane.kubectl("delete", "-f-", stdin=HOUSE_RULE)
         wait_until(lambda: not team.plane.kubectl(*probe, check=False).returncode, "it is gone", 60)
