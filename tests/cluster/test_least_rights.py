@@ -26,6 +26,7 @@ MIB = 1 << 20
 KIND = "StorageCompressionConfiguration"
 ETCD = {"clusterRef": {"kind": "EtcdConnection", "name": "kube-etcd"}}
 CONFIG_MAP = "/api/v1/namespaces/kube-system/configmaps/kube-etcd-storage-compression"
+SECRETS = "/api/v1/namespaces/default/secrets"
 REQUESTS = "etcdmaint_kubernetes_request_duration_seconds_count"
 
 
@@ -61,16 +62,15 @@ def rescue(team):
     def write(size):
         body = {"data": {"a": base64.b64encode(random.randbytes(size)).decode()}}
         try:
-            return team.plane.api.request("PATCH", f"{PATHS['configmaps']}/a", body)
+            return team.plane.api.request("PATCH", f"{SECRETS}/a", body)
         except ApiError as error:
             if "database space exceeded" not in str(error):
                 raise
             return None
 
-    team.plane.api.request("POST", PATHS["configmaps"], {"metadata": {"name": "a"}})
+    team.plane.api.request("POST", SECRETS, {"metadata": {"name": "a"}})
     assert any(not write(700_000) for _ in range(1000))
     wait_until(lambda: write(1), "etcd takes writes again", 180)
-    team.plane.api.request("DELETE", f"{PATHS['configmaps']}/a")
 
 
 def compress(team):
@@ -118,12 +118,12 @@ def test_the_guide_needs_no_other_right_and_a_missing_one_is_named(tmp_path, cap
             wait_said(team, POLICY, "Healthy", "True")
             renew_the_certificate(team)
             defragment(team)
+            compress(team)
             # Early compaction would keep etcd from filling.
             late = "connect.connection.quotaProtection.minHistory=1h"
             team.sync("--reuse-values", f"--set=connect.mode=protect,{late}")
             wait_said(team, CONNECTION, "Protected", "True")
             rescue(team)
-            compress(team)
             metrics = operator.get("/metrics")[1]
             assert sample(metrics, REQUESTS, 'result="success"')
             assert not sample(metrics, REQUESTS, 'result="forbidden"')
