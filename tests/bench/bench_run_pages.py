@@ -91,7 +91,8 @@ def measure(cluster, received, run, rounds):
 def command(python, cluster, _):
     at = "--endpoints=" + ",".join(member.advertised[0] for member in cluster.members)
     words = [python, "-m", "etcdmaint", "defrag", "--all", at, *cluster.tls.etcdctl_arguments()]
-    subprocess.run(words, check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE)
+    done = subprocess.run(words, check=False, capture_output=True, text=True, timeout=PATIENCE)
+    assert not done.returncode, done.stderr
 
 
 @contextlib.contextmanager
