@@ -181,7 +181,10 @@ class RunQueue:
         if ticket.crowded:
             limit = format_count(self._limit, "run is", "runs are")
             state = "under way" if places.total() >= self._limit else "under way or next"
-            raise refusal(f"{limit} {state}, which is the limit of --max-concurrent-runs")
+            message = f"{limit} {state}, which is the limit of --max-concurrent-runs"
+            if any(each.silent for each in others):
+                message += ". A run whose member does not answer keeps its place"
+            raise refusal(message)
 
     def take_place(self, ticket: Ticket, *, urgent: bool = False) -> None:
         """Give an idle run a place again, or raise LockHeld. An `urgent` one may exceed the limit."""

@@ -253,9 +253,15 @@ class PolicyController(Controller[PolicyState]):
                 self._on_run_end(run, cluster)
             # The first list brings thousands of finished runs, and no policy waits before it has ended.
             if self._defrags.listed:
-                waiting = sorted((each for each in self if each.waits), key=_since)
+                waiting = sorted((each for each in self if each.waits), key=self._rank)
                 for each in waiting[: max(0, self._free)]:
                     each.changed.set()
+
+    def _rank(self, it: PolicyState) -> tuple[bool, datetime, str]:
+        """The order in which policies may make a run (P13). Those that wait for a rescue come last."""
+        may_wait = it.cluster is not None and self._deps.precedence.holds_back(it.cluster)
+        is_held_back = may_wait and self.routine_for(it) is not None
+        return is_held_back, it.waits or self._deps.api.server_now(), it.ref.name
 
     def _on_run_end(self, run: Tracked, cluster: ClusterKey) -> None:
         """Outdate what was measured before, whoever has created the run."""
@@ -374,11 +380,8 @@ class PolicyController(Controller[PolicyState]):
         attempt: Attempt | None,
     ) -> Situation:
         now, key = self._deps.api.server_now(), self._cluster_of(it.obj)
-        coming = [
-            other.ref.namespace
-            for other in self
-            if other.waits is not None and _since(other) < (it.waits or now, it.ref.name)
-        ]
+        rank = self._rank(it)
+        coming = [other.ref.namespace for other in self if other.waits and self._rank(other) < rank]
         coming += (
             self._runs.unfinished[uid][0]
             for uid in self._runs.fresh
@@ -586,9 +589,3 @@ def _when(it: PolicyState) -> Mapping[str, Any] | None:
     """The conditions on which the policy acts, None for none."""
     when = part_of(it.obj, "spec").get("when")
     return when if isinstance(when, Mapping) else None
-
-
-def _since(it: PolicyState) -> tuple[datetime, str]:
-    """The order in which policies that wait may make a run (P13)."""
-    assert it.waits is not None
-    return it.waits, it.ref.name
