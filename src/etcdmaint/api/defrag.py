@@ -28,7 +28,6 @@ from etcdmaint.api.metadata import (
     ResourceStatus,
     allowed_unsafe_version,
     is_dry_run,
-    waits_for_writes,
 )
 from etcdmaint.api.names import COZYSTACK_GROUP, COZYSTACK_VERSION, Resource
 from etcdmaint.api.schema import Spec, Status, readable
@@ -171,8 +170,3 @@ class EtcdDefrag(CustomResource):
     def allow_unsafe_version(self) -> str:
         """The etcd version whose risk is accepted (D17), "" for none."""
         return allowed_unsafe_version(self.metadata.annotations)
-
-    @property
-    def waits_for_writes(self) -> bool:
-        """Whether it waits while clients write much, as a policy's run does."""
-        return waits_for_writes(self.metadata.annotations)

@@ -45,7 +45,6 @@ class RunRequest:
     to a person. NOSPACE is disarmed with files of at most `disarm_below` of their quota. A run that
     `waits_for_room` begins no member while the writes of its turn may fill etcd, and skips a leader whose
     transfer has no room; any other warns. With `leader_may_stay`, such a leader is treated as with `Auto`.
-    A run that `waits_for_writes` has the same wait for writes, but skips no leader.
     """
 
     name: str
@@ -66,7 +65,6 @@ class RunRequest:
     disarm_below: Fraction = HEADROOM_LIMIT
     waits_for_room: bool = False
     leader_may_stay: bool = False
-    waits_for_writes: bool = False
 
     @property
     def of_policy(self) -> bool:
@@ -215,6 +213,7 @@ class RunDependencies:
     `is_wanted` is asked right before an early compaction: whether the object still asks for it.
     `holds_burst` says whether early compaction is holding a burst of writes.
     `yields_to_rescue` says whether a run that has not begun is to leave the CPU to another etcd's rescue.
+    While a run `waits_for_writes`, it has the wait of one that `waits_for_room`, but skips no leader.
     """
 
     request: RunRequest
@@ -231,6 +230,7 @@ class RunDependencies:
     holds_burst: Callable[[], bool] = bool
     presence: Presence | None = None
     yields_to_rescue: Callable[[], bool] = bool
+    waits_for_writes: Callable[[], bool] = bool
 
     @property
     def is_rescue(self) -> bool:

@@ -16,6 +16,7 @@ from functools import partial
 from typing import Any
 
 from etcdmaint.api.defrag import ETCD_DEFRAGS, EtcdDefrag, EtcdDefragStatus
+from etcdmaint.api.metadata import waits_for_writes
 from etcdmaint.api.objects import ClusterKey, part_of
 from etcdmaint.api.vocabulary import Phase, Severity
 from etcdmaint.defrag.record import RunGone
@@ -206,7 +207,6 @@ class DefragController(Controller[SharedObject]):
             age=own.api.age(it.obj),
             unattended=True,
             waits_for_room=bool(controller_of(it.obj)),
-            waits_for_writes=defrag.waits_for_writes,
         )
         key = (it.ref.namespace, cluster.name, cluster.kind)
         start = RoutineJob(own.precedence, own.clock)
@@ -222,6 +222,7 @@ class DefragController(Controller[SharedObject]):
             count_reclaimed=partial(count_reclaimed, key),
             holds_burst=partial(self.holds_burst, key),
             yields_to_rescue=lambda: start.delay(key) > 0,
+            waits_for_writes=lambda: waits_for_writes(it.obj["metadata"].get("annotations")),
         )
         return Sweep(deps, queue=own.queue, observer=own.observer)
 

@@ -13,7 +13,7 @@ from etcdmaint.defrag.sweep import Sweep
 from .pretended import MIB, PretendedCluster, Process, Rival, World, now, timeless
 
 
-def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, **request):
+def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, waits_until=0, **request):
     """Clients write `rate` MiB a second `until` a time. Return the record, the turns' times and the waits."""
     world, began, waits = World([30.0] * 3, nospace=nospace), [], set()
     for member in world.members.values():
@@ -37,7 +37,9 @@ def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, **reques
 
         process.on_record = on_record
         deps = replace(
-            process.dependencies(**request), holds_burst=lambda: burst[0] <= now() < burst[1]
+            process.dependencies(**request),
+            holds_burst=lambda: burst[0] <= now() < burst[1],
+            waits_for_writes=lambda: now() < waits_until,
         )
         result = await Sweep(deps, connect=process.connect).run()
         await asyncio.gather(*world.working)
@@ -46,11 +48,17 @@ def play(*, rate=0, burst=(0, 0), until=600, nospace=False, notes=None, **reques
     return timeless(main()), began, waits
 
 
-@pytest.mark.parametrize("flag", ["waits_for_room", "waits_for_writes"])
+@pytest.mark.parametrize("flag", [{"waits_for_room": True}, {"waits_until": 9999}])
 def test_a_run_of_a_policy_or_a_migration_waits_for_the_end_of_a_burst_without_the_lock(flag):
-    state, began, waits = play(burst=(0, 600), **{flag: True})
+    state, began, waits = play(burst=(0, 600), **flag)
     assert (state.defragmented, waits) == (3, {(Phase.PENDING, "WriteBurst")})
     assert 600 <= began[0] < 620
+
+
+def test_a_person_can_end_the_wait_of_a_migration_whose_burst_lasts():
+    state, began, waits = play(burst=(0, 9999), waits_until=300)
+    assert (state.defragmented, waits) == (3, {(Phase.PENDING, "WriteBurst")})
+    assert 300 <= began[0] < 320
 
 
 def test_it_begins_no_further_member_once_a_burst_has_begun():

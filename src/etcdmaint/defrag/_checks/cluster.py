@@ -118,7 +118,7 @@ async def caught_up(it: Context) -> Result:
 def room_for_run(it: Context) -> Result:
     """A run that would only wait for room does not take the lock."""
     request, target, now = it.deps.request, it.view.target, it.deps.clock.now()
-    for voter in it.seen.voters if request.of_policy or request.waits_for_writes else ():
+    for voter in it.seen.voters if request.of_policy or it.deps.waits_for_writes() else ():
         row = MemberRow(name=it.seen.name(voter.id), member_id=voter.id)
         if judge_member(request.rule, target, it.seen, row, now).outcome is Outcome.PENDING:
             result = quota.writes(it.view.load.inputs(target, voter.id, 0.0))

@@ -6,6 +6,7 @@ import math
 from dataclasses import replace
 from typing import Final
 
+from etcdmaint.api.names import WAIT_FOR_WRITES_ANNOTATION
 from etcdmaint.defrag._checks.result import GO, BoundedWait, NoRoom, Result, Verdict, wait
 from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
 from etcdmaint.defrag._duration.turn_limit import RESERVE
@@ -24,6 +25,11 @@ _WATCH_FILE, _WATCH_LEASES = 10.0, 30.0
 # Expiring keys can grow this many times as fast as the measured writes, which vary and fill pages in part.
 _UNEVEN: Final = 3
 _MAY_FILL: Final = "etcd may fill up during the defragmentation"
+# Heavy writes can be an etcd's usual state. Only a person knows that.
+_BEGIN_ANYWAY: Final = (
+    "To begin although etcd may fill up, annotate the EtcdDefrag with "
+    f"{WAIT_FOR_WRITES_ANNOTATION}=false"
+)
 
 
 def writes(it: Inputs) -> Result:
@@ -32,7 +38,9 @@ def writes(it: Inputs) -> Result:
         return GO
     may_wait = it.of_policy or it.waits_for_writes
     if may_wait and not (it.dry_run or _waiting_is_worse(it, _BURST_LASTS)):
-        return wait(NoRoom(*load, it.member_id, it.expected))
+        reason, why = load
+        message = why if it.of_policy else f"{why}. {_BEGIN_ANYWAY}"
+        return wait(NoRoom(reason, message, it.member_id, it.expected))
     return replace(GO, warnings=(("NoRoomForWrites", _MAY_FILL, load[1]),))
 
 

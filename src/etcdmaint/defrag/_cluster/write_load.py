@@ -44,7 +44,7 @@ class WriteLoad:
             member_id=member_id,
             expected=expected,
             of_policy=request.of_policy,
-            waits_for_writes=request.waits_for_writes,
+            waits_for_writes=self._deps.waits_for_writes(),
             dry_run=request.dry_run,
             full=observation.is_full,
             burst=self._deps.holds_burst(),

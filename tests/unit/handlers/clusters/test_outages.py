@@ -138,3 +138,11 @@ async def test_protection_dials_an_etcd_that_was_last_seen_full_by_itself(replic
     acquire = monitor._deps.connections.acquire = AsyncMock(side_effect=SILENT)
     await replica.protections[0]._step(replica.protected, Protection(rescue=True))
     assert acquire.call_args.kwargs == {"own_dial": is_full}
+
+
+def test_a_run_under_way_follows_its_annotation_for_writes(replica):
+    now = replica.runs.find(("ns", "now", "EtcdDefrag"))
+    for value, waits in ("true", True), ("false", False):
+        metadata = now.obj["metadata"] | {"annotations": {"etcdmaint.io/wait-for-writes": value}}
+        replica.runs.on_update(now.obj | {"metadata": metadata})
+        assert replica.run_deps.waits_for_writes() is waits
