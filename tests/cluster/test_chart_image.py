@@ -32,10 +32,10 @@ OF_A_CHECKOUT = [
     ((None, "mine/etcdmaint", None), "ghcr.io/mine/etcdmaint", PULLED),
     (("", "mine/etcdmaint", None), "mine/etcdmaint", PULLED),
     *(((None, f"{host}/etcdmaint", other), f"{host}/etcdmaint", PULLED)
-      for host in (CORP, f"{CORP}:5000/a", "localhost", "mirror:5000", "[::1]:5000", "Mirror", "ghcr.io/mine")
+      for host in (CORP, f"{CORP}:5000/a", "localhost", "mirror:5000", "[::1]:5000", "ghcr.io/mine")
       for other in (None, "other.example")),
     *(((None, path, None), f"ghcr.io/{path}", PULLED)
-      for path in ("a/b.c/etcdmaint", "etcd.maint", "localhost-a/etcdmaint", "a-localhost/etcdmaint")),
+      for path in ("a/b.c/etcdmaint", "etcd.maint", "localhost-a/etcdmaint", "a-localhost/etcdmaint", "Acme/etcdmaint")),
     ((None, "platform/etcdmaint", CORP), f"{CORP}/platform/etcdmaint", PULLED),
     ((None, "platform/etcdmaint", f"{CORP}/"), f"{CORP}/platform/etcdmaint", PULLED),
     (("", "platform/etcdmaint", CORP), f"{CORP}/platform/etcdmaint", PULLED),
@@ -43,6 +43,7 @@ OF_A_CHECKOUT = [
     ((CORP, "platform/etcdmaint", "other.example"), f"{CORP}/platform/etcdmaint", PULLED),
     ((CORP, "my.team/etcdmaint", None), f"{CORP}/my.team/etcdmaint", PULLED),
     ((None, None, CORP), DEFAULT, NEVER),
+    ((None, "etcdmaint/operator", CORP), "ghcr.io/etcdmaint/operator", NEVER),
     (("", None, CORP), "etcdmaint/etcdmaint", NEVER),
     ((None, DEFAULT, CORP), DEFAULT, NEVER),
     (("", DEFAULT, None), DEFAULT, NEVER),
@@ -121,7 +122,10 @@ def test_every_pod_gets_that_image_and_the_secrets_of_both_lists(tmp_path, setti
     assert found == [(f"{name}:{__version__}", policy, secrets)] * 4
 
 
-@pytest.mark.parametrize(("value", "secrets"), [("{}", None), ('"a"', [{"name": "a"}])])
+@pytest.mark.parametrize(
+    ("value", "secrets"),
+    [("{}", None), ('"a"', [{"name": "a"}]), ('[{"name": ""}]', None), ('{"on": false}', None)],
+)
 def test_pull_secrets_that_another_chart_takes_in_another_form_are_accepted(
     tmp_path, value, secrets
 ):
@@ -130,11 +134,10 @@ def test_pull_secrets_that_another_chart_takes_in_another_form_are_accepted(
     assert pod.get("imagePullSecrets") == secrets
 
 
-@pytest.mark.parametrize("setting", ["imagePullSecrets[0].secret=a", "imageRegistry.host=a"])
-def test_a_global_value_that_cannot_be_read_is_refused_and_named(tmp_path, setting):
-    done = template(tmp_path, f"--set=global.{setting}", check=False)
+def test_a_global_registry_that_is_no_text_is_refused_and_named(tmp_path):
+    done = template(tmp_path, "--set=global.imageRegistry.host=a", check=False)
     assert done.returncode
-    assert setting.partition(".")[0].removesuffix("[0]") in done.stderr
+    assert "imageRegistry" in done.stderr
 
 
 @pytest.mark.parametrize("host", ["ghcr.io", CORP])

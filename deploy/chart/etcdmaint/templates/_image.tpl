@@ -8,11 +8,11 @@ of image.registry, and no registry that the user has chosen. `make publish` chan
 {{- $published := index .Chart.Annotations "etcdmaint.io/published-image" -}}
 {{- if has $registry (list "" "ghcr.io" (splitList "/" $published | first)) -}}
 {{- $isPublished := eq (print $registry "/" $repository) $published -}}
-{{- /* As a container runtime reads a name: the first of several parts is a host if it is localhost, or has a dot, a colon or a capital. */ -}}
-{{- if and (regexMatch "^(localhost|[^/]*[.:A-Z][^/]*)/" $repository) (not $isPublished) -}}
+{{- /* The first of several parts is a host if it is localhost, or has a dot or a colon. A runtime also takes a capital for one, but that is likelier a mistyped account. */ -}}
+{{- if and (regexMatch "^(localhost|[^/]*[.:][^/]*)/" $repository) (not $isPublished) -}}
 {{- $registry = "" -}}
-{{- else if or $isPublished (ne $repository "etcdmaint/etcdmaint") -}}
-{{- /* A mirror would fetch the unpublished name from its account. */ -}}
+{{- else if or $isPublished (not (hasPrefix "etcdmaint/" $repository)) -}}
+{{- /* A mirror would fetch an unpublished name from that account. */ -}}
 {{- $registry = (.Values.global).imageRegistry | default $registry | trimSuffix "/" -}}
 {{- end -}}
 {{- end -}}
@@ -40,15 +40,15 @@ of image.registry, and no registry that the user has chosen. `make publish` chan
 {{- if include "etcdmaint.unpublished" . }}Never{{ else }}{{ .Values.image.pullPolicy }}{{ end -}}
 {{- end -}}
 
-{{/* imagePullSecrets, and then the others of global.imagePullSecrets, as a YAML list. */}}
+{{/* imagePullSecrets, and then the others of global.imagePullSecrets, as a YAML list. Other charts share those, so an entry without a name is left out. */}}
 {{- define "etcdmaint.pullSecrets" -}}
 {{- $secrets := .Values.imagePullSecrets | default list -}}
 {{- $global := (.Values.global).imagePullSecrets | default list -}}
 {{- range ternary $global (list $global) (kindIs "slice" $global) | compact -}}
 {{- $name := . -}}
-{{- if kindIs "map" . }}{{ $name = required "global.imagePullSecrets: each entry must be a name, or {name: SECRET}" .name }}{{ end -}}
+{{- if kindIs "map" . }}{{ $name = .name }}{{ end -}}
 {{- $secret := dict "name" (toString $name) -}}
-{{- if not (has $secret $secrets) }}{{ $secrets = append $secrets $secret }}{{ end -}}
+{{- if and $name (not (has $secret $secrets)) }}{{ $secrets = append $secrets $secret }}{{ end -}}
 {{- end -}}
 {{- toYaml $secrets -}}
 {{- end -}}
