@@ -53,11 +53,16 @@ async def probe(
         await checker.refresh(cluster, names, compressed=names)
         return checker.routes
     # Without a gateway, one resource tells of all. Each would take seconds.
+    unasked = {}
     for at, name in enumerate(names):
         await checker.refresh(cluster, [name])
-        if checker.routes[name].served:
-            return dict.fromkeys(names[at:], checker.routes[name])
-    return {}
+        found = checker.routes[name]
+        if not found.served:
+            continue
+        if found.api_servers or found.through_gateways or found.direct:
+            return unasked | dict.fromkeys(names[at:], found)
+        unasked[name] = found  # Its probe was refused.
+    return unasked
 
 
 def faults_of(routes: Collection[Routes]) -> list[str]:

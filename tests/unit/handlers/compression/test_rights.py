@@ -57,3 +57,23 @@ async def test_frames_do_not_count_as_readable_while_their_probe_is_refused(monk
     condition = _readers.readable(found, old=["a:6443"])
     assert condition.status is None
     assert "may not get and list configmaps named etcdmaint-probe" in condition.message
+
+
+async def test_a_refused_probe_hides_no_old_server_that_the_next_resource_shows(monkeypatch):
+    servers = ApiServers({"a": itertools.repeat(False)})
+    check = routes.check_routes
+
+    async def refusing(api, group, plural, *rest):
+        if plural == "audits":
+            raise Forbidden("may not get audits")
+        return await check(api, group, plural, *rest)
+
+    monkeypatch.setattr(routes, "check_routes", refusing)
+    monkeypatch.setattr("etcdmaint.kube.api_servers._PASSES_WITHIN", 0.05)
+    monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=[]))
+    monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
+    monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value=""))
+    checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
+    found = await _readers.probe(checker, Mock(), ["audits.example.com", "configmaps"])
+    assert _readers.readable(found, old=["a:6443"]).status is False
+    assert "may not get audits" in _readers.readable(found, old=[]).message
