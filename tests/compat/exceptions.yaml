@@ -83,3 +83,7 @@ bff9b086:
     - why: Not lost. This value is the chart's own version, and nobody sets it.
       gone: ["values | defaultsVersion=0.9.0"]
     - *monitor
+a8717abd:
+  chart:
+    - why: Not lost. This value is the chart's own version, and nobody sets it.
+      gone: ["values | defaultsVersion=0.10.0"]
