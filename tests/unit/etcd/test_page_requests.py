@@ -25,7 +25,7 @@ from tests.unit.defrag.pretended import timeless
 
 OK = b"HTTP/1.1 200 OK\r\n"
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
-PACKED = gzip.compress(b"page")
+PACKED = gzip.compress(b"page", mtime=0)
 AT = Endpoint("127.0.0.1")
 
 
