@@ -76,7 +76,7 @@ _OPTIONS = (
     option("--retry-period", "How often the Lease is renewed.", default="26s", type=DURATION),
     option(
         "--max-concurrent-runs",
-        "How many clusters may be defragmented at the same time. A run that waits for an absent member "
+        "How many clusters may be defragmented at the same time. A run that waits for a member that is down "
         "does not count.",
         default=8,
         type=click.IntRange(1, 1000),
