@@ -14,6 +14,7 @@ Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 # etcd's page is 0.2 MB; this is a bound for what is not etcd. It holds before and after decompression.
 LARGEST_PAGE = 16 * 1024 * 1024
+_GZIP_MAGIC = b"\x1f\x8b"
 _FIELD = re.compile(rb"\n([\w-]+):([^\r]*)")
 
 
@@ -62,11 +63,13 @@ async def _read_answer(reader: asyncio.StreamReader) -> Answer:
         while piece := await reader.read(1 << 16):
             body += piece
             _check_size(len(body))
-    is_compressed = fields.get(b"content-encoding") == b"gzip"
-    return Answer(_decompress(body) if is_compressed else bytes(body), reusable)
+    # Some proxies drop Content-Encoding, or compress a second time. No text begins as gzip does.
+    return Answer(_decompressed(_decompressed(bytes(body))), reusable)
 
 
-def _decompress(body: bytearray) -> bytes:
+def _decompressed(body: bytes) -> bytes:
+    if not body.startswith(_GZIP_MAGIC):
+        return body
     stream = zlib.decompressobj(zlib.MAX_WBITS | 16)
     page = stream.decompress(body, LARGEST_PAGE)
     if not stream.eof or stream.unused_data:
