@@ -29,6 +29,9 @@ OF_A_CHECKOUT = [
     # image.registry, image.repository, global.imageRegistry: None is unset.
     ((None, None, None), DEFAULT, NEVER),
     ((CORP, None, None), f"{CORP}/etcdmaint/etcdmaint", PULLED),
+    ((f"{CORP}/", None, None), f"{CORP}/etcdmaint/etcdmaint", PULLED),
+    *(((None, "a/etcdmaint", host), f"{host}/a/etcdmaint", PULLED)
+      for host in ("localhost", "mirror:5000/b")),
     ((None, "mine/etcdmaint", None), "ghcr.io/mine/etcdmaint", PULLED),
     (("", "mine/etcdmaint", None), "mine/etcdmaint", PULLED),
     *(((None, f"{host}/etcdmaint", other), f"{host}/etcdmaint", PULLED)
@@ -134,8 +137,10 @@ def test_pull_secrets_that_another_chart_takes_in_another_form_are_accepted(
     assert pod.get("imagePullSecrets") == secrets
 
 
-def test_a_global_registry_that_is_no_text_is_refused_and_named(tmp_path):
-    done = template(tmp_path, "--set=global.imageRegistry.host=a", check=False)
+@pytest.mark.parametrize("value", [".host=a", "=account/team", "=harbor", "=https://a.example"])
+def test_a_global_registry_that_is_no_host_is_refused_and_named(tmp_path, value):
+    setting = f"--set=image.repository=team/etcdmaint,global.imageRegistry{value}"
+    done = template(tmp_path, setting, check=False)
     assert done.returncode
     assert "imageRegistry" in done.stderr
 

@@ -13,10 +13,15 @@ of image.registry, and no registry that the user has chosen. `make publish` chan
 {{- $registry = "" -}}
 {{- else if or $isPublished (not (hasPrefix "etcdmaint/" $repository)) -}}
 {{- /* A mirror would fetch an unpublished name from that account. */ -}}
-{{- $registry = (.Values.global).imageRegistry | default $registry | trimSuffix "/" -}}
+{{- with (.Values.global).imageRegistry -}}
+{{- $registry = toString . -}}
+{{- if not (regexMatch "^(localhost|[^/ ]*[.][^/ ]*|[^/ ]+:[0-9]+)(/|$)" $registry) -}}
+{{- fail "global.imageRegistry must begin with a host, such as registry.example.com. Otherwise the image could come from a stranger's account on Docker Hub. Correct it, or put the host into image.repository." -}}
 {{- end -}}
 {{- end -}}
-{{- list $registry $repository | compact | join "/" -}}
+{{- end -}}
+{{- end -}}
+{{- list (trimSuffix "/" $registry) $repository | compact | join "/" -}}
 {{- end -}}
 
 {{- define "etcdmaint.image" -}}
