@@ -38,7 +38,7 @@ OF_A_CHECKOUT = [
       for host in (CORP, f"{CORP}:5000/a", "localhost", "mirror:5000", "[::1]:5000", "ghcr.io/mine")
       for other in (None, "other.example")),
     *(((None, path, None), f"ghcr.io/{path}", PULLED)
-      for path in ("a/b.c/etcdmaint", "etcd.maint", "localhost-a/etcdmaint", "a-localhost/a", "Acme/etcdmaint")),
+      for path in ("a/b.c/etcdmaint", "etcd.maint", "localhost-a/etcdmaint", "a-localhost/a", "Acme/a")),
     ((None, "platform/etcdmaint", CORP), f"{CORP}/platform/etcdmaint", PULLED),
     ((None, "platform/etcdmaint", f"{CORP}/"), f"{CORP}/platform/etcdmaint", PULLED),
     (("", "platform/etcdmaint", CORP), f"{CORP}/platform/etcdmaint", PULLED),
