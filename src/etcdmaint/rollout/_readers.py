@@ -53,7 +53,7 @@ async def probe(
         await checker.refresh(cluster, names, compressed=names)
         return checker.routes
     # Without a gateway, one resource tells of all. Each would take seconds.
-    unasked = {}
+    unasked: dict[str, Routes] = {}
     for at, name in enumerate(names):
         await checker.refresh(cluster, [name])
         found = checker.routes[name]

@@ -25,8 +25,8 @@ class Outages:
 
     def is_urgent(self, cluster: ClusterKey) -> bool:
         """Whether the cluster was last seen full, or only its policy would heal it."""
-        protected = [it for each in self.protections if (it := each.find(cluster))]
-        measured = [it for each in self.measurements if (it := each.find(cluster))]
+        protected = list(filter(None, (each.find(cluster) for each in self.protections)))
+        measured = list(filter(None, (each.find(cluster) for each in self.measurements)))
         if any(it.was_full for it in protected) or any(it.was_full for it in measured):
             return True
         has_rescue = any(it.allowed and it.allowed.rescue for it in protected)
