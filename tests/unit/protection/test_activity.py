@@ -5,7 +5,9 @@ from collections import defaultdict
 
 import pytest
 
+from etcdmaint.defrag.record import Phase, RunState
 from etcdmaint.errors import PermissionDenied, RPCTimeout, WrongMember
+from etcdmaint.protection._rescue.activity import RescueActivity
 from tests.unit.defrag.pretended import QUOTA, now, timeless
 from tests.unit.protection.protected import RESCUE, Protection, fill, with_tickets
 from tests.unit.protection.restarting import beside
@@ -80,14 +82,16 @@ def test_one_that_was_refused_is_at_work_again_once_it_gets_on(scene):
     assert scene.seen["compact"] == scene.seen["defragment"] == {True}
 
 
-@pytest.mark.parametrize("call", ["compact", "defragment"])
-def test_it_is_not_at_work_while_it_waits_for_a_member(scene, call):
+@pytest.mark.parametrize(
+    ("call", "lost"), [("compact", [3]), ("compact", [1, 2, 3]), ("defragment", [3])]
+)
+def test_it_is_not_at_work_while_it_waits_for_members(scene, call, lost):
     cut = asyncio.Event()
     waiting = []
 
     async def cut_power():
         await cut.wait()
-        await scene.world.power_cut(scene.world.members[3], 40)
+        await asyncio.gather(*(scene.world.power_cut(scene.world.members[i], 40) for i in lost))
 
     async def watch():
         await cut.wait()
@@ -120,3 +124,23 @@ def test_only_a_timeout_may_come_from_the_lack_of_cpu(scene, error, goes_on):
         member.down = True
     timeless(scene.step(RESCUE))
     assert not scene.protector.is_rescuing
+
+
+def test_it_is_not_at_work_once_another_client_has_ended_the_outage(scene):
+    async def time_out(*_):
+        raise RPCTimeout("no answer")
+
+    scene.protector._healer.heal = time_out
+    timeless(fill(scene))
+    scene.world.nospace = False
+    scene.use(0.1)
+    timeless(scene.step(RESCUE))
+    assert not scene.protector.is_rescuing
+
+
+@pytest.mark.parametrize("member_at_work", [False, True])
+def test_the_wait_for_a_member_that_defragments_is_work(member_at_work):
+    activity = RescueActivity()
+    state = RunState(phase=Phase.RUNNING, reason="WaitingForMember", member_at_work=member_at_work)
+    activity.note_sweep(state)
+    assert activity.is_at_work is member_at_work

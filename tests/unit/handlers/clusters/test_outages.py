@@ -146,3 +146,8 @@ def test_a_run_under_way_follows_its_annotation_for_writes(replica):
         metadata = now.obj["metadata"] | {"annotations": {"etcdmaint.io/wait-for-writes": value}}
         replica.runs.on_update(now.obj | {"metadata": metadata})
         assert replica.run_deps.waits_for_writes() is waits
+
+
+def test_an_etcd_that_no_dial_has_failed_to_reach_is_protected(replica):
+    replica.protected.etcd.error = None
+    assert replica.waiting() == ROUTINE - {"protection"}

@@ -94,3 +94,13 @@ async def test_with_spare_cpu_nothing_comes_later():
     _, second, *later = house.times
     assert second <= 30
     assert later == pytest.approx([second + 30, second + 60])
+
+
+async def test_a_deleted_object_is_released_although_its_task_is_not_cancelled():
+    house = starved_house()
+    house.connections.stop = lambda it: it.changed.set()  # as protection does
+    async with house.running():
+        await house.clock.advance(35)
+        house.connections.on_delete("uid-etcd")
+        await house.clock.advance(5)
+        assert house.connections.released == ["etcd"]
