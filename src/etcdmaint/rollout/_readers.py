@@ -59,9 +59,9 @@ async def probe(
         found = checker.routes[name]
         if not found.served:
             continue
-        if found.api_servers or found.through_gateways or found.direct:
+        if found.through_gateways or found.direct:
             return unasked | dict.fromkeys(names[at:], found)
-        unasked[name] = found  # Its probe was refused.
+        unasked[name] = found  # No API server has answered its probe.
     return unasked
 
 

@@ -12,7 +12,7 @@ from etcdmaint.kube.resources import CONFIG_MAPS
 from etcdmaint.rollout import _readers, routes
 from tests.unit.clock import FakeClock
 from tests.unit.handlers.compression.world import Api, World
-from tests.unit.kube.api_servers import ApiServers
+from tests.unit.kube.api_servers import ApiServers, One
 
 LIST_IT = "Add ns/policy-storage-compression to the chart's value compression.configMaps"
 
@@ -61,19 +61,19 @@ async def test_frames_do_not_count_as_readable_while_their_probe_is_refused(monk
 
 async def test_a_refused_probe_hides_no_old_server_that_the_next_resource_shows(monkeypatch):
     servers = ApiServers({"a": itertools.repeat(False)})
-    check = routes.check_routes
+    get = One.get
 
-    async def refusing(api, group, plural, *rest):
-        if plural == "audits":
-            raise Forbidden("may not get audits")
-        return await check(api, group, plural, *rest)
+    async def refusing(self, resource, *rest):
+        if resource.plural == "widgets":
+            raise Forbidden("no")
+        await get(self, resource, *rest)
 
-    monkeypatch.setattr(routes, "check_routes", refusing)
+    monkeypatch.setattr(One, "get", refusing)
     monkeypatch.setattr("etcdmaint.kube.api_servers._PASSES_WITHIN", 0.05)
     monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=[]))
     monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
     monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value=""))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
-    found = await _readers.probe(checker, Mock(), ["audits.example.com", "configmaps"])
+    found = await _readers.probe(checker, Mock(), ["widgets.example.com", "configmaps"])
     assert _readers.readable(found, old=["a:6443"]).status is False
-    assert "may not get audits" in _readers.readable(found, old=[]).message
+    assert "may not get and list widgets" in _readers.readable(found, old=[]).message
