@@ -255,8 +255,8 @@ class Controller(ABC, Generic[T]):
     async def run(self) -> None:
         """For ever. Nothing is reconciled before the first list: of two objects the older may count."""
         failures, self.starting = Failures(), True
-        try:
-            async with asyncio.TaskGroup() as group:
+        async with asyncio.TaskGroup() as group:
+            try:
                 while True:
                     self._gap.clear()
                     try:
@@ -278,8 +278,9 @@ class Controller(ABC, Generic[T]):
                                 self._start(it)
                     self.starting = False
                     await wait_for_event(self._deps.clock, pause, self._gap)
-        finally:
-            self._group = None
+            finally:
+                # Before the group waits for its tasks: a watch can show a new object meanwhile.
+                self._group = None
 
     async def refresh(self, it: T) -> bool:
         """Read the object as it is, where what a watch has told may be too old; False if it is gone."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from typing import Any
 
@@ -307,3 +308,19 @@ def test_an_object_is_found_by_its_name_also_beside_a_successor():
     assert controller.find(key) is old
     controller.on_delete("old")
     assert controller.find(key) is None
+
+
+async def test_an_object_that_a_watch_shows_while_the_lease_is_lost_starts_no_task():
+    house = House()
+    released = asyncio.Event()
+    house.connections.release = lambda it: released.wait()
+    house.put()
+    running = asyncio.create_task(house.connections.run())
+    await settle()
+    running.cancel()
+    await settle()
+    try:
+        assert house.connections.on_update(house.put("late")).task is None
+    finally:
+        released.set()
+        await asyncio.wait([running])
