@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextvars import ContextVar
 
+ACCEPT_DOWN = "--accept-down MEMBER goes on without a member that is down"
+
 _WAYS: ContextVar[tuple[str, ...]] = ContextVar("ways", default=())
-_ACCEPT_DOWN = "--accept-down MEMBER goes on without a member that is down"
 _ENDPOINTS = "the EtcdConnection's spec.endpoints"
 _SECRETS = "the Secrets that the EtcdConnection names"
 _ADDRESSES = "if the members run but their addresses do not work from here, use --etcd-address-map"
@@ -60,9 +61,9 @@ _AFTER_ERROR: Mapping[str, Mapping[str, str]] = {
 }
 _AFTER_REFUSAL: Mapping[str, Mapping[str, str]] = {
     "--connection": {
-        **dict.fromkeys(("MemberUnreachable", "ConnectionLost"), f"{_ADDRESSES}; {_ACCEPT_DOWN}"),
+        **dict.fromkeys(("MemberUnreachable", "ConnectionLost"), f"{_ADDRESSES}; {ACCEPT_DOWN}"),
         "RPCTimeout": "read the member's log. If it is being defragmented, wait for that, and end a backup "
-        f"of it that is stuck. Otherwise, {_ADDRESSES}; {_ACCEPT_DOWN}",
+        f"of it that is stuck. Otherwise, {_ADDRESSES}; {ACCEPT_DOWN}",
         **dict.fromkeys(("WrongMember", "NotEtcd"), _ADDRESSES),
         "TLSFailed": f"check {_SECRETS}, {_OWN_CERTIFICATE}",
         "NoQuorum": f"start the members that are down; {_ADDRESSES}",
@@ -70,7 +71,7 @@ _AFTER_REFUSAL: Mapping[str, Mapping[str, str]] = {
     },
     "--statefulset": {
         **_AFTER_ERROR["--statefulset"],
-        "MemberUnreachable": f"check the member's Pod; {_ACCEPT_DOWN}",
+        "MemberUnreachable": f"check the member's Pod; {ACCEPT_DOWN}",
         "TLSFailed": f"check {_TLS['--statefulset']}, {_OWN_CERTIFICATE}",
     },
     "--profile": {"TLSFailed": f"check {_TLS['--profile']}, {_OWN_CERTIFICATE}"},

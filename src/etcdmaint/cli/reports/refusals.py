@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from etcdmaint.cli._way_advice import ACCEPT_DOWN as ACCEPT_DOWN
 from etcdmaint.cli._way_advice import refusal_advice
 
-ACCEPT_DOWN = "--accept-down MEMBER goes on without a member that is down"
 FULL = (
     "etcd is full (NOSPACE) and takes no writes.\n"
     "`etcdmaint rescue` makes room. `etcdmaint diagnose` says what fills it."
