@@ -105,6 +105,24 @@ def test_ready_names_a_step_that_works_on_this_cluster(facts, reason, step):
         assert "etcdmaint compression" not in repr(decision.report)
 
 
+@pytest.mark.parametrize("result", ["", "; gateways go on compressing pods"])
+def test_a_refused_probe_sends_nobody_to_the_flags_of_api_servers(result):
+    fault = f"the operator may not get and list pods named etcdmaint-probe{result}"
+    refused = {"gateways_converged": Condition(False, "NotThroughGateways", fault)}
+    seen = replace(APPLIED, **gateways(through=0) | refused)
+    ready = decide(seen).report.conditions["Ready"]
+    assert ready.message.startswith(fault)
+    assert ready.message.endswith("compression.probedResources")
+    assert "flags" not in ready.message
+
+
+def test_a_probe_that_finds_a_host_down_is_not_taken_for_a_missing_right():
+    fault = "API server a does not answer: GET /api/v1/namespaces/b/pods/etcdmaint-probe: timed out"
+    down = {"gateways_converged": Condition(False, "NotThroughGateways", fault)}
+    seen = replace(APPLIED, **gateways(through=0) | down)
+    assert "probedResources" not in decide(seen).report.conditions["Ready"].message
+
+
 def test_what_was_complete_for_gateways_is_planned_when_api_servers_take_over():
     stored = decide(replace(APPLIED, **gateways() | NONE_LEFT)).report.status
     assert stored.migration.phase == "Complete"
