@@ -26,6 +26,7 @@ from etcdmaint.kube._known_servers import published_addresses as published_addre
 from etcdmaint.kube._kubeadm_flags import KubeadmSettings as KubeadmSettings
 from etcdmaint.kube._kubeadm_flags import dropped_by_upgrade as dropped_by_upgrade
 from etcdmaint.kube._kubeadm_flags import read_kubeadm_settings as read_kubeadm_settings
+from etcdmaint.kube._refused_probe import refusal_of
 from etcdmaint.kube.client import Forbidden, KubeApi, KubeError, NotFound
 
 _PASSES_WITHIN: Final = 3.0
@@ -90,8 +91,11 @@ async def check_routes(
             else:
                 direct.append(address)
                 faults.append(f"{told} does not read {name} through a gateway each time")
-        except Forbidden:
-            faults.append(f"the operator may not get and list {name} named {PROBE}")
+        except Forbidden as error:
+            if error.status == HTTPStatus.UNAUTHORIZED:
+                faults.append(f"{told} does not accept the credentials")
+            else:
+                faults.append(refusal_of(name))
         except KubeError as error:
             faults.append(f"{told} does not answer: {error}")
         finally:

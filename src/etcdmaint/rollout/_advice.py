@@ -12,9 +12,9 @@ from typing import Final
 
 from etcdmaint.api.compression import ApiServerStatus
 from etcdmaint.api.conditions import Condition
-from etcdmaint.compression.gateway_policy import PROBE
 from etcdmaint.compression.policy_selectors import written
 from etcdmaint.errors import ClusterNotFound
+from etcdmaint.kube._refused_probe import GRANT_PROBE, has_refusal
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.targets._namespace_hint import HINT
 from etcdmaint.quantities import format_list
@@ -35,7 +35,6 @@ WATCH_ALL: Final = (
     "the operator may not check the API servers while it watches single namespaces: leave the chart's "
     "watchNamespaces empty"
 )
-_GRANT_PROBE: Final = "Add the refused resource to the chart's value compression.probedResources"
 _REFER: Final = (
     "For the control plane's etcd, create this object in kube-system with "
     "`clusterRef: {kind: EtcdConnection, name: kube-etcd}`. `etcdmaint connect` creates that connection"
@@ -117,8 +116,8 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
             message = f"gateways ignore wildcards: {_enable_first(seen)}"
         case "NotThroughGateways" if seen.namespaced and gateways and not gateways.api_servers:
             message = WATCH_ALL
-        case "NotThroughGateways" if f" named {PROBE}" in ready.message:
-            message = f"{ready.message}. {_GRANT_PROBE}"
+        case "NotThroughGateways" if has_refusal(ready.message):
+            message = f"{ready.message}. {GRANT_PROBE}"
         case "NotThroughGateways" if gateways and gateways.through_gateways != gateways.api_servers:
             message = (
                 f"{ready.message}. For the flags that API servers need, {_run(seen, 'status')}"

@@ -11,6 +11,7 @@ from typing import Final
 from etcdmaint.api.compression import ApiServerStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.etcd.cluster import ClusterClient
+from etcdmaint.kube._refused_probe import has_refusal
 from etcdmaint.kube.api_servers import Routes, api_server_addresses
 from etcdmaint.kube.client import KubeApi, KubeError
 from etcdmaint.quantities import format_list
@@ -59,9 +60,9 @@ async def probe(
         found = checker.routes[name]
         if not found.served:
             continue
-        if found.through_gateways or found.direct:
+        if found.direct or (found.api_servers and not has_refusal(found.fault)):
             return unasked | dict.fromkeys(names[at:], found)
-        unasked[name] = found  # No API server has answered its probe.
+        unasked[name] = found  # Its probe was refused, or not sent.
     return unasked
 
 

@@ -6,6 +6,7 @@ import itertools
 from collections.abc import Iterator, Mapping
 from datetime import timedelta
 from typing import cast
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -13,11 +14,12 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube import api_servers
 from etcdmaint.kube._known_servers import KnownServers, ServerPod
 from etcdmaint.kube.api_servers import Routes, dropped_by_upgrade
-from etcdmaint.kube.client import KubeApi
+from etcdmaint.kube.client import Forbidden, KubeApi
 from etcdmaint.kube.resources import CONFIG_MAPS
 from tests.unit.kube.api_servers import (
     GATEWAY,
     ApiServers,
+    One,
     entry,
     put_pod,
 )
@@ -164,8 +166,15 @@ async def test_an_operator_that_may_not_ask_says_so() -> None:
     """G20: an answer that says no proves nothing."""
     servers = ApiServers({"a": ALWAYS})
     servers.may_get = False
-    fault = "the operator may not get and list configmaps named etcdmaint-probe"
+    fault = "the right to get and list configmaps named etcdmaint-probe is missing"
     assert await servers.check() == Routes(1, 0, fault)
+
+
+async def test_a_server_that_rejects_the_token_is_named_and_no_right_is_asked_for(monkeypatch):
+    """One host can have other keys for ServiceAccounts."""
+    monkeypatch.setattr(One, "get", AsyncMock(side_effect=Forbidden("Unauthorized", status=401)))
+    fault = "API server a:6443 does not accept the credentials"
+    assert await ApiServers({"a": ALWAYS}).check() == Routes(1, 0, fault)
 
 
 OVERRIDE = f"--etcd-servers-overrides=/pods#{GATEWAY}"

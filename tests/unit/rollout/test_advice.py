@@ -7,6 +7,7 @@ import pytest
 from etcdmaint.api.compression import GatewaysStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.errors import ClusterNotFound
+from etcdmaint.kube._refused_probe import refusal_of
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.rollout.decision import Action, decide
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy, converged
@@ -107,7 +108,7 @@ def test_ready_names_a_step_that_works_on_this_cluster(facts, reason, step):
 
 @pytest.mark.parametrize("result", ["", "; gateways go on compressing pods"])
 def test_a_refused_probe_sends_nobody_to_the_flags_of_api_servers(result):
-    fault = f"the operator may not get and list pods named etcdmaint-probe{result}"
+    fault = refusal_of("pods") + result
     refused = {"gateways_converged": Condition(False, "NotThroughGateways", fault)}
     seen = replace(APPLIED, **gateways(through=0) | refused)
     ready = decide(seen).report.conditions["Ready"]

@@ -13,6 +13,7 @@ from etcdmaint.etcd.types import DeleteOp
 from etcdmaint.handlers.compression import gateway
 from etcdmaint.kube._known_servers import KnownServers
 from etcdmaint.kube._kubeadm_flags import KubeadmSettings
+from etcdmaint.kube._refused_probe import refusal_of
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout import routes
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, MARKER, POLICY
@@ -25,7 +26,7 @@ from tests.unit.storage.fake_etcd import FakeEtcd
 KNOWN = KnownServers(("a:6443", "b:6443"), ("a", "b"), (), ())
 PROVEN, DOWN = Routes(2, 2), Routes(2, 1, "one is down")
 BYPASSED = Routes(2, 1, "one reads etcd directly", bypassed=True)
-REFUSED = Routes(2, 0, "the operator may not get and list configmaps named etcdmaint-probe")
+REFUSED = Routes(2, 0, refusal_of("configmaps"))
 
 
 class Scene:

@@ -56,7 +56,7 @@ async def test_frames_do_not_count_as_readable_while_their_probe_is_refused(monk
     found = await _readers.probe(checker, Mock(), ["configmaps"])
     condition = _readers.readable(found, old=["a:6443"])
     assert condition.status is None
-    assert "may not get and list configmaps named etcdmaint-probe" in condition.message
+    assert "right to get and list configmaps named etcdmaint-probe" in condition.message
 
 
 async def test_a_refused_probe_hides_no_old_server_that_the_next_resource_shows(monkeypatch):
@@ -76,4 +76,19 @@ async def test_a_refused_probe_hides_no_old_server_that_the_next_resource_shows(
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
     found = await _readers.probe(checker, Mock(), ["widgets.example.com", "configmaps"])
     assert _readers.readable(found, old=["a:6443"]).status is False
-    assert "may not get and list widgets" in _readers.readable(found, old=[]).message
+    assert "right to get and list widgets" in _readers.readable(found, old=[]).message
+
+
+@pytest.mark.parametrize("hosts", ["a", "ab"], ids=["all answer", "one is down"])
+async def test_under_an_alarm_only_the_first_resource_is_probed(monkeypatch, hosts):
+    """Each probe takes seconds, and `diagnose` of a full etcd would run out of time."""
+    servers = ApiServers({"a": itertools.repeat(False)}, hosts, hosts)
+    count = AsyncMock(return_value=0)
+    monkeypatch.setattr("etcdmaint.kube.api_servers._PASSES_WITHIN", 0.05)
+    monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=[]))
+    monkeypatch.setattr(routes, "count_probes", count)
+    monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value="NOSPACE"))
+    checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
+    found = await _readers.probe(checker, Mock(), ["configmaps", "widgets.example.com"])
+    assert [each.fault for each in found.values()] == ["NOSPACE", "NOSPACE"]
+    assert {"widgets" in call.args[-1] for call in count.call_args_list} == {False}
