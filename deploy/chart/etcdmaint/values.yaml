@@ -81,7 +81,7 @@ controlPlaneNamespaces: []
 compression:
   # -- NAMESPACE/NAME of the one StorageCompressionConfiguration for which the operator creates
   # StorageVersionMigrations, with features.storageCompression. Empty: it gets no right to create any.
-  # This object also wins over every other one for the same etcd.
+  # This object also wins over every other one for the same etcd. Change it only while no migration runs.
   migrationObject: kube-system/kube-etcd
   # -- Every resource that is compressed or has compressed values, such as configmaps or reports.example.com,
   # also without gateways. The operator may get and list those named etcdmaint-probe. Empty: of any resource.
