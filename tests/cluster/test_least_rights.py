@@ -103,6 +103,7 @@ def ask_for_what_is_not_granted(team):
         team, OBJECT, "Converged", "False", "get and list serviceaccounts named etcdmaint-probe"
     )
     wait_said(team, OBJECT, "Ready", "False", "compression.probedResources")
+    assert "compression.probedResources" in team.command("gateway", "status").everything
     assert team.get(OBJECT)["status"]["gateways"]["compressed"] == ["configmaps"]
     step = "kube-system/other-storage-compression to the chart's value compression.configMaps"
     wait_said(team, path_of(f"{KIND.lower()}s", "kube-system", "other"), "Published", "False", step)

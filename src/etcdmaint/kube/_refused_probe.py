@@ -6,7 +6,11 @@ from typing import Final
 
 from etcdmaint.compression.gateway_policy import PROBE
 
-GRANT_PROBE: Final = "Add the refused resource to the chart's value compression.probedResources"
+# An empty list grants all, and an API server that has just started refuses all.
+_GRANT: Final = (
+    "The operator lacks that right. "
+    "If you have set the chart's compression.probedResources, add the resource"
+)
 _END: Final = f"named {PROBE} is missing"
 
 
@@ -18,3 +22,8 @@ def refusal_of(resource: str) -> str:
 def has_refusal(faults: str) -> bool:
     """Whether one of these faults is a refused probe."""
     return _END in faults
+
+
+def with_grant(reported: str) -> str:
+    """Add the next step to what the operator has reported, if its probe was refused."""
+    return f"{reported}. {_GRANT}" if has_refusal(reported) else reported

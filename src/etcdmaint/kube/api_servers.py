@@ -100,7 +100,7 @@ async def check_routes(
             faults.append(f"{told} does not answer: {error}")
         finally:
             await server.close()
-    fault = "; ".join(filter(None, [*faults, known.missing]))
+    fault = "; ".join(filter(None, [*dict.fromkeys(faults), known.missing]))
     return Routes(
         known.count, passed, fault, bool(direct), direct=tuple(direct), doubt=known.missing
     )

@@ -14,7 +14,7 @@ from etcdmaint.api.compression import ApiServerStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.compression.policy_selectors import written
 from etcdmaint.errors import ClusterNotFound
-from etcdmaint.kube._refused_probe import GRANT_PROBE, has_refusal
+from etcdmaint.kube._refused_probe import has_refusal, with_grant
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.targets._namespace_hint import HINT
 from etcdmaint.quantities import format_list
@@ -117,7 +117,7 @@ def _first_obstacle(seen: Observation, ready: Condition) -> Condition:
         case "NotThroughGateways" if seen.namespaced and gateways and not gateways.api_servers:
             message = WATCH_ALL
         case "NotThroughGateways" if has_refusal(ready.message):
-            message = f"{ready.message}. {GRANT_PROBE}"
+            message = with_grant(ready.message)
         case "NotThroughGateways" if gateways and gateways.through_gateways != gateways.api_servers:
             message = (
                 f"{ready.message}. For the flags that API servers need, {_run(seen, 'status')}"

@@ -164,10 +164,10 @@ async def test_a_resource_that_the_api_does_not_serve_is_told(
 
 async def test_an_operator_that_may_not_ask_says_so() -> None:
     """G20: an answer that says no proves nothing."""
-    servers = ApiServers({"a": ALWAYS})
+    servers = ApiServers({"a": ALWAYS, "b": ALWAYS}, "ab", "ab")
     servers.may_get = False
     fault = "the right to get and list configmaps named etcdmaint-probe is missing"
-    assert await servers.check() == Routes(1, 0, fault)
+    assert await servers.check() == Routes(2, 0, fault)
 
 
 async def test_a_server_that_rejects_the_token_is_named_and_no_right_is_asked_for(monkeypatch):

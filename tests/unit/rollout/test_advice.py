@@ -113,7 +113,9 @@ def test_a_refused_probe_sends_nobody_to_the_flags_of_api_servers(result):
     seen = replace(APPLIED, **gateways(through=0) | refused)
     ready = decide(seen).report.conditions["Ready"]
     assert ready.message.startswith(fault)
-    assert ready.message.endswith("compression.probedResources")
+    assert ready.message.endswith(
+        "If you have set the chart's compression.probedResources, add the resource"
+    )
     assert "flags" not in ready.message
 
 

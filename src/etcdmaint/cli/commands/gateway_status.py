@@ -200,6 +200,7 @@ def _compared(result: GatewaysResult) -> GatewaysResult:
 
 async def _reported(connection: ConnectionOptions) -> GatewaysResult:
     from etcdmaint.api.compression import GatewaysStatus, StorageCompressionStatus
+    from etcdmaint.kube._refused_probe import with_grant
 
     async with connection.kubernetes.api() as api:
         obj = await GatewayObject(api, connection.object_name).find()
@@ -212,7 +213,7 @@ async def _reported(connection: ConnectionOptions) -> GatewaysResult:
     converged = is_converged(status)
     if obj and status.gateways and (outdated := _outdated(obj, status, now)):
         converged, message = False, f"{outdated}: check that it runs. Its last report: {message}"
-    return GatewaysResult(converged, message, known, resources=selected(obj))
+    return GatewaysResult(converged, with_grant(message), known, resources=selected(obj))
 
 
 def _outdated(obj: Json, status: StorageCompressionStatus, now: datetime) -> str:

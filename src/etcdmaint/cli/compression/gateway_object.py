@@ -94,7 +94,7 @@ class GatewayObject(CompressionObject):
         Says each new reason why it does not, and once which flags API servers need. They restart to get them.
         """
         from etcdmaint.api.compression import COMPRESSIONS, StorageCompressionStatus
-        from etcdmaint.kube._refused_probe import GRANT_PROBE, has_refusal
+        from etcdmaint.kube._refused_probe import has_refusal, with_grant
 
         told = ""
         async for found in self.newest(COMPRESSIONS, obj):
@@ -107,14 +107,11 @@ class GatewayObject(CompressionObject):
                     return
                 condition = condition_of(status)
                 reason, message = str(condition.get("reason")), str(condition.get("message"))
-            lacks_flags = reason in ("NoGateway", "NotThroughGateways", "Encrypted")
-            if has_refusal(message):
-                lacks_flags = False  # Only an answer to the probe can show that.
-                message = f"{message}. {GRANT_PROBE}"
             if message != told:
                 told = message
-                console.print_note(f"waiting: {message}")
-            if tell_flags and lacks_flags:
+                console.print_note(f"waiting: {with_grant(message)}")
+            is_unproven = reason in ("NoGateway", "NotThroughGateways", "Encrypted")
+            if tell_flags and is_unproven and not has_refusal(message):
                 tell_flags()
                 tell_flags = None
 
