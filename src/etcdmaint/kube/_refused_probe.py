@@ -7,10 +7,7 @@ from typing import Final
 from etcdmaint.compression.gateway_policy import PROBE
 
 # An empty list grants all, and an API server that has just started refuses all.
-_GRANT: Final = (
-    "The operator lacks that right. "
-    "If you have set the chart's compression.probedResources, add the resource"
-)
+_GRANT: Final = "If you have set the chart's compression.probedResources, add the refused resource"
 _END: Final = f"named {PROBE} is missing"
 
 

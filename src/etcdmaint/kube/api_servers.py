@@ -83,6 +83,7 @@ async def check_routes(
     if resource is None:
         return Routes(known.count, 0, f"the API server serves no {name}", served=False)
     passed, faults, direct = 0, [], []
+    refusing = []
     for address in addresses:
         server, told = api.at(address), f"API server {address}".rstrip()
         try:
@@ -95,12 +96,17 @@ async def check_routes(
             if error.status == HTTPStatus.UNAUTHORIZED:
                 faults.append(f"{told} does not accept the credentials")
             else:
-                faults.append(refusal_of(name))
+                refusing.append(told)
         except KubeError as error:
             faults.append(f"{told} does not answer: {error}")
         finally:
             await server.close()
-    fault = "; ".join(filter(None, [*dict.fromkeys(faults), known.missing]))
+    if passed or direct:
+        # Another has honoured the right. One that has just started has not read the roles yet.
+        faults += (f"{each} refuses the probe" for each in refusing)
+    elif refusing:
+        faults.append(refusal_of(name))
+    fault = "; ".join(filter(None, [*faults, known.missing]))
     return Routes(
         known.count, passed, fault, bool(direct), direct=tuple(direct), doubt=known.missing
     )

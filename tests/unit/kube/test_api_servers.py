@@ -170,6 +170,22 @@ async def test_an_operator_that_may_not_ask_says_so() -> None:
     assert await servers.check() == Routes(2, 0, fault)
 
 
+@pytest.mark.parametrize("through", [ALWAYS, NEVER])
+async def test_no_right_is_missing_that_another_server_honours(monkeypatch, through):
+    get = One.get
+
+    async def starting(self, *asked):
+        if self._address == "b:6443":
+            raise Forbidden("no", status=403)
+        await get(self, *asked)
+
+    monkeypatch.setattr(One, "get", starting)
+    found = await ApiServers({"a": through, "b": ALWAYS}, "ab", "ab").check()
+    assert found.fault.endswith("API server b:6443 refuses the probe")
+    assert "right" not in found.fault
+    assert found.bypassed == (through is NEVER)
+
+
 async def test_a_server_that_rejects_the_token_is_named_and_no_right_is_asked_for(monkeypatch):
     """One host can have other keys for ServiceAccounts."""
     monkeypatch.setattr(One, "get", AsyncMock(side_effect=Forbidden("Unauthorized", status=401)))

@@ -114,7 +114,7 @@ def test_a_refused_probe_sends_nobody_to_the_flags_of_api_servers(result):
     ready = decide(seen).report.conditions["Ready"]
     assert ready.message.startswith(fault)
     assert ready.message.endswith(
-        "If you have set the chart's compression.probedResources, add the resource"
+        "If you have set the chart's compression.probedResources, add the refused resource"
     )
     assert "flags" not in ready.message
 
