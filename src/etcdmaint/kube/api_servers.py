@@ -60,6 +60,8 @@ class Routes:
     """The addresses of those that have bypassed the gateways."""
     doubt: str = field(default="", compare=False)
     """What the answers cannot rule out: one that was not asked, or flags that kubeadm would drop."""
+    erring: bool = field(default=False, compare=False)
+    """One is up, and has answered the probe with an error. It may serve others without a gateway."""
 
 
 async def check_routes(
@@ -84,6 +86,7 @@ async def check_routes(
         return Routes(known.count, 0, f"the API server serves no {name}", served=False)
     passed, faults, direct = 0, [], []
     refusing = []
+    erring = False
     for address in addresses:
         server, told = api.at(address), f"API server {address}".rstrip()
         try:
@@ -92,13 +95,14 @@ async def check_routes(
             else:
                 direct.append(address)
                 faults.append(f"{told} does not read {name} through a gateway each time")
-        except Forbidden as error:
+        except KubeError as error:
+            erring = erring or bool(error.status)
             if error.status == HTTPStatus.UNAUTHORIZED:
                 faults.append(f"{told} does not accept the credentials")
-            else:
+            elif isinstance(error, Forbidden):
                 refusing.append(told)
-        except KubeError as error:
-            faults.append(f"{told} does not answer: {error}")
+            else:
+                faults.append(f"{told} does not answer: {error}")
         finally:
             await server.close()
     if passed or direct:
@@ -108,7 +112,13 @@ async def check_routes(
         faults.append(refusal_of(name))
     fault = "; ".join(filter(None, [*faults, known.missing]))
     return Routes(
-        known.count, passed, fault, bool(direct), direct=tuple(direct), doubt=known.missing
+        known.count,
+        passed,
+        fault,
+        bool(direct),
+        direct=tuple(direct),
+        doubt=known.missing,
+        erring=erring,
     )
 
 

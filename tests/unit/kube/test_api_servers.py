@@ -14,7 +14,7 @@ from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube import api_servers
 from etcdmaint.kube._known_servers import KnownServers, ServerPod
 from etcdmaint.kube.api_servers import Routes, dropped_by_upgrade
-from etcdmaint.kube.client import Forbidden, KubeApi
+from etcdmaint.kube.client import Forbidden, KubeApi, MaybeUnreadable, Unavailable
 from etcdmaint.kube.resources import CONFIG_MAPS
 from tests.unit.kube.api_servers import (
     GATEWAY,
@@ -191,6 +191,30 @@ async def test_a_server_that_rejects_the_token_is_named_and_no_right_is_asked_fo
     monkeypatch.setattr(One, "get", AsyncMock(side_effect=Forbidden("Unauthorized", status=401)))
     fault = "API server a:6443 does not accept the credentials"
     assert await ApiServers({"a": ALWAYS}).check() == Routes(1, 0, fault)
+
+
+@pytest.mark.parametrize(
+    ("error", "erring"),
+    [
+        (Forbidden("Unauthorized", status=401), True),
+        (Forbidden("no", status=403), True),
+        (MaybeUnreadable("cannot decode", status=500), True),
+        (Unavailable("connection refused"), False),
+    ],
+)
+async def test_a_server_that_answers_with_an_error_is_not_taken_for_down(
+    monkeypatch, error, erring
+):
+    get = One.get
+
+    async def first_fails(self, *asked):
+        if self._address == "a:6443":
+            raise error
+        await get(self, *asked)
+
+    monkeypatch.setattr(One, "get", first_fails)
+    found = await ApiServers({"a": ALWAYS, "b": ALWAYS}, "ab", "ab").check()
+    assert (found.through_gateways, found.erring) == (1, erring)
 
 
 OVERRIDE = f"--etcd-servers-overrides=/pods#{GATEWAY}"

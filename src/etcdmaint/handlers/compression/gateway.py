@@ -161,9 +161,9 @@ class GatewayPublisher:
             if not route.fault:
                 compress.append(name)
             elif stored_name(name) in begun:
-                # A probe that was refused says nothing of an API server that was seen to bypass.
-                is_unseen = not route.through_gateways and stored_name(name) in keys.policy.paused
-                if route.bypassed or is_unseen:
+                # An error can hide a bypass, and come from it: a token is checked against its stored Pod.
+                is_unseen = route.erring or not route.through_gateways
+                if route.bypassed or (is_unseen and stored_name(name) in keys.policy.paused):
                     paused.append(stored_name(name))
                 elif (await ask_any(cluster, partial(has_frames, prefix=keys.prefix_of(name))))[1]:
                     compress.append(name)

@@ -27,6 +27,7 @@ KNOWN = KnownServers(("a:6443", "b:6443"), ("a", "b"), (), ())
 PROVEN, DOWN = Routes(2, 2), Routes(2, 1, "one is down")
 BYPASSED = Routes(2, 1, "one reads etcd directly", bypassed=True)
 REFUSED = Routes(2, 0, refusal_of("configmaps"))
+ERRING = Routes(2, 1, "one does not accept the credentials", erring=True)
 
 
 class Scene:
@@ -79,6 +80,7 @@ async def test_compression_does_not_begin_for_encrypted_values(scene):
         ([DOWN], True, False, True),
         ([DOWN], False, False, False),
         ([REFUSED], True, False, True),
+        ([ERRING], True, False, True),
         ([BYPASSED], True, False, False),
         ([BYPASSED, PROVEN], True, False, True),
         ([BYPASSED], True, True, True),
@@ -93,7 +95,9 @@ async def test_once_frames_exist_only_a_certain_bypass_stops_it(
     assert await scene.compresses(*probes) is goes_on
 
 
-@pytest.mark.parametrize(("probe", "resumes"), [(REFUSED, False), (DOWN, True), (PROVEN, True)])
+@pytest.mark.parametrize(
+    ("probe", "resumes"), [(REFUSED, False), (ERRING, False), (DOWN, True), (PROVEN, True)]
+)
 async def test_a_refused_probe_does_not_end_the_pause_after_a_bypass(scene, probe, resumes):
     await scene.compresses(PROVEN)
     scene.etcd.write(KEY, FRAME)
