@@ -207,13 +207,15 @@ async def test_a_server_that_answers_with_an_error_is_not_taken_for_down(
 ):
     get = One.get
 
-    async def first_fails(self, *asked):
+    async def only_b_passes(self, *asked):
         if self._address == "a:6443":
             raise error
+        if self._address == "c:6443":
+            raise Unavailable("connection refused")
         await get(self, *asked)
 
-    monkeypatch.setattr(One, "get", first_fails)
-    found = await ApiServers({"a": ALWAYS, "b": ALWAYS}, "ab", "ab").check()
+    monkeypatch.setattr(One, "get", only_b_passes)
+    found = await ApiServers(dict.fromkeys("abc", ALWAYS), "abc", "abc").check()
     assert (found.through_gateways, found.erring) == (1, erring)
 
 
