@@ -12,6 +12,7 @@ pytestmark = pytest.mark.slow
 ABSENT = "EtcdmaintAbsent"
 NOT_SCRAPED = "EtcdmaintNotScraped"
 TARGET = {"job": "j", "namespace": "a", "service": "s", "pod": "p", "instance": "1"}
+POD_MONITOR_TARGET = {"job": "j", "namespace": "a", "pod": "p", "instance": "1"}
 OTHER_POD = {"pod": "q", "instance": "2"}
 
 
@@ -59,10 +60,11 @@ async def test_a_job_that_gains_the_label_namespace_does_not_page(tmp_path):
     ("happens", "target", "change"),
     [
         (lambda _: None, TARGET, OTHER_POD),
+        (lambda _: None, POD_MONITOR_TARGET, OTHER_POD),
         (lambda _: None, {"instance": "1"}, {}),
         (runs_protect, {"instance": "1"}, {}),
     ],
-    ids=["in a rollout", "a fixed target", "protect"],
+    ids=["in a rollout", "by a PodMonitor", "a fixed target", "protect"],
 )
 async def test_a_renamed_job_raises_nothing(tmp_path, happens, target, change):
     before = labelled(await page(happens), **target)
@@ -72,6 +74,35 @@ async def test_a_renamed_job_raises_nothing(tmp_path, happens, target, change):
         return (before if minute <= HOUR else {}) | (after if minute >= HOUR else {})
 
     assert not firing(tmp_path, story, DAY + 3 * HOUR, every=20)
+
+
+async def test_the_pods_of_a_pod_monitor_may_be_replaced_after_its_job_is_renamed(tmp_path):
+    before = labelled(await page(), **POD_MONITOR_TARGET)
+    renamed = labelled(before, job="renamed")
+    replaced = labelled(renamed, **OTHER_POD)
+
+    def story(minute):
+        if minute < HOUR:
+            return before
+        return renamed if minute < 3 * HOUR else replaced
+
+    assert not firing(tmp_path, story, DAY + 3 * HOUR, only={ABSENT}, every=20)
+
+
+@pytest.mark.parametrize(
+    ("ends_at", "expected"),
+    [(HOUR, set()), (DAY + HOUR, {ABSENT})],
+    ids=["not on the first day", "after a day"],
+)
+async def test_the_end_of_one_of_two_pod_monitors_in_a_namespace_pages(tmp_path, ends_at, expected):
+    """On the first day, the job that stays looks like a new name. The manual states that limit."""
+    stays = labelled(await page(), **POD_MONITOR_TARGET)
+    both = stays | labelled(stays, job="k", **OTHER_POD)
+
+    def story(minute):
+        return both if minute < ends_at else stays
+
+    assert firing(tmp_path, story, ends_at + HOUR, only={ABSENT}, every=20) == expected
 
 
 @pytest.mark.parametrize(

@@ -181,7 +181,7 @@ groups:
       runbook: docs/runbooks/ConnectionRefused.md
   - alert: EtcdmaintAbsent
     # Not absent(), which cannot tell which cluster lacks its operator.
-    # A job was only renamed if its Service or its targets are scraped by a new job.
+    # A job was only renamed if its Service, its Pods without a Service, or its targets are scraped by a new job.
     # The second half is for `etcdmaint protect`, whose copies share a name. It has no etcdmaint_build_info.
     expr: |-
       max by (cluster, job, namespace) (
@@ -189,7 +189,7 @@ groups:
         unless on (cluster, job, namespace) etcdmaint_build_info
         unless on (cluster, job, namespace) max by (cluster, job) (etcdmaint_build_info)
         unless on (cluster, namespace, service) (
-          etcdmaint_build_info{namespace!="", service!=""} unless on (cluster, job, namespace) etcdmaint_build_info offset 1d)
+          etcdmaint_build_info{namespace!=""} unless on (cluster, job, namespace) etcdmaint_build_info offset 1d)
         unless on (cluster, namespace, pod, instance) (
           etcdmaint_build_info{instance!=""} unless on (cluster, job, namespace) etcdmaint_build_info offset 1d)
       )
