@@ -165,10 +165,9 @@ def test_a_run_is_listed_as_promised(plane: ControlPlane, namespace: str) -> Non
     write_status(plane, DEFRAG, namespace, {**FULL.to_wire(), "conditions": [CONDITION]})
     plain = plane.kubectl("get", "edf", "--namespace", namespace).stdout
     assert plain.split()[:6] == ["NAME", "CLUSTER", "PHASE", "DEFRAGMENTED", "RECLAIMED", "AGE"]
-    assert plain.split()[6:13] == ["DRY-RUN", "PLAN", "case", "etcd", "Running", "2", "5Mi"]
-    wide = plane.kubectl("get", "edf", "--namespace", namespace, "-o", "wide").stdout
-    assert wide.split()[8] == "REASON"
-    assert wide.split()[-1] == "Queued"
+    assert plain.split()[6:9] == ["DRY-RUN", "PLAN", "REASON"]
+    assert plain.split()[9:14] == ["case", "etcd", "Running", "2", "5Mi"]
+    assert plain.split()[-1] == "Queued"
 
 
 def test_a_connection_is_listed_with_its_state(plane: ControlPlane, namespace: str) -> None:
@@ -176,6 +175,7 @@ def test_a_connection_is_listed_with_its_state(plane: ControlPlane, namespace: s
     conditions = [
         {**CONDITION, "type": "Reachable"},
         {**CONDITION, "type": "Healthy", "status": "False"},
+        {**CONDITION, "type": "Compacting", "status": "Unknown"},
     ]
     incidents = [
         {"type": kind, "firstSeenAt": at, "lastSeenAt": at}
@@ -187,9 +187,10 @@ def test_a_connection_is_listed_with_its_state(plane: ControlPlane, namespace: s
     titles, row = plane.kubectl("get", "ec", "--namespace", namespace).stdout.splitlines()
     assert titles.split() == [
         *("NAME", "REACHABLE", "HEALTHY", "SIZE", "QUOTA-USED"),
-        *("LAST-INCIDENT", "INCIDENT-AGE", "AGE", "PROTECTED", "MEASURED"),
+        *("LAST-INCIDENT", "INCIDENT-AGE", "AGE", "PROTECTED", "MEASURED", "COMPACTING"),
     ]
     assert row.split()[:7] == ["case", "True", "False", "1Gi", "50%", "NoSpace", "10d"]
+    assert row.split()[-1] == "Unknown"
 
 
 @pytest.mark.parametrize(

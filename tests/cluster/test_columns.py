@@ -10,6 +10,7 @@ from etcdmaint.quantities import parse_bytes
 from tests.cluster.objects import CRDS, ask, condition, connect, path_of, phase_of, status_of
 from tests.cluster.operator_proxy import ApiProxy
 from tests.cluster.operators import ROOT, OperatorProcess, grant_everywhere, until
+from tests.cluster.tables import only_row
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.bulk import FILLING_RATE, BulkWriter
 from tests.controlplane.gateway import GatewayError
@@ -22,11 +23,7 @@ QUICK = {"interval": 0.3, "retry": 0.3, "rpc_timeout": 30.0}
 
 def listed(plane, namespace, *words):
     """The cells of the only row, by the titles above them."""
-    text = plane.kubectl("get", f"--namespace={namespace}", *words).stdout
-    titles, row = text.splitlines()
-    starts = [each.start() for each in re.finditer(r"\S+", titles)]
-    cells = (row[a:b].strip() for a, b in zip(starts, [*starts[1:], None], strict=True))
-    return dict(zip(titles.split(), cells, strict=True))
+    return only_row(plane.kubectl("get", f"--namespace={namespace}", *words).stdout)
 
 
 def test_a_connection_looks_different_when_it_fills_and_after_an_outage(

@@ -9,7 +9,8 @@ import yaml
 from tests.cluster.chart import CHART, helm
 from tests.cluster.objects import condition, connect, defragmentations, phase_of
 from tests.cluster.operators import ROOT, until
-from tests.cluster.team import CONNECTION, PROTECTED, Team, reachable_plane
+from tests.cluster.tables import only_row
+from tests.cluster.team import CONNECTION, POLICY, PROTECTED, Team, reachable_plane
 from tests.etcd.commandline import PatientCommandLine
 from tests.node.guide import GUIDE, commands
 
@@ -59,18 +60,20 @@ def test_its_manifest_defragments_three_members_and_its_metrics_are_served(
     assert phase_of(plane, namespace, "first") == "Complete"
     assert "condition met" in kubectl("wait")
 
-    header, row = map(str.split, kubectl("get").splitlines())
-    shown_header, shown_row = map(str.split, README[README.index("NAME  ") :].splitlines()[:2])
-    assert (header, row[:4]) == (shown_header, shown_row[:4])
+    row = only_row(kubectl("get"))
+    shown = only_row(README[README.index("NAME  ") :].partition("```")[0])
+    assert list(row) == list(shown)
+    varying = {"RECLAIMED": "", "AGE": ""}
+    assert row | varying == shown | varying
     assert defragmentations(etcd) == [1, 1, 1]
     metrics = re.findall(r"`(etcdmaint_\w+)`", README)
     assert metrics
     until(lambda: all(f"\n{name}" in operator.metrics() for name in metrics), "all have samples")
 
 
-def upgrade(team, section):
+def upgrade(team, section, page=README):
     """Run a section's Helm command, and the chart's Job if that is new."""
-    words, values = command("helm", section)
+    words, values = command("helm", section, page)
     release = f"upgrade etcdmaint {CHART.relative_to(ROOT)} --namespace etcdmaint".split()
     assert words[: len(release)] == release
     file = team.folder / "pasted.yaml"
@@ -85,9 +88,9 @@ def upgrade(team, section):
         team.run_job(manifests)
 
 
-def run_kubectl(plane, section):
+def run_kubectl(plane, section, page=README):
     """What each kubectl command of a section prints."""
-    found = (parsed(each) for each in commands(section, README) if each.startswith("kubectl"))
+    found = (parsed(each) for each in commands(section, page) if each.startswith("kubectl"))
     return [plane.kubectl(*words[1:], stdin=document).stdout for words, document in found]
 
 
@@ -115,6 +118,61 @@ def test_compression_and_compaction_can_each_be_pasted_during_the_trial(
                 lambda: condition(team.get(CONNECTION), "Compacting").get("reason") == "Starting",
                 "the operator has joined the election",
             )
+
+
+@pytest.fixture
+def trial(tmp_path, capsys, monkeypatch):
+    """A team that has installed the chart for a trial."""
+    with reachable_plane(tmp_path) as plane:
+        team = Team(plane, tmp_path, PatientCommandLine(capsys, monkeypatch))
+        team.release(mode="observe")
+        yield team
+
+
+def linked_page(name, section):
+    """Return the text of a concept page, to whose section the README must link."""
+    anchor = section.lower().replace(" ", "-")
+    assert f"(docs/concepts/{name}#{anchor})" in README
+    return (ROOT / "docs" / "concepts" / name).read_text("utf-8")
+
+
+@pytest.mark.timeout(600)
+def test_compaction_can_be_turned_on_alone(trial):
+    section = "Compaction alone"
+    page = linked_page("compaction.md", section)
+    upgrade(trial, section, page)
+    assert trial.settings() == {"compaction": {"interval": "5m"}, "volumeSize": "20Gi"}
+
+    def has_joined_the_election():
+        return condition(trial.get(CONNECTION), "Compacting").get("reason") == "Starting"
+
+    def is_suspended():
+        return condition(trial.get(POLICY), "Active").get("reason") == "Suspended"
+
+    with trial.operator():
+        until(has_joined_the_election, "the operator has joined the election")
+        until(is_suspended, "the policy creates no runs")
+        (table,) = run_kubectl(trial.plane, section, page)
+    row = only_row(table)
+    assert (row["PROTECTED"], row["COMPACTING"]) == ("Off", "Unknown")
+
+
+@pytest.mark.timeout(600)
+def test_nightly_defragmentation_can_be_turned_on_alone(trial):
+    section = "Nightly defragmentation alone"
+    page = linked_page("policy.md", section)
+    upgrade(trial, section, page)
+    assert trial.settings() == {"volumeSize": "20Gi"}
+    policy = trial.get(POLICY)["spec"]
+    assert not any(policy.get(field) for field in ("when", "dryRun", "suspend"))
+
+    def is_scheduled():
+        return condition(trial.get(POLICY), "Active").get("reason") == "Scheduled"
+
+    with trial.operator():
+        until(is_scheduled, "the policy creates runs")
+        (table,) = run_kubectl(trial.plane, section, page)
+    assert "T03:" in only_row(table)["NEXT"]
 
 
 @pytest.mark.parametrize("page", ["compaction.md", "storage-compression-configuration.md"])

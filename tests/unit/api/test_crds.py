@@ -225,7 +225,17 @@ def test_the_columns_are_those_that_are_promised() -> None:
         *(("Cluster", 0), ("Phase", 0), ("Defragmented", 0), ("Reclaimed", 0), ("Age", 0)),
         ("Dry-Run", 0),
         ("Plan", 0),
-        ("Reason", 1),
+        ("Reason", 0),
+    ]
+
+
+def test_the_default_columns_of_a_connection_keep_their_positions() -> None:
+    """Scripts read them by position, so a new one goes last."""
+    (version,) = CRDS[CONNECTION]["spec"]["versions"]
+    columns = version["additionalPrinterColumns"]
+    assert [column["name"] for column in columns if not column.get("priority")] == [
+        *("Reachable", "Healthy", "Size", "Quota-Used", "Last-Incident", "Incident-Age"),
+        *("Age", "Protected", "Measured", "Compacting"),
     ]
 
 

@@ -36,11 +36,6 @@ spec:
           type: string
           description: Whether a run could start now.
           jsonPath: .status.conditions[?(@.type=="Healthy")].status
-        - name: Compacting
-          type: string
-          description: Whether old revisions are compacted.
-          priority: 1
-          jsonPath: .status.conditions[?(@.type=="Compacting")].status
         - name: Size
           type: string
           description: The size of the fullest member's file.
@@ -83,6 +78,10 @@ spec:
           type: date
           description: The age of the other columns. Above 15 minutes, no operator updates them.
           jsonPath: .status.measuredAt
+        - name: Compacting
+          type: string
+          description: Whether old revisions are compacted.
+          jsonPath: .status.conditions[?(@.type=="Compacting")].status
       schema:
         openAPIV3Schema:
           description: >-

@@ -59,7 +59,6 @@ spec:
         - name: Reason
           type: string
           description: Why the run is in this phase, or what it waits for.
-          priority: 1
           jsonPath: .status.conditions[?(@.type=="Progressing")].reason
       schema:
         openAPIV3Schema:
