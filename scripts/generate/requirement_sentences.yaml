@@ -86,7 +86,7 @@ R119: Each algorithm is allowed only from the first release that can read it.
 R121: Compressing Secrets is allowed, with a warning that the stored size reveals something about their content.
 R127: All API servers that share an etcd must load the same policy file.
 R137: A process without a policy file reports no compression metrics until it reads a frame.
-R138: No metric reveals how well values compress.
+R138: No metric has a compression ratio, and the stored size is only summed over many values.
 R141: Counters cover only the values that were read, so they cannot show that no frame is left.
 R148: Before a downgrade, compression is disabled on every API server, the objects are rewritten, and the result is verified.
 R149: Rewriting objects removes no frames while their resource is still selected.
