@@ -42,6 +42,10 @@ LEASE: Final = "etcdmaint-compression-install"
 _POLL_SECONDS: Final = 1.0
 # An API server publishes its address within ten seconds of being ready.
 _PUBLISHED_WITHIN: Final = 30.0
+_ALPHA_NOTICE: Final = (
+    "Compression is an alpha feature in Kubernetes 1.38. "
+    "See https://kubernetes.io/docs/tasks/administer-cluster/compress-data/"
+)
 
 
 class Installer:
@@ -88,6 +92,8 @@ class Installer:
             console.print_indented(line)
         if any(word.startswith(b"#") for word in manifest.data.split()):
             console.print_line("Comments in the manifest are kept only in its copy.")
+        if file.policy.compresses:
+            console.print_line(_ALPHA_NOTICE)
         if raises_version:
             console.print_line(NO_ROLLBACK)
         if len(fleet.servers) == 1:

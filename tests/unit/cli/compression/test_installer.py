@@ -56,6 +56,22 @@ def test_a_policy_that_compresses_nothing_rules_out_no_rollback(host):
     assert f"{VERSION_FLAG}=1.38" in host.path.read_text()
 
 
+def test_whoever_is_asked_to_compress_reads_that_the_feature_is_alpha(host):
+    host.agrees = False
+    shown = host.install().out
+    assert host.questions == 1
+    assert "alpha feature in Kubernetes 1.38" in shown
+    assert "https://kubernetes.io/docs/tasks/administer-cluster/compress-data/" in shown
+
+
+def test_whoever_stops_compressing_is_not_warned_of_the_feature(host):
+    host.install()
+    host.spec = {"resources": []}
+    shown = host.install().out
+    assert "is ready with the policy" in shown
+    assert "alpha feature" not in shown
+
+
 @pytest.mark.parametrize("flags", [(), ("--dry-run", "--yes")])
 def test_nothing_is_written_without_consent(host, flags):
     host.agrees = False
