@@ -124,6 +124,19 @@ def test_each_release_has_its_own_job_that_etcds_alerts_do_not_select(tmp_path):
     assert job_of(tmp_path, "serviceMonitor.job=etcdmaint-metrics") == "etcdmaint-metrics"
 
 
+def test_the_documented_relabelings_follow_the_charts_own(tmp_path):
+    page = (ROOT / "docs/how-to/alerts.md").read_text()
+    (values,) = re.findall(r"(?s)```yaml\n(serviceMonitor:.*?)```", page)
+    file = tmp_path / "values.yaml"
+    file.write_text(values)
+    manifests = rendered(tmp_path, SERVED, MONITORS, f"--values={file}")
+    (monitor,) = of_kind(manifests, "ServiceMonitor")
+    assert monitor["spec"]["endpoints"][0]["relabelings"] == [
+        {"action": "replace", "targetLabel": "job", "replacement": "x-Etcdmaint-metrics"},
+        {"sourceLabels": ["__meta_kubernetes_pod_node_name"], "targetLabel": "node"},
+    ]
+
+
 def groups_of(folder, *arguments):
     (rule,) = of_kind(rendered(folder, SERVED, *arguments), "PrometheusRule")
     return rule["spec"]["groups"]

@@ -180,6 +180,8 @@ serviceMonitor:
   # -- The label job. Empty: the name of the Service with "Etcd" for "etcd", such as Etcdmaint-metrics.
   # etcd's own alerts take every job that contains "etcd" for an etcd cluster.
   job: ""
+  # -- Relabelings of the targets, after the chart's own, such as [{targetLabel: team, replacement: platform}].
+  relabelings: []
   # -- Store etcd's cluster ID in the label etcd_cluster, so that `cluster` is free for the Kubernetes cluster.
   renameClusterLabel: false
 

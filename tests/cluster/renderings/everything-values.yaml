@@ -19,7 +19,11 @@ brake: {duration: 20m}
 operator: {listenAddress: "0.0.0.0:9090", maxConcurrentRuns: 6}
 uninstallHook: {wait: 2m}
 service: {annotations: {example.com/service: metrics}}
-serviceMonitor: {interval: 1m, scrapeTimeout: 20s, job: maintenance}
+serviceMonitor:
+  interval: 1m
+  scrapeTimeout: 20s
+  job: maintenance
+  relabelings: [{targetLabel: team, replacement: platform}]
 prometheusRule: {clusterLabel: k8s_cluster}
 grafanaDashboard: {labels: {grafana_dashboard: etcd}}
 networkPolicy:

@@ -1374,6 +1374,8 @@ spec:
     - action: replace
       targetLabel: job
       replacement: "maintenance"
+    - replacement: platform
+      targetLabel: team
     metricRelabelings:
     - action: replace
       sourceLabels: [__name__, cluster]

@@ -24,6 +24,7 @@ operator:
   logLevel: info
 serviceMonitor:
   job: ""
+  relabelings: []
   renameClusterLabel: false
 prometheusRule:
   clusterLabel: cluster

@@ -20,6 +20,8 @@ had is left alone: if it is missing, the user has removed it with null.
 {{- include "etcdmaint.fill" (list .Values.serviceMonitor (pick $added.serviceMonitor "job")) -}}
 {{- include "etcdmaint.fill" (list .Values.prometheusRule (pick $added.prometheusRule "excludeAlerts")) -}}
 {{- include "etcdmaint.fill" (list .Values (dict "compression" (pick $added.compression "probedResources" "configMaps"))) -}}
+{{- /* And for this one, up to 0.11.0. */ -}}
+{{- include "etcdmaint.fill" (list .Values.serviceMonitor (pick $added.serviceMonitor "relabelings")) -}}
 {{- end -}}
 
 {{/* A key with only comments below it is null, and Helm then drops the defaults of that whole section. */}}

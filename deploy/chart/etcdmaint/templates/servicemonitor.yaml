@@ -20,6 +20,9 @@ spec:
     - action: replace
       targetLabel: job
       replacement: {{ include "etcdmaint.job" . | quote }}
+    {{- with .Values.serviceMonitor.relabelings }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
     {{- if .Values.serviceMonitor.renameClusterLabel }}
     metricRelabelings:
     - action: replace
