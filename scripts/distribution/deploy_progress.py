@@ -143,7 +143,8 @@ def _connection(reading: Reading) -> Progress:
         return Outcome.DONE, f"{name} is Protected. {condition.get('message', '')}".strip()
     return Outcome.DONE, (
         f"{name} is Reachable, but NOT protected, as its settings ask. To protect it, repeat this "
-        f"command with MODE=protect.\n{BEFORE_PROTECTION}"
+        "command with MODE=protect. If you have turned connect.connection.quotaProtection off, turn it on too."
+        f"\n{BEFORE_PROTECTION}"
     )
 
 

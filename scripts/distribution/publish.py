@@ -242,7 +242,8 @@ def attach(options: argparse.Namespace) -> None:
     notes = (
         f"```console\n$ helm install etcdmaint oci://{registry}/charts/etcdmaint "
         f"--version {image.version()} \\\n    --namespace etcdmaint --create-namespace "
-        f"--set connect.profile=kubeadm\n```\n\n"
+        f"--set connect.profile=kubeadm,connect.mode=observe\n```\n\n"
+        "This begins a trial, in which the operator only measures and makes dry runs. "
         f"See the [changelog]({options.project}/blob/{options.tag}/CHANGELOG.md).\n"
     )
     if sources:

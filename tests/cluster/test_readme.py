@@ -72,7 +72,7 @@ def test_its_manifest_defragments_three_members_and_its_metrics_are_served(
 
 
 def upgrade(team, section, page=README):
-    """Run a section's Helm command, and the chart's Job if that is new."""
+    """Run a section's Helm command, and the chart's Job if that is new. Return the Job's warnings and notes."""
     words, values = command("helm", section, page)
     release = f"upgrade etcdmaint {CHART.relative_to(ROOT)} --namespace etcdmaint".split()
     assert words[: len(release)] == release
@@ -84,8 +84,9 @@ def upgrade(team, section, page=README):
     team.helm("upgrade", "x", str(CHART), *(str(file) if word == "-" else word for word in flags))
     manifests = team.helm("get", "manifest", "x")
     team.manifests = list(filter(None, yaml.safe_load_all(manifests)))
-    if team.job()["metadata"]["uid"] != job:
-        team.run_job(manifests)
+    if team.job()["metadata"]["uid"] == job:
+        return ""
+    return team.run_job(manifests).err
 
 
 def run_kubectl(plane, section, page=README):
@@ -110,7 +111,7 @@ def test_compression_and_compaction_can_each_be_pasted_during_the_trial(
             assert "`etcdmaint gateway enable configmaps`" in table
             assert team.specs() == trial
 
-            upgrade(team, "Compact")
+            assert "more memory and disk" in upgrade(team, "Compact")
             (waited,) = run_kubectl(plane, "Compact")
             assert "condition met" in waited
             assert team.settings() == PROTECTED | {"volumeSize": "20Gi"}
@@ -140,7 +141,7 @@ def linked_page(name, section):
 def test_compaction_can_be_turned_on_alone(trial):
     section = "Compaction alone"
     page = linked_page("compaction.md", section)
-    upgrade(trial, section, page)
+    assert "Quota protection is on" not in upgrade(trial, section, page)
     assert trial.settings() == {"compaction": {"interval": "5m"}, "volumeSize": "20Gi"}
 
     def has_joined_the_election():

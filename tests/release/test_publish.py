@@ -305,6 +305,7 @@ def test_a_release_is_completed_and_a_second_run_changes_nothing(tmp_path, attac
     state = gh.read(tmp_path)
     assert not state["draft"]
     assert "helm install" in state["body"]
+    assert "connect.mode=observe" in state["body"]
     assert state["body"].startswith("A person's words.") == (before == "made on the page")
 
     (tmp_path / "calls").unlink()

@@ -172,7 +172,7 @@ def test_a_paused_etcd_that_is_down_is_named_and_not_waited_for():
 
 def test_a_trial_ends_with_what_to_check_before_protection():
     _, text = progress(replace(GOOD, connection=connection({})), IMAGE, ())
-    for words in ("MODE=protect", "memory", "CronJob", "volumeSize"):
+    for words in ("MODE=protect", "quotaProtection", "memory", "CronJob", "volumeSize"):
         assert words in text
 
 

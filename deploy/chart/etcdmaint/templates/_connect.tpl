@@ -112,6 +112,21 @@ spec:
 {{- if kindIs "bool" .Values.connect.mode }}off{{ else }}{{ .Values.connect.mode | default "" }}{{ end -}}
 {{- end -}}
 
+{{/*
+Whether the values leave a part of quota protection on, for the main etcd or that for Events: "true" or nothing.
+The mode is not considered. A part is on unless it is false, or "" removes it or the whole field. null removes nothing.
+*/}}
+{{- define "etcdmaint.asksForQuotaProtection" -}}
+{{- $main := (.Values.connect.connection).quotaProtection -}}
+{{- $events := (.Values.connect.eventsConnection).quotaProtection | default dict -}}
+{{- $asks := false -}}
+{{- range $part := list "earlyCompaction" "rescue" -}}
+{{- $isOff := or (kindIs "string" $main) (has (dig $part true ($main | default dict)) (list false "")) -}}
+{{- if or (not $isOff) (get $events $part) }}{{ $asks = true }}{{ end -}}
+{{- end -}}
+{{- if $asks }}true{{ end -}}
+{{- end -}}
+
 {{/* The values that the Job applies, as JSON, without those that are unset. */}}
 {{- define "etcdmaint.connectValues" -}}
 {{- $values := pick .Values.connect "connection" "eventsConnection" "defragPolicy" "forceConflicts" -}}

@@ -53,7 +53,8 @@ QUOTA_PROTECTION = {"earlyCompaction": True, "rescue": True}
 _PROTECTED = (
     "Quota protection is on. If history would fill etcd, the operator shortens it to as little as 75s (10s "
     "if that does not fit). If etcd is full, it drops all history. No live data is deleted; clients that "
-    "read old revisions must list again. To turn this off, {}."
+    "read old revisions must list again. A runaway writer can then go on, and etcd can need many GB more "
+    "memory and disk on each host. To turn this off, {}."
 )
 _UNPROTECTED = (
     "quota protection stays off for an existing connection. To turn it on, set spec.quotaProtection "
