@@ -81,6 +81,8 @@ class Budget:
         if (now := room.progress()) != before:
             room.timer = self._loop.call_later(STALLED_SECONDS, self._watch, room, now)
             return
+        # The timer that has just fired refers to the reservation, which would be a cycle.
+        room.timer = None
         room.stalled = True
         self._stalled += room.size
         self._free(room)

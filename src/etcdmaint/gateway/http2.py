@@ -44,9 +44,8 @@ _LARGEST_FRAME: Final = 16_384
 _LARGEST_WINDOW: Final = (1 << 31) - 1
 # Streams are bounded one by one, the connection as a whole is not: else one stream could stop all others.
 _CONNECTION_WINDOW: Final = 1 << 30
-# Of one stream before another one's turn, and of all before the event loop's.
+# A stream sends so many bytes before the next stream's turn, and a connection before the event loop's.
 _TURN: Final = 1 << 16
-_ROUND: Final = 1 << 18
 _PING_BODY: Final = b"etcdmain"
 # grpc-go sizes its windows by this ping, and sends the next one with the first data after the answer. Answered
 # at once, it doubles the reads and writes of a call.
@@ -94,7 +93,7 @@ class Stream:
     peer_ended: bool = False
     closed: bool = False
     call: Any = None
-    """What the connection's user keeps here."""
+    """What the connection's user keeps here, until the stream is closed."""
     turns: int = 0
     """How many pieces of data were sent, also empty ones."""
 
@@ -289,6 +288,8 @@ class Http2Connection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Take every frame that is whole, and send the result without waiting for the event loop."""
+        if self.closed:
+            return
         partner = self.partner
         partner._flush_due = True  # noqa: SLF001  # of this class
         try:
@@ -297,8 +298,6 @@ class Http2Connection(asyncio.Protocol):
             partner._flush()  # noqa: SLF001  # of this class
 
     def _take_frames(self, data: bytes) -> None:
-        if self.closed:
-            return
         if self._rest:
             data = self._rest + data
         position, end = 0, len(data)
@@ -401,8 +400,7 @@ class Http2Connection(asyncio.Protocol):
         elif kind == _RST_STREAM and len(body) == 4:
             stream = self.streams.get(stream_id)
             if stream is not None:
-                self._forget(stream)
-                self.on_reset(stream, int.from_bytes(body, "big"))
+                self._forget(stream, reset_code=int.from_bytes(body, "big"))
         elif kind == _SETTINGS and not len(body) % 6:
             if not flags & _ACK:
                 self._take_settings(body)
@@ -452,7 +450,7 @@ class Http2Connection(asyncio.Protocol):
 
     def _pump(self) -> None:
         """Send what waits, each stream in its turn, as far as the peer takes it."""
-        left = _ROUND
+        left = _TURN
         while self._ready and not (self._round_due or self._paused or self.closed):
             if left > 0:
                 left -= self._advance(self._ready.popleft())
@@ -519,7 +517,8 @@ class Http2Connection(asyncio.Protocol):
             # The answer is complete: what is left of the request is of no use.
             self.reset(stream, ErrorCode.NO_ERROR)
 
-    def _forget(self, stream: Stream) -> None:
+    def _forget(self, stream: Stream, reset_code: int | None = None) -> None:
+        """Close a stream. `reset_code` is given if the peer has reset it."""
         if stream.closed:
             return
         stream.closed = True
@@ -529,6 +528,10 @@ class Http2Connection(asyncio.Protocol):
         for output in outputs:
             _discard(output)
         self.on_closed(stream)
+        if reset_code is not None:
+            self.on_reset(stream, reset_code)
+        # The call refers to its streams. In such a cycle, its messages would wait for a garbage collection.
+        stream.call = None
 
     def _write_headers(self, stream: Stream, headers: Headers, end: bool) -> None:
         block = b"".join(map(encode_header, headers))
@@ -580,6 +583,9 @@ class Http2Connection(asyncio.Protocol):
             self._forget(stream)
         if self._ping is not None and not self._ping.done():
             self._ping.set_exception(ConnectionError(why))
+        # Both refer back to this connection: the transport as its protocol, and the ping by its traceback.
+        self._transport = None
+        self._ping = None
         self.on_lost(why)
 
 

@@ -7,24 +7,25 @@ known before anything is inflated, and it is inflated piece by piece as the clie
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterator
-from contextlib import suppress
+from collections.abc import Generator, Iterator
+from itertools import chain
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
 from grpc import StatusCode as StatusCode
 
-from etcdmaint.compression.frame import ChecksumMismatch, plaintext_length, varint
 from etcdmaint.compression.protobuf import spans
 from etcdmaint.errors import FrameError
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.types import prefix_end
+from etcdmaint.gateway._rewriting import LENGTH_DELIMITED, PIECE_BYTES, Rewriter, field_head
+from etcdmaint.gateway._rewriting import Places as Places
+from etcdmaint.gateway._rewriting import Read as Read
 
 PREFIX: Final = 5
 """Bytes before each gRPC message: whether it is compressed, and its length."""
 
 _FRAME: Final = b"\0k8s"
-_CHUNK: Final = 1 << 16
 _STEP: Final = 1 << 20
 _DAMAGED: Final = "etcdmaint gateway: etcd's answer is damaged"
 _BY_VALUE: Final = "etcdmaint gateway: etcd stores other values than clients see"
@@ -47,10 +48,6 @@ class CallFailed(Exception):
         return type(self), (self.status, *self.args), vars(self)
 
 
-Places = dict[int, "Places"]
-"""By the number of a field, what lies there: a message that may hold values."""
-
-# A KeyValue: its key is field 1, its value field 5.
 _KEY_VALUE: Final[Places] = {}
 _RANGE: Final[Places] = {2: _KEY_VALUE}
 _PUT: Final[Places] = {2: _KEY_VALUE}
@@ -70,41 +67,6 @@ ANSWERS: Final[dict[bytes, Places]] = {
     b"/etcdserverpb.Watch/Watch": {11: _EVENT},
 }
 """The methods whose answers may hold values."""
-
-
-Read = Callable[[bytes, bytes], bytes]
-"""Gives the plaintext of a stored value, by value and key. Raises FrameError."""
-
-
-class _Frame:
-    """A frame in an answer: as long as its plaintext, which is made only when it is taken.
-
-    Raises ChecksumMismatch where it is damaged, and CallFailed where it may be healthy and cannot be read.
-    """
-
-    __slots__ = ("_key", "_read", "_size", "_value")
-
-    def __init__(self, value: memoryview, key: bytes, read: Read) -> None:
-        self._value, self._key, self._read = value, key, read
-        try:
-            self._size = plaintext_length(bytes(value))
-        except ChecksumMismatch:
-            raise
-        except FrameError:
-            # Says so with the key, and counts it.
-            self._size = len(bytes(self))
-
-    def __len__(self) -> int:
-        return self._size
-
-    def __bytes__(self) -> bytes:
-        try:
-            return self._read(bytes(self._value), self._key)
-        except FrameError as error:
-            raise CallFailed(StatusCode.DATA_LOSS, f"etcdmaint gateway: {error}") from None
-
-
-_Part = bytes | memoryview | _Frame
 
 _TXN_PATH: Final = b"/etcdserverpb.KV/Txn"
 REQUESTS: Final = frozenset({_TXN_PATH, b"/etcdserverpb.KV/Range", b"/etcdserverpb.KV/RangeStream"})
@@ -226,85 +188,58 @@ def unframed(
         if places is _RANGE_STREAM:
             yield from _split(message, read)
         else:
-            parts = yield from _parts(message, PREFIX, len(message), places, read)
-            yield from _inflated(parts)
+            rewriter = Rewriter(message, PREFIX, read)
+            length = yield from rewriter.scan(PREFIX, len(message), places)
+            yield from _grpc_message(length, rewriter.copy_until(len(message)))
+    except FrameError as error:
+        raise CallFailed(StatusCode.DATA_LOSS, f"etcdmaint gateway: {error}") from None
     except ValueError:
         raise CallFailed(StatusCode.INTERNAL, _DAMAGED) from None
 
 
 def _split(message: bytes | bytearray, read: Read) -> Generator[bytes, None, None]:
-    """A part of a streamed range in as many messages as it takes; what is no key is in the last."""
-    view = memoryview(message)
-    (answer,) = (span for span in spans(message, PREFIX) if span.number == 1)
-    entries: list[_Part] = []
-    others: list[_Part] = []
-    size = 0
-    for number, _, at, start, stop in spans(message, answer.start, answer.stop):
-        if number != 2:
-            others.append(view[at:stop])
+    """Inflate one message of a streamed range into messages of about 4 MiB at most.
+
+    The last of them gets every field that is no KeyValue, such as the header and the count.
+    """
+    (answer,) = (
+        field
+        for field in spans(message, PREFIX)
+        if field.number in _RANGE_STREAM and field.wire_type == LENGTH_DELIMITED
+    )
+    rewriter = Rewriter(message, answer.start, read)
+    other_fields = b""
+    length = 0
+    for field in spans(message, answer.start, answer.stop):
+        if field.number not in _RANGE or field.wire_type != LENGTH_DELIMITED:
+            other_fields += message[field.at : field.stop]
+            rewriter.omit(field)
             continue
-        entry = _field(2, (yield from _parts(message, start, stop, _KEY_VALUE, read)))
-        length = sum(map(len, entry))
-        if entries and size + length > _LARGEST_CHUNK:
-            yield from _inflated(_field(1, entries))
-            entries, size = [], 0
-        entries += entry
-        size += length
-    around = (view[PREFIX : answer.at], view[answer.stop :])
-    yield from _inflated([*_field(1, entries + others), *around])
+        size = yield from rewriter.scan_field(field, _KEY_VALUE)
+        if length and length + size > _LARGEST_CHUNK:
+            head = field_head(answer.number, length)
+            pieces = chain([head], rewriter.copy_until(field.at))
+            yield from _grpc_message(len(head) + length, pieces)
+            length = 0
+        length += size
+    head = field_head(answer.number, length + len(other_fields))
+    tail = other_fields + message[PREFIX : answer.at] + message[answer.stop :]
+    pieces = chain([head], rewriter.copy_until(answer.stop), [tail])
+    yield from _grpc_message(len(head) + length + len(tail), pieces)
 
 
-def _inflated(parts: list[_Part]) -> Generator[bytes, None, None]:
-    """A gRPC message of these parts, whose frames are inflated as it is taken."""
-    size = sum(map(len, parts))
-    if size > _LARGEST_MESSAGE:
-        told = f"etcdmaint gateway: an answer of {size} bytes, once inflated"
-        raise CallFailed(StatusCode.RESOURCE_EXHAUSTED, told)
-    chunk: list[bytes | memoryview] = [b"\0" + size.to_bytes(4, "big")]
-    length = PREFIX
-    for part in parts:
-        chunk.append(bytes(part) if isinstance(part, _Frame) else part)
-        length += len(part)
-        if length >= _CHUNK:
-            yield b"".join(chunk)
-            chunk, length = [], 0
+def _grpc_message(
+    length: int, pieces: Iterator[bytes | memoryview]
+) -> Generator[bytes, None, None]:
+    """Yield a gRPC message of so many bytes, with its pieces joined into chunks of about 64 KiB."""
+    if length > _LARGEST_MESSAGE:
+        text = f"etcdmaint gateway: an answer of {length} bytes, once inflated"
+        raise CallFailed(StatusCode.RESOURCE_EXHAUSTED, text)
+    chunk = bytearray(b"\0" + length.to_bytes(4, "big"))
+    for piece in pieces:
+        chunk += piece
+        if len(chunk) >= PIECE_BYTES:
+            yield bytes(chunk)
+            chunk.clear()
     if chunk:
-        yield b"".join(chunk)
-
-
-def _parts(
-    message: bytes | bytearray, start: int, stop: int, places: Places, read: Read
-) -> Generator[bytes, None, list[_Part]]:
-    """What the message between `start` and `stop` becomes; a single part where nothing changes."""
-    view, parts, key = memoryview(message), list[_Part](), b""
-    copied = seen = start
-    for number, wire_type, at, begin, end in spans(message, start, stop):
-        if wire_type != 2:
-            continue
-        inner: list[_Part] = []
-        if places is _KEY_VALUE:
-            if number == 1:
-                key = bytes(view[begin:end])
-            elif number == 5 and message[begin : begin + 1] == b"\0":
-                try:
-                    inner = [_Frame(view[begin:end], key, read)]
-                except ChecksumMismatch:
-                    # It stays as it is; `read` logs and counts it.
-                    with suppress(FrameError):
-                        read(bytes(view[begin:end]), key)
-        elif number in places:
-            inner = yield from _parts(message, begin, end, places[number], read)
-            if end - seen >= _CHUNK:
-                seen = end
-                yield b""
-            if len(inner) == 1:
-                continue
-        if inner:
-            parts += (view[copied:at], *_field(number, inner))
-            copied = end
-    return [*parts, view[copied:stop]]
-
-
-def _field(number: int, parts: list[_Part]) -> list[_Part]:
-    """A field of a message, with the head that tells its length."""
-    return [varint(number << 3 | 2) + varint(sum(map(len, parts))), *parts]
+        yield bytes(chunk)

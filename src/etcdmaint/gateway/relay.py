@@ -59,13 +59,25 @@ class Call:
     held: Headers | None = None
 
 
-class _Client(Http2Connection):
+class _Side(Http2Connection):
+    """One of the two connections of a relay."""
+
+    def __init__(self, relay: Relay, *, client: bool) -> None:
+        super().__init__(client=client)
+        self.budget = Budget(self._loop)
+        self._relay = relay
+
+    def detach(self) -> None:
+        """Drop the references to the closed relay, so that it is freed without a garbage collection."""
+        del self._relay
+        del self.partner
+
+
+class _Client(_Side):
     """Takes calls, and has the member's connection carry them out."""
 
     def __init__(self, relay: Relay) -> None:
-        super().__init__(client=False)
-        self.budget = Budget(self._loop)
-        self._relay = relay
+        super().__init__(relay, client=False)
 
     def on_headers(self, stream: Stream, headers: Headers, end: bool) -> None:
         """A new call, or what follows its messages."""
@@ -132,14 +144,12 @@ class _Client(Http2Connection):
         self._relay.close(f"client: {why}")
 
 
-class _Member(Http2Connection):
+class _Member(_Side):
     """Carries calls out, and has the client's connection answer them. `scheme` is that of its own address."""
 
     def __init__(self, relay: Relay, scheme: bytes) -> None:
-        super().__init__(client=True)
-        self.budget = Budget(self._loop)
+        super().__init__(relay, client=True)
         self.got_settings = asyncio.Event()
-        self._relay = relay
         self._scheme = scheme
         self._leaving = False
 
@@ -344,6 +354,10 @@ class Relay:
             self.why = why
             self.client.close(why)
             self.member.close(why)
+            # Not at once: the caller may be one of these connections, in the middle of a frame.
+            loop = asyncio.get_running_loop()
+            loop.call_soon(self.client.detach)
+            loop.call_soon(self.member.detach)
 
 
 def _passed(

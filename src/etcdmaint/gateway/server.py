@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
+import gc
 import logging
 import os
 import signal
@@ -102,6 +103,8 @@ class Gateway:
             for listener, sock in sockets:
                 tasks.append(group.create_task(self._accept(group, listener, sock)))
                 log.info("listening", extra={"at": str(listener), "for": str(listener.member)})
+            # A garbage collection stops every call. Keep it from visiting the modules, which stay anyway.
+            gc.freeze()
             await self._stop.wait()
             for task in tasks:
                 task.cancel()

@@ -124,7 +124,9 @@ class TlsTransport(asyncio.Transport):
         except _WOULD_BLOCK:
             pass
         except OSError as error:
-            ended, fault = True, error
+            ended = True
+            # The traceback refers to this frame, which would be a cycle that holds the records.
+            fault = error.with_traceback(None)
         data, self._undelivered = self._undelivered + b"".join(records), b""
         if self._paused:
             self._undelivered = data
