@@ -183,6 +183,10 @@ class Compactor:
         if held.error is not None:
             log.warning("a compaction round failed", extra={**about, "error": str(held.error)})
             self._try_another(held.error)
+        elif held.result in (Result.WON, Result.RAW):
+            # Two etcds can have the same cluster ID, so the line also names the object that asks.
+            owner = {"object": "/".join(self.owner[:2])} if self.owner else {}
+            log.info("compacted", extra={**owner, **about, "revision": held.revision})
         self.state = held.state
         if held.state.revision:
             self._end_denial()

@@ -20,6 +20,7 @@ from etcdmaint.errors import (
     PermissionDenied,
     RevisionCompacted,
     RPCTimeout,
+    SpaceExceeded,
 )
 from tests.unit.clock import settle
 from tests.unit.compaction.compactors import INTERVAL, World, running
@@ -56,6 +57,36 @@ async def test_each_interval_has_one_round_and_the_first_compacts_to_the_revisio
         assert world.rounds == ["won", "won", "won", "won"]
         assert [revision for revision, _ in store.compactions] == [10, 11, 17, 23]
         assert compactor.progress.revision == 23
+
+
+async def test_each_compaction_is_logged_once_by_its_winner(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    """Two objects lead to one etcd, so each round has a loser."""
+    caplog.set_level(logging.INFO, "etcdmaint")
+    store = WatchedStore(revision=10)
+    async with running() as world:
+        for name in ("one", "two"):
+            owner = ("ns", name, "EtcdConnection")
+            world.compactors.join(Participant(FakeCluster((store,)), INTERVAL, owner=owner))
+        for _ in range(3):
+            await world.clock.advance(INTERVAL)
+            store.write(5)
+    assert world.rounds.count("lost") == 3
+    assert caplog.messages == ["compacted"] * 3
+    assert [line.revision for line in caplog.records] == [at for at, _ in store.compactions]
+    assert {line.object for line in caplog.records} <= {"ns/one", "ns/two"}
+
+
+async def test_a_compaction_of_a_full_etcd_is_logged_too(caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.INFO, "etcdmaint")
+    store = WatchedStore(revision=10)
+    store.refuse = lambda rpc: SpaceExceeded("full") if rpc == "txn" else None
+    async with compacting(store) as (world, _):
+        await world.clock.advance(2 * INTERVAL)
+    assert world.rounds == ["raw", "already_compacted"]
+    (line,) = caplog.records
+    assert (line.message, line.result, line.revision) == ("compacted", "raw", 10)
 
 
 async def test_if_the_key_cannot_be_read_at_the_start_the_first_round_compacts_nothing() -> None:
