@@ -30,9 +30,10 @@ class Cluster(FakeEtcd):
     def __init__(self) -> None:
         super().__init__()
         self.quota = 64 * MIB
+        self.in_use = 6 * MIB
 
     async def statuses(self, _timeout: float) -> dict[int, MemberStatus]:
-        sizes = {n: figures(n, 8 * MIB, 6 * MIB, 0)[:2] for n in (1, 2, 3)}
+        sizes = {n: figures(n, 8 * MIB, self.in_use, 0)[:2] for n in (1, 2, 3)}
         return {n: MemberStatus(Header(9, n), "3.5.9", *sizes[n], 1, 5, 5, 2) for n in sizes}
 
     async def metrics(self, member_id: int, *, timeout: float) -> MemberMetrics:
@@ -104,6 +105,36 @@ def test_without_a_quota_that_is_known_nothing_is_said_to_fit(
 
 
 def test_the_advice_names_the_command_that_compresses(cluster, etcdmaint):
+    cluster.in_use = MIB
     assert "`etcdmaint compression enable pods`" in etcdmaint("storage", "estimate").err
     assert "`etcdmaint gateway enable pods`" in etcdmaint("storage", "estimate", "--gateway").err
     assert "enable" not in etcdmaint("storage", "estimate", "--min-size=6000").err
+
+
+@pytest.mark.parametrize("way", [(), ("--gateway",)])
+def test_compression_is_advised_only_if_all_resources_together_save_a_tenth(
+    cluster, etcdmaint, way
+):
+    flags = ("--include-secrets", *way)
+    pods, secrets = estimated(etcdmaint, *flags)["resources"]
+    cluster.in_use = 10 * (pods["savedBytes"] + secrets["savedBytes"])
+    notes = etcdmaint("storage", "estimate", *flags).err
+    assert "which is 10.0% of the" in notes
+    assert "enable pods`" in notes
+    cluster.in_use += 1
+    notes = etcdmaint("storage", "estimate", *flags).err
+    assert "which is 9.9% of the" in notes
+    assert "enable" not in notes
+
+
+@pytest.mark.parametrize(
+    ("flags", "subject"),
+    [
+        (["--include-secrets"], "compression"),
+        ([], "compressing the included values"),
+        (["--include-secrets", "--resource=pods"], "compressing the included values"),
+    ],
+)
+def test_a_saving_is_not_claimed_for_values_that_were_left_out(cluster, etcdmaint, flags, subject):
+    notes = etcdmaint("storage", "estimate", "--min-size=6000", *flags).err
+    assert notes.endswith(f"{subject} would save 0B, which is 0.0% of the 6Mi in use\n")

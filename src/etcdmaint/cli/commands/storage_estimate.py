@@ -47,6 +47,9 @@ SIDE_CHANNEL = (
     "where the policy names them"
 )
 
+_MIN_PERCENT_TO_ADVISE = 10
+"""Of the bytes in use. Compression costs restarts of the API servers, a rewrite, and an easy rollback."""
+
 
 @dataclass(frozen=True, slots=True)
 class MinSize:
@@ -250,13 +253,35 @@ def estimate(
             console.print_note(
                 f"{format_count(unread, 'value is', 'values are')} encrypted or damaged, and left out{hint}"
             )
-        best = max(resources, key=lambda row: row.saved_bytes, default=None)
-        if best and best.saved_bytes > 0:
-            command = f"etcdmaint {'gateway' if gateway else 'compression'} enable {shlex.quote(best.resource)}"
-            console.print_note(f"to compress the resource that saves the most, run `{command}`")
+        if resources:
+            # A source that does not tell what is in use has at least its live values.
+            in_use = fill.in_use or file.live
+            is_partial = bool(estimator.secrets_left_out or unread or scope.resources)
+            _print_saving(resources, in_use, is_partial=is_partial, gateway=gateway)
         return 0
 
     return run(work())
+
+
+def _print_saving(
+    resources: list[ResourceSaving], in_use: int, *, is_partial: bool, gateway: bool
+) -> None:
+    """Print the saving of all resources together, and advise compression if that is large enough.
+
+    A small saving gets no verdict, because the values that were left out (`is_partial`) may save more.
+    """
+    saved = max(0, sum(row.saved_bytes for row in resources))
+    # Rounded down, so that a saving just below the threshold does not read as 10.0%.
+    percent = 1000 * saved // in_use / 10
+    subject = "compressing the included values" if is_partial else "compression"
+    console.print_note(
+        f"{subject} would save {format_size(saved)}, which is {percent}% of the {format_size(in_use)} in use"
+    )
+    if percent >= _MIN_PERCENT_TO_ADVISE:
+        best = max(resources, key=lambda row: row.saved_bytes)
+        group = "gateway" if gateway else "compression"
+        command = f"etcdmaint {group} enable {shlex.quote(best.resource)}"
+        console.print_note(f"to compress the resource that saves the most, run `{command}`")
 
 
 def _in_batches(file: FileForecast, work: Worklist, history: int) -> FileForecast:
