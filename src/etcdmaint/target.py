@@ -27,12 +27,19 @@ class Controllers:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fields:
-    """Where a person says what cannot be found out, as notes and messages name it (D27)."""
+    """How notes and messages name the settings that they advise (D27).
+
+    The defaults are the flags of a command. The operator names a field together with its object.
+    """
 
     max_turn: str = "--max-turn"
     metrics: str = "--metrics-port"
     quota: str = "--quota-backend-bytes"
     volume_size: str = "--volume-size"
+    fragmentation: str = "--fragmentation-above"
+    auto_transfer: str = "--move-leader=auto"
+    request_max_turn: str = "--max-turn"
+    """Where the run's own time limit came from. `max_turn` is where a person sets another."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -53,7 +53,7 @@ def judge_member(
         row = replace(row, role=Role.LEARNER)
         return row.ended(Outcome.SKIPPED, "Learner", "etcd does not defragment a learner", now)
     sizes = member_sizes(target, observation, row.member_id)
-    due, message = evaluate(rule, sizes)
+    due, message = evaluate(rule, sizes, setting=target.fields.fragmentation)
     row = replace(
         row,
         role=Role.LEADER if observation.leader == row.member_id else Role.FOLLOWER,

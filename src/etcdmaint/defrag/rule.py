@@ -52,10 +52,12 @@ class MemberSizes:
         return max(0, self.db_size - self.db_size_in_use)
 
 
-def evaluate(rule: Rule, sizes: MemberSizes) -> tuple[bool, str]:
+def evaluate(
+    rule: Rule, sizes: MemberSizes, *, setting: str = "--fragmentation-above"
+) -> tuple[bool, str]:
     """Whether the member is due, and why, in one sentence with the numbers (D20, D22, P40).
 
-    One threshold that is exceeded is enough.
+    One threshold that is exceeded is enough. `setting` says where a person sets `fragmentation_above`.
     """
     free = sizes.reclaimable
     told = f"{format_size(free)} reclaimable"
@@ -79,7 +81,6 @@ def evaluate(rule: Rule, sizes: MemberSizes) -> tuple[bool, str]:
     texts = [text for _, text in arms]
     if rule.fragmentation_above is None and free * 2 > sizes.db_size:
         # The usual alert on fragmentation fires here (P41).
-        setting = "--fragmentation-above, or rule.fragmentationAbove in a manifest"
         texts.append(f"{_free_percent(sizes)}% of the file is free: see {setting}")
     return False, "; ".join((told, *texts))
 

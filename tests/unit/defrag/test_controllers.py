@@ -76,7 +76,7 @@ def test_an_enforced_deadline_is_a_limit_unless_etcd_is_full_or_max_turn_is_set(
     assert run(6, controllers=K3S)[0].defragmented
     state, _ = run(7, controllers=K3S)
     assert (state.reason, state.defragmented) == ("TurnTooLong", 0)
-    assert "spec.controlPlane.renewDeadline allows 10s" in state.message
+    assert "spec.controlPlane.renewDeadline of the EtcdConnection allows 10s" in state.message
     for changes, warned in (({"nospace": True}, False), ({"max_turn": 60}, True)):
         state, events = run(20, controllers=K3S, **changes)
         assert (state.defragmented, "ControllersMayRestart" in events) == (1, warned)

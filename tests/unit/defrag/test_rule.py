@@ -165,6 +165,4 @@ def test_a_member_that_is_skipped_with_half_its_file_free_names_the_field() -> N
     """P41."""
     due, message = evaluate(Rule(), MemberSizes(300 * MIB, 110 * MIB, None))
     assert not due
-    assert (
-        "63% of the file is free: see --fragmentation-above, or rule.fragmentationAbove" in message
-    )
+    assert message.endswith("63% of the file is free: see --fragmentation-above")

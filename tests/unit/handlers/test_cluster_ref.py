@@ -13,7 +13,6 @@ from etcdmaint.defrag.record import Phase, RunState
 from etcdmaint.errors import StopRequested
 from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.authority import Authority
-from etcdmaint.handlers.runtime.status import read_state
 from etcdmaint.kube.client import Forbidden, NotFound, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 from etcdmaint.kube.targets._resolver import ClusterResolver
@@ -75,13 +74,6 @@ async def test_a_waiting_run_heeds_the_connection_until_etcd_clusters_are_instal
     with pytest.raises(StopRequested):
         await run.look()
     assert authority.yields(asked("EtcdCluster"), "manager")
-
-
-@pytest.mark.parametrize("reason", ["ClusterNotFound", "TurnTooLong"])
-async def test_advice_on_the_spec_says_to_create_a_new_run(reason):
-    api = Api()
-    await environment(api, asked()).record(RunState(phase=Phase.FAILED, reason=reason))
-    assert "create a new EtcdDefrag" in read_state(await api.get(ETCD_DEFRAGS, "ns", "now")).message
 
 
 async def test_a_policy_makes_runs_for_the_connection_until_etcd_clusters_are_installed():

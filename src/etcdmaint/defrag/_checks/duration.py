@@ -64,7 +64,7 @@ def _warn_of_silence(it: Candidate, probes: Probes, budget: Budget) -> None:
     name, expected, shortest = it.row.name, it.expected, probes.shortest
     if budget.seconds is not None and shortest is not None and budget.seconds > shortest.budget:
         it.record.note_once(
-            f"{it.view.target.fields.max_turn} is longer than a liveness probe allows",
+            f"{budget.source} is longer than a liveness probe allows",
             f"the kubelet may restart {name} after {rough_duration(shortest.budget)}",
         )
     is_plan_of_rescue = it.deps.is_rescue and it.deps.request.dry_run

@@ -138,7 +138,7 @@ def leader(it: Inputs, transfer: Transfer) -> Result:
     if leases.outlast(transfer.blocked):
         if transfer.may_stay:
             return Result(Verdict.GO, EXPIRING_KEYS, f"leadership stays: {why}")
-        why += ". leaderTransfer: Auto, or --move-leader=auto, defragments this leader in place"
+        why += f". To defragment this leader in place, set {it.fields.auto_transfer}"
     if not it.of_policy or _file_ends_sooner(it, transfer, leases):
         warning = (EXPIRING_KEYS, "Keys may pile up after leadership has moved", why)
         return Result(Verdict.GO, EXPIRING_KEYS, why, (warning,), move_leader=True)

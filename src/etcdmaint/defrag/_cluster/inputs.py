@@ -1,11 +1,12 @@
 """What is observed of one member, for the rules of `_checks.quota`."""
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.health._filling import seconds_until_full
 from etcdmaint.health._leases import Leases
+from etcdmaint.target import Fields
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,3 +61,5 @@ class Inputs:
     """Those of all voters."""
     compaction_wait: float | None = None
     """How much longer the member's compaction may be waited for; None if there is none."""
+    fields: Fields = field(default_factory=Fields)
+    """How advice names the settings."""

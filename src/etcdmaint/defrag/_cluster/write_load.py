@@ -51,6 +51,7 @@ class WriteLoad:
             write_rate=self._rate(),
             uncompacted=seconds,
             files=tuple(self.file(target, each.id) for each in observation.voters),
+            fields=target.fields,
         )
 
     def file(self, target: Target, member_id: int) -> FileGrowth:

@@ -31,7 +31,7 @@ DOUBTED_FOR = timedelta(hours=12)
 """How long one doubtful restart can hold its member back."""
 LONG_FOR_API_SERVER = 40.0
 """Seconds without their API server after which nodes are about to be NotReady."""
-CONTROLLERS = "spec.controlPlane.renewDeadline"
+CONTROLLERS = "spec.controlPlane.renewDeadline of the EtcdConnection"
 """The source of a budget that the controllers set."""
 RUNBOOK = "docs/runbooks/run-waits-or-failed.md"
 _RESTART = 60.0

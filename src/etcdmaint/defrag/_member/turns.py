@@ -186,8 +186,8 @@ class Turns:
         except (EtcdError, LockLost) as error:
             if restarted and isinstance(error, SpaceExceeded | LockLost):
                 self._record.note(
-                    f"Later runs do not know that {row.name} restarted ({error}): set "
-                    f"{self._view.target.fields.max_turn} for them"
+                    f"Later runs do not know that {row.name} restarted ({error}): to limit their "
+                    f"time, set {self._view.target.fields.max_turn}"
                 )
             elif restarted:
                 raise
@@ -222,5 +222,7 @@ class Turns:
     def budget(self, probes: Probes) -> Budget:
         """Return how long a turn may take."""
         target, wanted = self._view.target, self._max_turn
-        budget = budget_of(probes, wanted, target.fields.max_turn)
+        has_own_limit = self._deps.request.max_turn is not None
+        source = target.fields.request_max_turn if has_own_limit else target.fields.max_turn
+        budget = budget_of(probes, wanted, source)
         return budget if self.full or wanted is not None else within(budget, target.controllers)

@@ -21,6 +21,7 @@ from etcdmaint.defrag.run import MemberTurn
 from etcdmaint.errors import ClusterNotFound, ClusterNotReady, InvalidInput, StopRequested
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import Member
+from etcdmaint.handlers.runtime._run_advice import IMMUTABLE, fields_of_run, how_to_change_spec
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.other_controller import status_writer
 from etcdmaint.handlers.runtime.status import phase_of, write_state
@@ -39,9 +40,8 @@ from etcdmaint.target import Target
 
 log = logging.getLogger(__name__)
 
-_IMMUTABLE = "The spec of a run is immutable: to change it, create a new EtcdDefrag"
-_ABOUT_THE_SPEC = (ClusterNotFound.reason, InvalidInput.reason, "TurnTooLong", "MemberRestarted")
-"""The reasons whose messages may advise another spec."""
+_ABOUT_THE_SPEC = (ClusterNotFound.reason, InvalidInput.reason)
+"""The reasons whose messages find a fault in the spec, and do not say where to correct it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +86,8 @@ class DefragEnvironment:
                 raise
             told = f"this operator lacks a right: {error}"
             raise ClusterNotReady("Forbidden", told) from None
-        return replace(target, paused=paused_by("this EtcdDefrag", obj) or target.paused)
+        paused = paused_by("this EtcdDefrag", obj) or target.paused
+        return replace(target, paused=paused, fields=fields_of_run(obj, target.fields))
 
     async def probes(self, target: Target, cluster: ClusterClient, member: Member) -> Probes:
         """As the member's Pod has them; unknown where it is not to be found, or may not be read."""
@@ -167,15 +168,16 @@ async def write_record(
     Raises RunGone when the object is not there any more, is another one, or was ended by another client
     or is left to another controller; LeadershipLost, and KubeError.
     """
-    if state.reason in _ABOUT_THE_SPEC and _IMMUTABLE not in state.message:
-        state = replace(state, message=f"{state.message.rstrip('.')}. {_IMMUTABLE}")
 
     def wanted(obj: Json) -> Json:
         phase = phase_of(obj)
         if phase.terminal and state.phase is not phase:
             raise RunGone(f"EtcdDefrag {ref} is {phase} already")
         _require_ours(deps, obj)
-        status = write_state(obj, state, deps.clock.now())
+        message = state.message
+        if state.reason in _ABOUT_THE_SPEC and IMMUTABLE not in message:
+            message = f"{message.rstrip('.')}. {how_to_change_spec(obj)}"
+        status = write_state(obj, replace(state, message=message), deps.clock.now())
         if cluster_kind and cluster_kind != cluster_of(obj)[-1]:
             status["clusterKind"] = cluster_kind.value
         return status

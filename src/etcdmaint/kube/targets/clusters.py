@@ -40,7 +40,7 @@ from etcdmaint.kube.targets.own_etcd import OwnEtcdCheck
 from etcdmaint.target import Controllers, Fields, Target
 
 _CONNECTION_FIELDS = Fields(
-    max_turn="spec.maxTurn",
+    max_turn="spec.maxTurn of the EtcdConnection",
     metrics="spec.metricsPort of the EtcdConnection",
     quota="spec.quotaBackendBytes of the EtcdConnection",
     volume_size="spec.volumeSize of the EtcdConnection",

@@ -26,7 +26,8 @@ _HEADLESS = "etcd-operator.cozystack.io/headless-service-name"
 _CONTAINER = "etcd"
 _OVER = ("Complete", "Failed")
 _FIELDS = Fields(
-    max_turn="spec.maxTurn",
+    # Neither an EtcdCluster nor a policy has such a field.
+    max_turn="spec.maxTurn of a new EtcdDefrag",
     metrics=f"port {METRICS_PORT} of their Pods",
     quota="spec.options.quotaBackendBytes of the EtcdCluster",
     volume_size="spec.storage.size of the EtcdCluster",

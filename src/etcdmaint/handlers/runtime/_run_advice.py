@@ -1,0 +1,46 @@
+"""Names the object that a person changes to follow the advice of a run.
+
+The spec of an EtcdDefrag is immutable. So advice names the run's policy, its EtcdConnection, or a new
+EtcdDefrag. A migration's run has no policy, so its advice is that of a run which a person has created.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdmaint.api.objects import part_of
+from etcdmaint.api.policy import DEFRAG_POLICIES
+from etcdmaint.kube.client import Json
+from etcdmaint.target import Fields
+
+IMMUTABLE = "The spec of a run is immutable"
+
+
+def fields_of_run(run: Json, of_cluster: Fields) -> Fields:
+    """Return the names of the cluster's settings, together with those of this EtcdDefrag."""
+    source = _policy_of(run) or "a new EtcdDefrag"
+    fields = replace(
+        of_cluster,
+        fragmentation=f"spec.rule.fragmentationAbove of {source}",
+        auto_transfer=f"spec.leaderTransfer of {source} to Auto",
+        request_max_turn="spec.maxTurn of this EtcdDefrag",
+    )
+    if "maxTurn" in part_of(run, "spec"):
+        # It overrides that of the EtcdConnection, so a change there would not help a copy of this run.
+        return replace(fields, max_turn="spec.maxTurn of a new EtcdDefrag")
+    return fields
+
+
+def how_to_change_spec(run: Json) -> str:
+    """Return the sentence that follows a fault in the spec of this EtcdDefrag."""
+    policy = _policy_of(run)
+    step = f"edit {policy}" if policy else "create a new EtcdDefrag"
+    return f"{IMMUTABLE}: to change it, {step}"
+
+
+def _policy_of(run: Json) -> str:
+    """Return the kind and name of the policy that controls the run, or "" if there is none."""
+    for owner in run["metadata"].get("ownerReferences") or ():
+        if owner.get("controller") and owner.get("kind") == DEFRAG_POLICIES.kind:
+            return f"{DEFRAG_POLICIES.kind} {owner['name']}"
+    return ""
