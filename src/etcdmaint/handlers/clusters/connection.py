@@ -32,6 +32,7 @@ from etcdmaint.handlers.clusters.cluster_object import ClusterObject, ClusterObj
 from etcdmaint.handlers.clusters.compaction import TOO_SHORT
 from etcdmaint.handlers.clusters.floods import FloodController
 from etcdmaint.handlers.clusters.protection import ProtectionController
+from etcdmaint.handlers.runtime._size_warnings import warn_of_sizes
 from etcdmaint.handlers.runtime._summary import SUMMARIES
 from etcdmaint.health.measurement import Measurement
 from etcdmaint.kube.client import Json
@@ -50,6 +51,7 @@ class ConnectionController(ClusterObjectController):
 
     async def reconcile(self, it: ClusterObject) -> float:
         """One measurement, the part in the compaction and, where it is worth one, one write."""
+        warn_of_sizes(it, self._deps.events)
         found = await self.measure(it)
         if it.etcd.target is not None:
             # Also where no member answers: a certificate that has expired may be why.

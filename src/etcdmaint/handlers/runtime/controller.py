@@ -94,6 +94,8 @@ class Tracked:
     missing: bool = False
     """Whether the last list lacked it."""
     failures: Failures = field(default_factory=Failures)
+    reported_sizes: tuple[str, ...] = field(default=(), kw_only=True)
+    """The mistaken sizes in its spec for which a Warning was posted."""
 
     @property
     def deleting(self) -> bool:
