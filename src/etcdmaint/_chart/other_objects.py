@@ -10,7 +10,7 @@ from etcdmaint._chart.report import JobLog, actions_of, defragments, title
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.names import Resource
-from etcdmaint.api.objects import cluster_of, part_of
+from etcdmaint.api.objects import part_of
 from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.kube.client import Forbidden, Json, KubeApi, NotFound
 from etcdmaint.kube.targets._resolver import ClusterResolver
@@ -42,7 +42,8 @@ async def active_objects(
         if defragments(each) and await resolver.resolve(each, max_age=math.inf) in clusters:
             found.append(f"{title(each)}: it defragments this etcd, as spec.dryRun is not true")
     for each in await others(COMPRESSIONS):
-        if cluster_of(each) in clusters:
+        has_etcd = "clusterRef" in each["spec"]
+        if has_etcd and await resolver.resolve(each, max_age=math.inf) in clusters:
             if part_of(each, "spec", "migration").get("enabled"):
                 found.append(f"{title(each)}: spec.migration.enabled rewrites objects in this etcd")
             if "gateway" in each["spec"]:

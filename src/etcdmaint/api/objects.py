@@ -22,7 +22,7 @@ def part_of(obj: Mapping[str, Any], *keys: str) -> Mapping[str, Any]:
 
 
 def cluster_of(obj: Mapping[str, Any]) -> ClusterKey:
-    """What the clusterRef of an EtcdDefrag or of an EtcdDefragPolicy names."""
+    """Return what an object's clusterRef says. `ClusterResolver` finds out what it means."""
     reference = part_of(obj, "spec", "clusterRef")
     kind = reference.get("kind") or ClusterKind.ETCD_CLUSTER.value
     return str(obj["metadata"]["namespace"]), str(reference.get("name") or ""), str(kind)

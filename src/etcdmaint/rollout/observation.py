@@ -38,14 +38,16 @@ NOT_READ = PolicyFile(NOT_ASKED)
 class EtcdIdentity:
     """The etcd that spec.clusterRef leads to.
 
-    `unproven` says why it may be another API server's. While a `fault` keeps it from being asked, `cluster_id`
-    and `unproven` are its last answers.
+    `unproven` says why it may be another API server's. While a `fault` keeps it from being asked, `cluster_id`,
+    `unproven` and `by_fallback` are its last answers.
     """
 
     target: Target | None = None
     cluster_id: int | None = None
     unproven: str = ""
     fault: EtcdmaintError | None = None
+    by_fallback: bool = False
+    """Whether clusterRef has the kind EtcdCluster, and led to the EtcdConnection of that name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint._chart.other_objects import active_objects
+from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.policy import DEFRAG_POLICIES
@@ -15,24 +16,9 @@ from etcdmaint.handlers.policy import PolicyController
 from etcdmaint.handlers.runtime.authority import Authority
 from etcdmaint.kube.client import Forbidden, NotFound, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
-from etcdmaint.kube.targets._resolver import ClusterResolver
+from tests.unit.handlers.discovery import SERVED, discovering
 from tests.unit.handlers.policies import CLUSTER, World
 from tests.unit.handlers.runtime.environments import Api, asked, environment
-
-SERVED = {"EtcdConnection": ["etcddefrags"], "EtcdCluster": ["etcddefrags", "etcdclusters"]}
-
-
-def discovering(api, answer):
-    """Have the discovery list these resources from now on, or fail. Return a new process's resolver."""
-
-    async def document(path):
-        assert path == "/apis/etcd-operator.cozystack.io/v1alpha2"
-        if isinstance(answer, Exception):
-            raise answer
-        return {"resources": [{"name": name} for name in answer]}
-
-    api.document = document
-    return ClusterResolver(api, api.clock)
 
 
 async def waiting_run(api, kind):
@@ -94,10 +80,14 @@ async def test_a_policy_makes_runs_for_the_connection_until_etcd_clusters_are_in
 
 
 @pytest.mark.parametrize("kind", SERVED)
-async def test_the_check_before_a_trial_sees_the_same_cluster(kind):
+@pytest.mark.parametrize(
+    ("resource", "spec"), [(DEFRAG_POLICIES, {}), (COMPRESSIONS, {"migration": {"enabled": True}})]
+)
+async def test_the_check_before_a_trial_sees_the_same_cluster(kind, resource, spec):
     api = Api()
     discovering(api, SERVED[kind])
-    api.put(DEFRAG_POLICIES, asked("EtcdCluster") | {"kind": "EtcdDefragPolicy"})
+    obj = asked("EtcdCluster")
+    api.put(resource, obj | {"kind": resource.kind, "spec": obj["spec"] | spec})
     header = {"kind": "EtcdConnection", "metadata": {"namespace": "ns", "name": "etcd"}}
     change = SimpleNamespace(wanted=SimpleNamespace(header=header), result={})
     assert len(await active_objects(api, None, [change], ())) == (kind == "EtcdConnection")

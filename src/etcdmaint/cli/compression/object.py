@@ -34,7 +34,7 @@ class CompressionObject:
         self._cluster = {"kind": "EtcdConnection", "name": self._connection.name}
 
     async def find(self) -> Json | None:
-        """The oldest for this EtcdConnection, which is the one that counts."""
+        """Return the object that counts for this EtcdConnection: the oldest, but one with its kind first."""
         from etcdmaint.api.compression import COMPRESSIONS
         from etcdmaint.kube.client import NotFound
 
@@ -46,7 +46,21 @@ class CompressionObject:
                 "--set features.storageCompression=true"
             ) from None
         mine = [each for each in objects if each["spec"].get("clusterRef") == self._cluster]
+        mine = mine or await self._found_by_fallback(objects)
         return min(mine, key=lambda each: str(each["metadata"]["creationTimestamp"]), default=None)
+
+    async def _found_by_fallback(self, objects: list[Json]) -> list[Json]:
+        """Return the objects that reach this EtcdConnection by its name alone, as the operator finds them."""
+        from etcdmaint.api.objects import part_of
+        from etcdmaint.kube.targets._resolver import ClusterResolver
+
+        resolver = ClusterResolver(self._api)
+        return [
+            each
+            for each in objects
+            if part_of(each, "spec", "clusterRef").get("name") == self._connection.name
+            and (await resolver.resolve(each))[-1] == self._cluster["kind"]
+        ]
 
     async def require(self) -> Json:
         """As `find`. Raises ClickException if there is none."""
@@ -65,7 +79,7 @@ class CompressionObject:
             if stored != expected:
                 raise click.ClickException("another client has changed the policy: run this again")
             stored.clear()
-            stored.update(spec, clusterRef=self._cluster)
+            stored.update(spec, clusterRef=expected["clusterRef"])
 
         obj = await self._change(change)
         if "migration" not in obj["spec"]:

@@ -19,6 +19,7 @@ from etcdmaint.api.compression import (
     COMPRESSIONS,
     ApiServerStatus,
     AuditStatus,
+    CompressionCondition,
     MigrationStatus,
     StorageCompressionStatus,
 )
@@ -36,6 +37,7 @@ from etcdmaint.handlers.compression.status import show_statuses
 from etcdmaint.handlers.runtime.controller import Controller, Tracked
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.handlers.runtime.limiter import ConcurrencyLimiter
+from etcdmaint.handlers.runtime.other_controller import is_for_etcd_cluster
 from etcdmaint.kube.client import (
     Forbidden,
     Json,
@@ -122,7 +124,9 @@ class CompressionController(Controller[TrackedConfiguration]):
     """Knows all objects; of two for one etcd only one publishes.
 
     `migration_object` is NAMESPACE/NAME of the one that may have StorageVersionMigrations created. It wins
-    every conflict. Next come the objects in `control_plane_namespaces`, and then the older.
+    every conflict. Next come the objects in `control_plane_namespaces`, and then the older. But an object
+    whose etcd is found only by the resolver's fallback comes after all others: up to 0.11.0 it was idle, and an
+    upgrade must not let it displace one that works.
     """
 
     resource = COMPRESSIONS
@@ -203,11 +207,20 @@ class CompressionController(Controller[TrackedConfiguration]):
             if spec is None or spec.cluster_ref is None:
                 it.etcd = EtcdIdentity(unproven="spec.clusterRef is left out")
                 return None, Condition(None, "NotThisCluster", it.etcd.unproven)
-            target = await self._deps.clusters.find(it.ref.namespace, spec.cluster_ref)
+            # If the discovery fails, the last one holds. Before the first, clusterRef means what it says.
+            with suppress(Unavailable):
+                await self._deps.resolver.resolve(it.obj)
+            reference = self._deps.resolver.reference(it.obj)
+            target = await self._deps.clusters.find(it.ref.namespace, reference)
             cluster = await self._connect(it.ref, target, connection)
             prefix = target.kubernetes_prefix
             unproven = await unproven_reason(cluster, api, prefix, timeout=timeout)
-            it.etcd = EtcdIdentity(target=target, cluster_id=cluster.cluster_id, unproven=unproven)
+            it.etcd = EtcdIdentity(
+                target=target,
+                cluster_id=cluster.cluster_id,
+                unproven=unproven,
+                by_fallback=reference.kind is not spec.cluster_ref.kind,
+            )
             if unproven:
                 return cluster, Condition(None, "NotThisCluster", unproven)
             unknown = Condition(
@@ -228,7 +241,13 @@ class CompressionController(Controller[TrackedConfiguration]):
         it.policy_file = await asyncio.to_thread(read_policy, it.obj)
         status = StorageCompressionStatus.of(it.obj)
         is_current = status.observed_generation == it.generation
-        it.etcd = EtcdIdentity(cluster_id=status.cluster_id if is_current else None)
+        # The status does not say how the etcd was found. Until it is found again, a loser stays one.
+        published = find_condition(status.conditions, CompressionCondition.PUBLISHED) or {}
+        has_lost = is_current and published.get("reason") == "Conflict"
+        it.etcd = EtcdIdentity(
+            cluster_id=status.cluster_id if is_current else None,
+            by_fallback=has_lost and is_for_etcd_cluster(it.obj),
+        )
         await self.release(it)
         it.cache, it.audits = None, _Audits(it.audits.last)
 
@@ -245,20 +264,24 @@ class CompressionController(Controller[TrackedConfiguration]):
     def _list_preceding(self, it: TrackedConfiguration) -> list[TrackedConfiguration]:
         """The objects that would win a conflict with this one, the strongest first.
 
-        A tenant's object counts only in its own namespace: its etcd can show any ID and any keys.
+        A tenant's object counts only in its own namespace: its etcd can show any ID and any keys. It also
+        counts against an object that would displace it but for the fallback, or both would publish.
         """
 
-        def rank(each: TrackedConfiguration) -> tuple[bool, bool, str, str]:
+        def rank(each: TrackedConfiguration) -> tuple[bool, bool, bool, str, str]:
             named = str(each.ref) == self._migration_object
             trusted = each.ref.namespace in self._control_plane_namespaces
             created = str(each.obj["metadata"].get("creationTimestamp") or "")
-            return not named, not trusted, created, each.ref.uid
+            return each.etcd.by_fallback, not named, not trusted, created, each.ref.uid
+
+        def counts_everywhere(each: TrackedConfiguration) -> bool:
+            trusted = each.ref.namespace in self._control_plane_namespaces
+            return trusted or str(each.ref) == self._migration_object
 
         def counts(other: TrackedConfiguration) -> bool:
-            if other.ref.namespace == it.ref.namespace:
+            if other.ref.namespace == it.ref.namespace or counts_everywhere(other):
                 return True
-            allowed = other.ref.namespace in self._control_plane_namespaces
-            return allowed or str(other.ref) == self._migration_object
+            return it.etcd.by_fallback and counts_everywhere(it)
 
         others = (each for each in self if not each.deleting and counts(each))
         return sorted((each for each in others if rank(each) < rank(it)), key=rank)

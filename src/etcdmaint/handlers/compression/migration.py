@@ -10,6 +10,7 @@ from typing import Final
 from etcdmaint.api.compression import COMPRESSIONS, MigrationStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.defrag import ETCD_DEFRAGS
+from etcdmaint.api.vocabulary import ClusterKind
 from etcdmaint.compaction._steps import uncompacted
 from etcdmaint.compaction.election import PHYSICAL_TIMEOUT, wait_for_compaction
 from etcdmaint.compaction.manual import read_compacted
@@ -148,7 +149,11 @@ class Migration:
                 self.deps.leadership.assert_held()
                 for each in (*status.migrated, *status.incomplete) if self.allowed else ():
                     await delete_migration(self.deps.api, child_name(self.obj, status, each))
-                wanted = defragmentation({"name": name}, self.obj["spec"]["clusterRef"])
+                reference = self.obj["spec"]["clusterRef"]
+                if seen.etcd.by_fallback:
+                    # The run is for this etcd, also if EtcdCluster is installed before it begins.
+                    reference = {**reference, "kind": ClusterKind.ETCD_CONNECTION.value}
+                wanted = defragmentation({"name": name}, reference)
                 run = await self.deps.api.create(ETCD_DEFRAGS, seen.ref.namespace, wanted)
                 return replace(seen, defrag=read_state(run))
             case _:

@@ -1,7 +1,7 @@
-"""Which object the clusterRef of an EtcdDefrag or an EtcdDefragPolicy means.
+"""Resolves the clusterRef of an EtcdDefrag, an EtcdDefragPolicy or a StorageCompressionConfiguration.
 
 The CRDs default its kind to EtcdCluster. Where the API server does not serve that kind, the name means the
-EtcdConnection in the same namespace. Only a successful discovery shows that.
+EtcdConnection in the same namespace. That is the *fallback*. Only a successful discovery leads to it.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.objects import ClusterKey, cluster_of, part_of
 from etcdmaint.api.vocabulary import ClusterKind, Phase
 from etcdmaint.clock import Clock, SystemClock
-from etcdmaint.kube.client import KubeApi, KubeError, Unavailable
+from etcdmaint.kube.client import KubeApi, KubeError, NotFound, Unavailable
 from etcdmaint.kube.resources import ETCD_CLUSTERS
 
 _SERVED_KEEPS: Final = 15.0
@@ -60,14 +60,30 @@ def _depends_on_discovery(obj: Mapping[str, Any]) -> bool:
 
 async def _serves_etcd_clusters(api: KubeApi, obj: Mapping[str, Any]) -> bool:
     try:
-        # The object's own kind is in this group, so an empty list is no answer.
+        # A group without resources is not served at all, so an empty list is no answer.
         if served := (await api.document(f"/apis/{ETCD_CLUSTERS.api_version}")).get("resources"):
             return any(each["name"] == ETCD_CLUSTERS.plural for each in served)
         why = "the discovery lists no resources"
     except KubeError as error:
+        if isinstance(error, NotFound) and await _serves_only_own_group(api, obj):
+            return False
         why = str(error)
     try:
         await api.get(ETCD_CLUSTERS, *cluster_of(obj)[:2])
     except KubeError:
         raise Unavailable(f"cannot tell whether the kind EtcdCluster is installed: {why}") from None
     return True
+
+
+async def _serves_only_own_group(api: KubeApi, obj: Mapping[str, Any]) -> bool:
+    """Whether one list of API groups has that of the object, and lacks that of EtcdCluster.
+
+    That is so where compression is installed without the kinds for defragmentation. A 404 alone does not
+    prove it, because an API server that starts may not serve any custom resource yet.
+    """
+    try:
+        groups = (await api.document("/apis")).get("groups") or ()
+    except KubeError:
+        return False
+    served = {version["groupVersion"] for group in groups for version in group["versions"]}
+    return obj.get("apiVersion") in served and ETCD_CLUSTERS.api_version not in served

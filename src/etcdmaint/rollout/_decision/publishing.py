@@ -87,6 +87,8 @@ def _find_conflict(seen: Observation) -> Condition | None:
                 f"{ref} is for the same etcd cluster and takes precedence: all API servers in front of "
                 "one etcd need one file"
             )
+            if seen.etcd.by_fallback:
+                message += ". An object without clusterRef.kind: EtcdConnection comes last"
             return Condition(False, "Conflict", message)
     return None
 

@@ -211,6 +211,15 @@ async def test_a_skipped_frame_is_found_after_a_restart_too(scene):
     assert (await scene.act(Action.FIND_SKIPPED, pending=("jobs.batch",))).skipped
 
 
+async def test_the_defragmentation_names_the_kind_that_the_fallback_has_found(scene):
+    spec = {"clusterRef": {"name": "etcd", "kind": "EtcdCluster"}}
+    etcd = replace(scene.seen.etcd, by_fallback=True)
+    scene.seen = replace(scene.seen, obj=scene.seen.obj | {"spec": spec}, etcd=etcd)
+    await scene.act(Action.START_DEFRAG, pending=())
+    ((_, _, run),) = scene.writes
+    assert run["spec"]["clusterRef"] == {"name": "etcd", "kind": "EtcdConnection"}
+
+
 async def test_the_migrations_of_all_resources_end_before_the_defragmentation(scene):
     scene.start("a", "b", "c")
     await scene.act(Action.START_DEFRAG, pending=(), migrated=("a", "b"), incomplete=("c",))

@@ -13,12 +13,14 @@ import pytest
 from etcdmaint.api.compression import COMPRESSIONS, AuditStatus
 from etcdmaint.api.names import Resource
 from etcdmaint.api.vocabulary import Severity
+from etcdmaint.errors import ClusterNotFound
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.handlers.compression import controller as compression
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.client import Conflict
 from etcdmaint.kube.resources import CONFIG_MAPS, ObjectRef
+from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.rollout import fleet as compression_fleet
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy
 from etcdmaint.storage.gateway_keys import GatewayKeys
@@ -56,6 +58,10 @@ class Api(FakeApi):
         self.writes.append(("update", body["metadata"]["name"], body))
         return self.put(resource, copy.deepcopy(body))
 
+    async def document(self, path: str) -> Any:
+        """The discovery of a cluster that has the kind EtcdCluster."""
+        return {"resources": [{"name": "etcdclusters"}]}
+
     async def server_version(self) -> Any:
         self._answer()
         return self.version
@@ -87,6 +93,7 @@ class World:
         self.api, self.clock = api or Api(), FakeClock(stepped=True)
         self.events: list[tuple[str, str]] = []
         self.ids = {"etcd": 7}
+        self.kinds = {"EtcdConnection", "EtcdCluster"}
         self.error: Exception | None = None
         self.unproven = ""
         self.silent: set[str] = set()
@@ -113,6 +120,7 @@ class World:
                 leadership=FakeLeadership(),
                 clock=self.clock,
                 authority=surroundings,
+                resolver=ClusterResolver(self.api, self.clock),
             ),
             CompressionIntervals(interval=10.0),
             "kube-system/kube-etcd",
@@ -136,6 +144,8 @@ class World:
     async def find(self, namespace: str, ref: Any) -> Target:
         if self.error:
             raise self.error
+        if ref.kind not in self.kinds:
+            raise ClusterNotFound(f"there is no {ref.kind} {namespace}/{ref.name}")
         return Target(seeds=(Endpoint(ref.name, 2379),))
 
     async def _dial(self, target: Target, **_: Any) -> Any:
