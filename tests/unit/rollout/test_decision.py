@@ -242,6 +242,22 @@ def test_a_receipt_hands_the_turn_back_before_the_status_says_so(stored, receipt
     assert whose_turn(stored["stored"].migration, receipt) is turn
 
 
+@pytest.mark.parametrize(
+    ("phase", "reason", "is_passed_on"),
+    [
+        (Phase.PENDING, "WriteBurst", True),
+        (Phase.RUNNING, "NoRoomForWrites", True),
+        (Phase.RUNNING, "Running", False),
+    ],
+)
+def test_a_migration_says_what_its_last_defragmentation_waits_for(phase, reason, is_passed_on):
+    run = RunState(phase=phase, reason=reason, message="clients write much")
+    report = decide(replace(APPLIED, **REWRITTEN | {"defrag": run})).report
+    for message in (report.status.migration.message, report.conditions["Migrated"].message):
+        assert message.startswith("waiting for EtcdDefrag compression-")
+        assert message.endswith(": clients write much") is is_passed_on
+
+
 def test_without_a_migration_only_the_resources_that_may_have_frames_are_remembered():
     facts = CLEARED | with_spec(migration={}) | at("Migrating", compressed=("pods",))
     decision = decide(replace(APPLIED, **facts))

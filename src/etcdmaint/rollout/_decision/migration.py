@@ -160,6 +160,8 @@ def _reclaim(seen: Observation, status: MigrationStatus) -> Step:
         return enter(status, MigrationPhase.FAILED, "DefragFailed", message)
     if run.phase is not Phase.COMPLETE:
         message = f"waiting for EtcdDefrag {name}"
+        if run.waiting:
+            message += f": {run.message}"
         return enter(status, MigrationPhase.DEFRAGMENTING, "Defragmenting", message)
     if status.incomplete:
         message = (
