@@ -229,6 +229,16 @@ def test_the_way_back_does_not_begin_where_it_cannot_end(plane, etcd, scene, why
     assert etcd.value(KEY) == FRAME
 
 
+@pytest.mark.parametrize("still_compressed", ["configmaps", "pods"])
+def test_no_resource_is_written_back_while_the_policy_compresses_any_of_them(
+    plane, etcd, still_compressed
+):
+    etcd.write(POD, FRAME)
+    compress(etcd, still_compressed)
+    assert f"still compresses {still_compressed}," in plane.run(*DISABLE, "pods").err
+    assert (etcd.value(KEY), etcd.value(POD), etcd.compactions) == (FRAME, FRAME, [])
+
+
 @pytest.mark.parametrize("value", [DAMAGED_CHECKSUM, FRAME], ids=["damaged", "written again"])
 def test_gateways_stay_if_a_frame_is_left(plane, etcd, value):
     etcd.before_txn = lambda _: etcd.write(KEY, value)

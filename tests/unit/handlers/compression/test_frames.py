@@ -5,6 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcdmaint.api.compression import COMPRESSIONS
+from etcdmaint.compression.frame import encode
 from etcdmaint.compression.gateway_policy import markers_prefix
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.handlers.compression import frames
@@ -13,6 +14,7 @@ from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout._readers import old_servers, readable
 from etcdmaint.rollout.fleet import Fleet
 from etcdmaint.storage.gateway_keys import read_keys
+from etcdmaint.target import Target
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD
 from tests.unit.cli.fake_servers import FakeServer, objects_of, servers
 from tests.unit.handlers.compression.migrating import Scene
@@ -87,6 +89,21 @@ async def test_frames_are_watched_until_every_api_server_reads_them(versions, mi
     cluster = Cluster(versions, missing)
     cluster.etcd.write(KEY, FRAME)
     assert bool(await cluster.marked_after_a_count("configmaps")) is stays
+
+
+@pytest.mark.parametrize(("in_use", "is_reversible"), [(0.885, True), (0.892, False)])
+async def test_reversible_counts_the_pages_of_the_uncompressed_values(in_use, is_reversible):
+    """Their bytes are 0.6 % of the quota, and their pages 1.2 %."""
+    cluster = Cluster()
+    for number in range(30):
+        cluster.etcd.write(POD + b"%d" % number, encode(b'{"a":"%s"}' % (b"x" * 2100)))
+    cluster.etcd.fill(in_use)
+    state = frames.FrameState(Mock(), {})
+    await cluster.frames._update_markers(
+        state, cluster.etcd, await read_keys(cluster.etcd, "/registry")
+    )
+    condition = await frames._reversible(cluster.etcd, Target(seeds=()), state.growth)
+    assert condition.status is is_reversible
 
 
 @pytest.mark.parametrize("is_watched", [True, False])
