@@ -6,8 +6,9 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from etcdmaint.health.room import QuotaUsage, file_room
-from etcdmaint.quantities import format_count, format_duration
+from etcdmaint.quantities import format_count, format_duration, format_size
 from etcdmaint.rollout._worklist import Worklist
+from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 
 # Further batches are taken to be like these.
 _MOST_FORETOLD: Final = 100
@@ -35,15 +36,34 @@ def is_worth_defragmenting(
 
 @dataclass(frozen=True, slots=True)
 class BatchForecast:
-    """What a rewrite is expected to take. With 0 `batches`, all fits at once. `left` values find no room."""
+    """What a rewrite is expected to take. With 0 `batches`, all fits at once. `left` values find no room.
+
+    A compaction that needs many steps reads all of etcd first. `read_bytes` is one such read for each batch.
+    """
 
     batches: int = 0
     left: int = 0
+    read_bytes: int = 0
 
-    def effort(self, history: float) -> str:
-        """Return the words after "it takes". Each batch waits `history` seconds for a compaction."""
-        steps = format_count(self.batches, "batch", "batches")
-        return f"about {steps}, and so at least {format_duration(self.batches * history)}"
+    def effort(
+        self, history: float, bytes_per_second: int | None = DEFAULT_BYTES_PER_SECOND
+    ) -> str:
+        """Return the words after "it takes". Each batch waits `history` seconds for a compaction.
+
+        Whether a compaction reads etcd shows only when it begins, so the time is given without and with that.
+        """
+        batches = format_count(self.batches, "batch", "batches")
+        waits = self.batches * history
+        text = f"about {batches}, and so at least {format_duration(waits)}"
+        if bytes_per_second is None:
+            return f"{text}, or longer if each compaction has to read etcd first"
+        reads = round(self.read_bytes / bytes_per_second)
+        if not reads:
+            return text
+        return (
+            f"{text}, or {format_duration(waits + reads)} if each compaction has to read etcd first, "
+            f"at {format_size(bytes_per_second)} a second"
+        )
 
 
 def forecast_batches(work: Worklist, usage: QuotaUsage, *, defragments: bool) -> BatchForecast:
@@ -52,7 +72,7 @@ def forecast_batches(work: Worklist, usage: QuotaUsage, *, defragments: bool) ->
         return BatchForecast()
     total = len(work.values)
     usage = replace(usage, history=0, in_use=min(usage.in_use, work.defragmented(0)))
-    done = batches = 0
+    done = batches = read_bytes = 0
     while done < total and batches < _MOST_FORETOLD:
         end = work.end_of_batch(usage, done)
         is_needed = end == done and may_shrink(work, usage, done)
@@ -60,11 +80,12 @@ def forecast_batches(work: Worklist, usage: QuotaUsage, *, defragments: bool) ->
             usage = replace(usage, spare=usage.quota - work.defragmented(done))
             end = work.end_of_batch(usage, done)
         if end == done:
-            return BatchForecast(batches, total - done)
+            return BatchForecast(batches, total - done, read_bytes)
         peak = usage.in_use + work.new_bytes(done, end)
         spare = min(usage.spare, usage.quota - peak)
         in_use = usage.in_use + work.defragmented(end) - work.defragmented(done)
         usage = replace(usage, in_use=in_use, spare=spare)
         batches += 1
+        read_bytes += work.bytes_to_scan(done)
         done = end
-    return BatchForecast(batches * total // done)
+    return BatchForecast(batches * total // done, read_bytes=read_bytes * total // done)

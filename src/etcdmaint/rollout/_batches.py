@@ -1,6 +1,7 @@
 """The one loop of `compression migrate` and of the rewrite in etcd: write what fits, make room, and go on.
 
 A batch is the writes between two compactions. It is sent in portions, and etcd is measured before each.
+A batch that has written nothing, for example because a webhook refuses all objects, needs no compaction.
 """
 
 from __future__ import annotations
@@ -37,26 +38,44 @@ class RoomMaker:
     """Is called once, before the first compaction."""
 
 
+@dataclass(frozen=True, slots=True)
+class UnwrittenValues:
+    """The `keys` of a portion that a rewrite has not written.
+
+    `changed` counts those of them that have a newer revision, or may have one: another client has written or
+    deleted them, or their write got no answer.
+    """
+
+    keys: Collection[bytes] = ()
+    changed: int = 0
+
+
 @dataclass
 class Batches(Portions[PendingValue]):
     """One rewrite. `history` is the number of revisions that are not compacted.
 
-    `measure` includes all that was written. `write` returns the keys whose values it has left as they are.
+    `measure` includes all that was written. `write` may return None if it has written every value.
     """
 
     work: Worklist
     measure: Callable[[], Awaitable[QuotaUsage]]
-    write: Callable[[Sequence[PendingValue]], Awaitable[Collection[bytes] | None]]
+    write: Callable[[Sequence[PendingValue]], Awaitable[UnwrittenValues | None]]
     maker: RoomMaker
-    history: int = 0
+    history: int
     most_in_portion: int = Portions.most_in_portion
 
     def __post_init__(self) -> None:
         super().__init__(self.history)
         self._done = 0
-        self._staying_bytes = 0
         self._is_defragmented = False
         self._has_shrunk = True
+        self._reset_batch()
+
+    def _reset_batch(self) -> None:
+        """Forget what the writes of the current batch have done."""
+        self._staying_bytes = 0
+        self._changed_values = 0
+        self._has_written = False
 
     async def run(self) -> None:
         """Write all values. Raises ClusterNotHealthy if no room can be made, and what the calls raise."""
@@ -98,15 +117,23 @@ class Batches(Portions[PendingValue]):
         return work.room(self._usage, first, end, written + size, staying)
 
     async def _send(self, portion: Sequence[PendingValue]) -> None:
-        unwritten = await self.write(portion) or ()
+        unwritten = await self.write(portion) or UnwrittenValues()
         for at, value in enumerate(portion, self._done):
-            if value.key in unwritten:
+            if value.key in unwritten.keys:
                 self._staying_bytes += self.work.old_bytes(at, at + 1)
+            else:
+                self._has_written = True
+        self._changed_values += unwritten.changed
         self._done += len(portion)
         self._is_defragmented = False
 
     async def _make_room(self, left: Sequence[PendingValue]) -> bool:
-        if self._written or self._history:
+        if self._written and not self._has_written:
+            self._drop_empty_batch()
+            # Earlier history, or what other clients have written meanwhile, can still need a compaction.
+            if not self._fitting(left[:1]):
+                await self._begin_batch()
+        elif self._written or self._history:
             await self._begin_batch()
         elif self._is_defragmented or not await self._defragment():
             raise self._no_room()
@@ -114,12 +141,24 @@ class Batches(Portions[PendingValue]):
             self._is_defragmented = True
         return True
 
+    def _drop_empty_batch(self) -> None:
+        """Begin the next batch without a compaction, after one that has written none of its values.
+
+        A compaction copies nothing for a value that stays as it is. The old revisions of changed values do
+        cause copies, so they join the earlier history.
+        """
+        self._history += self._changed_values
+        self._usage = replace(self._usage, history=self._history)
+        self._written = 0
+        self._grown = 0
+        self._reset_batch()
+
     async def _begin_batch(self) -> None:
         last_batch = self._written
         if self.maker.feed:
             await self.work.read_other_keys(self.maker.feed)
         await self._compact()
-        self._staying_bytes = 0
+        self._reset_batch()
         await self._begin_round()
         if self._has_shrunk and is_worth_defragmenting(
             self.work, self._usage, self._done, last_batch

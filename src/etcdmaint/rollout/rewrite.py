@@ -31,7 +31,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, voters_of
 from etcdmaint.etcd.types import Compare, KeyValue, PutOp, RangeOp, RangeResult
 from etcdmaint.health.quota import HEADROOM_LIMIT
-from etcdmaint.rollout._batches import Batches, RoomMaker
+from etcdmaint.rollout._batches import Batches, RoomMaker, UnwrittenValues
 from etcdmaint.rollout._worklist import Worklist
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage._portions import COMMIT_SECONDS
@@ -205,12 +205,12 @@ class Rewriter:
             with suppress(*PASSING):
                 await self._cluster.refresh()
 
-    async def _send(self, found: RewritePass, portion: Sequence[PendingValue]) -> set[bytes]:
-        """Return the keys of the values that cannot be converted any more."""
+    async def _send(self, found: RewritePass, portion: Sequence[PendingValue]) -> UnwrittenValues:
+        """Write one portion, and return the values that cannot be converted any more."""
         unwritten = set[bytes]()
         for values in _groups(portion):
             unwritten |= await self._send_until_answered(found, values)
-        return unwritten
+        return UnwrittenValues(unwritten)
 
     async def _send_until_answered(
         self, found: RewritePass, values: Sequence[PendingValue]

@@ -43,6 +43,7 @@ class FakeOperator(Api):
         self.version, self.defrag_phase, self.restarts = V1_38, "Complete", True
         self.reports, self.story, self.denied, self.mutated = [COMPLETE], [], set(), set()
         self.defrag_conditions = []
+        self.denials = 0
         self.on_report = lambda: None
         self.etcd.on_compaction = lambda: self.story.append("compact")
         monkeypatch.setattr(Kubernetes, "api", lambda *_: nullcontext(self))
@@ -102,6 +103,7 @@ class FakeOperator(Api):
     async def _write(self, ref, dry_run):
         key, value, *_ = self._stored(ref.resource, ref.namespace, ref.name)
         if key in self.denied:
+            self.denials += 1
             raise Forbidden("denied")
         if not dry_run:
             self.story.append("write")

@@ -20,6 +20,7 @@ from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.kube.client import Conflict, NotFound
 from etcdmaint.rollout import api_server
+from etcdmaint.storage.scan import Scanner
 from tests.unit.cli.fake_servers import FakeServer, objects_of, servers
 from tests.unit.cli.virtual_time import virtual_loop
 from tests.unit.clock import START
@@ -45,6 +46,20 @@ def key_of(path):
     """`path` is PLURAL/NAMESPACE/NAME."""
     plural, namespace, name = path.split("/")
     return Keyspace().key(Location(SERVED[plural].group, plural, namespace, name))
+
+
+def rates_of_exact_scans(monkeypatch):
+    """Return a set that gets the rate of each scan at a fixed revision. A compaction makes those."""
+    rates = set()
+    feed = Scanner.feed
+
+    async def note_rate(scanner, progress, take, *, exact=False):
+        if exact:
+            rates.add(scanner._rate)
+        await feed(scanner, progress, take, exact=exact)
+
+    monkeypatch.setattr(Scanner, "feed", note_rate)
+    return rates
 
 
 class _Access:

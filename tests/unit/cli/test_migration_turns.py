@@ -6,7 +6,7 @@ from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue
 from etcdmaint.storage.scan import Scanner
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, OTHER, POD, REWRITTEN
 from tests.unit.cli.fake_operator import COMPLETE, FakeOperator, deflate
-from tests.unit.cli.fake_plane import ENCRYPTED, key_of
+from tests.unit.cli.fake_plane import ENCRYPTED, key_of, rates_of_exact_scans
 
 WAITING, MIGRATING = {"phase": "Waiting"}, {"phase": "Migrating"}
 BLOCKED = {"phase": "Blocked", "revision": 10, "pending": ["configmaps"]}
@@ -22,9 +22,30 @@ def operator(etcdmaint, monkeypatch):
     return operator
 
 
-def migrate(operator, *reports):
+def migrate(operator, *reports, flags=()):
     operator.reports = list(reports)
-    return operator.run("compression", "migrate", "--history=9s")
+    return operator.run("compression", "migrate", "--history=9s", *flags)
+
+
+def stay_blocked(operator, then):
+    """Report the command's turn until it hands that back, and `then` afterwards."""
+
+    def add_report():
+        is_handed_back = any("/" in each for each in operator.story)
+        operator.reports.append(then if is_handed_back else BLOCKED)
+
+    operator.on_report = add_report
+
+
+def store_between_pods(etcd, value, file):
+    """Store 30 ConfigMaps between Pods that take 30 % of the quota, and return their keys."""
+    keys = [KEY + b"%02d" % number for number in range(30)]
+    etcd.write(KEY, None)
+    for number, key in enumerate(keys):
+        etcd.write(key, value)
+        etcd.write(POD + b"%d" % number, BARE)
+    etcd.file = int(file * etcd.quota)
+    return keys
 
 
 def test_the_command_acts_once_in_each_of_its_turns_and_not_during_a_pause(operator):
@@ -60,6 +81,62 @@ def test_a_denied_object_does_not_count_as_migrated(operator):
     operator.denied = {KEY}
     assert "were not rewritten: configmaps (1)" in migrate(operator, BLOCKED, BLOCKED, LEFT).err
     assert operator.story[2:] == ["10/configmaps/incomplete", "Failed"]
+
+
+@pytest.mark.parametrize("value", [BARE, FRAME], ids=["compressing", "the way back"])
+def test_refused_objects_cost_no_wait_and_the_first_is_printed_at_once(operator, value):
+    if value == FRAME:
+        operator.configure()
+    keys = store_between_pods(operator.etcd, value, 0.83)
+    operator.etcd.fill(0.58, file=0.83)
+    operator.denied = set(keys)
+    stay_blocked(operator, then=LEFT)
+    said = migrate(operator, BLOCKED)
+    assert "were not rewritten: configmaps (30)" in said.err
+    assert (said.err.count("needs room"), operator.denials) == (1, 30)
+    assert said.err.count("skipping") == 1
+    assert f"skipping {keys[0].decode()}: denied" in said.err
+
+
+def test_objects_that_another_command_writes_first_still_cost_their_compactions(operator):
+    keys = store_between_pods(operator.etcd, BARE, 0.83)
+
+    def write_all():
+        for key in keys if operator.etcd.value(keys[0]) == BARE else ():
+            operator.etcd.write(key, FRAME)
+
+    operator.etcd.on_compaction = write_all
+    stay_blocked(operator, then=COMPLETE)
+    said = migrate(operator, BLOCKED)
+    assert (said.code, "write" in operator.story) == (0, False)
+    assert said.err.count("needs room") > 1
+
+
+def test_earlier_history_is_compacted_before_the_first_write_if_its_copies_may_not_fit(operator):
+    for number in range(30):
+        operator.etcd.write(POD + b"%d" % number, BARE)
+    operator.etcd.fill(0.4, file=0.8)
+    stay_blocked(operator, then=COMPLETE)
+    assert migrate(operator, BLOCKED).code == 0
+    assert operator.story.index("write") > operator.story.index("compact")
+
+
+@pytest.mark.parametrize(("flag", "rate"), [("200Mi", 200 << 20), ("0", None)])
+@pytest.mark.parametrize("first", [BLOCKED, COMPACTING], ids=["between batches", "at the end"])
+def test_the_reads_before_a_compaction_keep_to_the_limit_of_the_command(
+    operator, monkeypatch, first, flag, rate
+):
+    store_between_pods(operator.etcd, BARE if first is BLOCKED else FRAME, 0.83)
+    rates = rates_of_exact_scans(monkeypatch)
+    if first is BLOCKED:
+        stay_blocked(operator, then=COMPLETE)
+    assert (
+        migrate(
+            operator, first, first if first is BLOCKED else COMPLETE, flags=[f"--limit-rate={flag}"]
+        ).code
+        == 0
+    )
+    assert rates == {rate}
 
 
 def test_objects_that_an_earlier_run_has_left_are_tried_again(operator):
@@ -182,14 +259,27 @@ def test_without_room_all_resources_are_written_in_the_first_turn(with_pod):
 
 def test_a_denied_object_of_a_later_resource_is_reported_in_its_own_turn(with_pod):
     with_pod.denied = {POD}
-    said = migrate(
-        with_pod, NO_ROOM, NO_ROOM, ONLY_PODS, ONLY_PODS, LEFT | {"incomplete": ["pods"]}
-    )
+    said = migrate(with_pod, NO_ROOM, NO_ROOM, ONLY_PODS, LEFT | {"incomplete": ["pods"]})
     assert "were not rewritten: pods (1)" in said.err
+    assert with_pod.denials == 1
     assert [each for each in with_pod.story if "/" in each] == [
         "10/configmaps",
         "10/pods/incomplete",
     ]
+
+
+@pytest.mark.parametrize(("value", "code"), [(FRAME, 0), (BARE, 1)], ids=["written", "skipped"])
+def test_a_denied_object_is_looked_at_again_if_the_operator_has_migrated_its_resource(
+    with_pod, value, code
+):
+    """Kubernetes' migrator has other rights than the user. It can also skip an object, and still succeed."""
+    with_pod.denied = {POD}
+    with_pod.on_report = lambda: (
+        with_pod.story[-1] == "Migrating" and with_pod.etcd.write(POD, value)
+    )
+    end = COMPLETE | {"migrated": ["configmaps", "pods"]}
+    said = migrate(with_pod, NO_ROOM, NO_ROOM, ONLY_PODS | MIGRATING, end, end)
+    assert (said.code, POD.decode() in said.out) == (code, bool(code))
 
 
 @pytest.mark.parametrize("later", [NO_ROOM | MIGRATING, ONLY_PODS])

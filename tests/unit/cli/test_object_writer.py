@@ -76,6 +76,33 @@ SILENCE = Unavailable("no answer")
 
 
 @pytest.mark.parametrize(
+    ("definition", "fault", "newer", "changed"),
+    [
+        (None, Forbidden("denied"), 0, 0),
+        (None, Unavailable('failed calling webhook "a"'), 0, 0),
+        (None, Conflict("denied"), 0, 0),
+        (None, Conflict("modified"), 1, 1),
+        (Definition.of({"metadata": {"generation": 1}}), None, 1, 1),
+        (None, SILENCE, 0, 1),
+    ],
+)
+async def test_an_object_that_may_have_a_newer_revision_is_told_from_a_refused_one(
+    monkeypatch, definition, fault, newer, changed
+):
+    answer = None, SimpleNamespace(kvs=[entry(KEY, JSON, revision=1 + newer)])
+    monkeypatch.setattr(object_writer, "read_definition", AsyncMock(return_value=definition))
+    monkeypatch.setattr(object_writer, "ask_any", AsyncMock(return_value=answer))
+    monkeypatch.setattr(object_writer.CheckedWrite, "run", AsyncMock(side_effect=fault))
+    monkeypatch.setattr("etcdmaint.rollout.migrations._RETRY_FOR", 0)
+    plane = SimpleNamespace(api=None, scope=Scope(Keyspace()))
+    etcd = SimpleNamespace(cluster=None)
+    writer = object_writer.ObjectWriter(plane, etcd, PODS, accept_changes=False)
+    for _ in range(2):
+        await writer.write([PendingValue(1, KEY, 1)])
+        assert (writer.replaced, writer.changed) == (set(), changed)
+
+
+@pytest.mark.parametrize(
     ("faults", "tried", "left"),
     [
         ([SILENCE] * 8, 4, 8),

@@ -11,6 +11,7 @@ from etcdmaint.compression.frame import encode
 from etcdmaint.defrag._locking.lock import LOCK_KEY, LockValue
 from tests.unit.cli.compressed_pods import BARE, FRAME, KEY, POD, compress
 from tests.unit.cli.fake_operator import FakeOperator, deflate, report
+from tests.unit.cli.fake_plane import rates_of_exact_scans
 
 ENABLE = "gateway", "enable", "configmaps"
 DISABLE = "gateway", "disable", "configmaps"
@@ -79,6 +80,17 @@ def test_storage_rewrite_goes_by_last_change_in_the_batches_that_it_has_named(op
     )
     assert (said.code, "defragment" in operator.story) == (0, False)
     assert sorted(KEYS, key=lambda key: etcd.entries[key].mod_revision) == KEYS
+
+
+@pytest.mark.parametrize(("form", "old"), [("framed", BARE), ("bare", FRAME)], ids=["in", "back"])
+def test_storage_rewrite_reads_for_its_compactions_at_the_rate_that_it_has_announced(
+    operator, monkeypatch, form, old
+):
+    store(operator.etcd, old, 0.83)
+    rates = rates_of_exact_scans(monkeypatch)
+    said = operator.run("storage", "rewrite", f"--to={form}", "--limit-rate=100Ki", "--yes")
+    assert "if each compaction has to read etcd first, at 100Ki a second" in said.err
+    assert rates == {100 << 10}
 
 
 def test_the_estimate_and_the_questions_name_the_same_batches(operator):

@@ -1,5 +1,6 @@
 """The limits of a rewrite's portions and defragmentations, on an etcd whose measurements the test sets."""
 
+import math
 from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
@@ -8,13 +9,15 @@ import pytest
 
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.health.room import QuotaUsage, ValueSizes, file_room, headroom, room_in_batch
-from etcdmaint.rollout._batches import Batches, RoomMaker
+from etcdmaint.rollout._batches import Batches, RoomMaker, UnwrittenValues
 from etcdmaint.rollout._worklist import Worklist
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage.scan import EVERYTHING
 
 MIB = 1 << 20
 QUOTA = 2 << 30
+# With the copies of its values, that is 1 % of the quota. So little is written however long the history is.
+LITTLE = QUOTA // 200
 LARGE = ValueSizes.of([(MIB, 1000)])
 
 
@@ -51,9 +54,9 @@ class Etcd:
         self.portions.append(sum(each.size for each in values))
         self.batches[-1] += self.portions[-1]
 
-    async def rewrite(self, work, *, defragments=True, feed=None):
+    async def rewrite(self, work, *, defragments=True, feed=None, history=0):
         maker = RoomMaker(self.compact, self.defragment if defragments else None, feed)
-        await Batches(work, self.measure, self.write, maker).run()
+        await Batches(work, self.measure, self.write, maker, history).run()
 
 
 async def test_small_neighbors_are_read_before_a_compaction_is_asked_for():
@@ -100,6 +103,65 @@ async def test_after_a_defragmentation_without_gain_the_batches_go_on_without_mo
     await etcd.rewrite(worklist(200, MIB))
     assert len(etcd.batches) > 5
     assert etcd.defragment.await_count == 1
+
+
+class RefusingEtcd(Etcd):
+    """Writes no value before the revision `accepts_from`. With `is_changed`, another client has done so."""
+
+    def __init__(self, usage, accepts_from=math.inf, *, is_changed=False):
+        super().__init__(usage)
+        self.accepts_from = accepts_from
+        self.is_changed = is_changed
+        self.tried = 0
+
+    async def write(self, values):
+        self.tried += len(values)
+        refused = {each.key for each in values if each.revision < self.accepts_from}
+        await super().write([each for each in values if each.key not in refused])
+        return UnwrittenValues(refused, changed=len(refused) if self.is_changed else 0)
+
+
+async def test_batches_that_are_refused_whole_cause_no_compaction_and_no_defragmentation():
+    etcd = RefusingEtcd(usage(0.87, 0.9))
+    await etcd.rewrite(worklist(1700, MIB))
+    # The one compaction comes before the first write, when no refusal is known.
+    assert (etcd.tried, etcd.compact.await_count, etcd.defragment.await_count) == (1700, 1, 0)
+
+
+async def test_the_batches_after_refused_ones_are_compacted_as_usual():
+    etcd = RefusingEtcd(usage(0.5, 0.9), accepts_from=200)
+    await etcd.rewrite(worklist(400, MIB), defragments=False)
+    assert sum(etcd.batches) == 200 * MIB
+    assert all(0 < each <= file_room(etcd.usage) for each in etcd.batches[1:])
+
+
+@pytest.mark.parametrize("is_changed", [True, False])
+async def test_values_that_another_client_has_changed_count_as_earlier_history(is_changed):
+    """A second command that writes the same values is such a client."""
+    etcd = RefusingEtcd(usage(0.5, 0.9), accepts_from=200, is_changed=is_changed)
+    await etcd.rewrite(worklist(400, MIB), defragments=False)
+    assert (etcd.batches[1] <= LITTLE) is is_changed
+
+
+async def test_earlier_history_keeps_its_room_after_a_refused_batch():
+    """All fits at first. Then other clients grow the file, which leaves too little room for that history."""
+    etcd = RefusingEtcd(usage(0.5, 0.5), accepts_from=60)
+    etcd.measure = AsyncMock(side_effect=lambda: usage(0.5, 0.9 if etcd.tried else 0.5))
+    await etcd.rewrite(worklist(200, MIB), defragments=False, history=50)
+    assert etcd.batches[0] <= LITTLE
+    assert sum(etcd.batches) == 140 * MIB
+
+
+async def test_a_refused_batch_is_followed_by_a_compaction_if_other_clients_have_taken_the_room():
+    etcd = RefusingEtcd(usage(0.1, 0.1))
+
+    def measure():
+        is_full = etcd.tried and not etcd.compact.called
+        return usage(0.9, 0.9) if is_full else usage(0.1, 0.1)
+
+    etcd.measure = AsyncMock(side_effect=measure)
+    await etcd.rewrite(worklist(40, MIB), defragments=False)
+    assert (etcd.tried, etcd.compact.await_count) == (40, 1)
 
 
 def test_unread_neighbors_count_as_the_largest_values():

@@ -24,19 +24,22 @@ from etcdmaint.storage.value_sizes import ValueSizeSampler
 
 def room_maker(
     connection: ConnectionOptions,
+    scope: Scope,
     etcd: ClusterReading,
     history: float,
     defragment: Callable[[], Awaitable[object]] | None,
 ) -> RoomMaker:
-    """Return how a command makes room. Each compaction keeps `history` seconds."""
+    """Return how a command makes room. A compaction keeps `history` seconds, and reads at the scope's rate."""
 
     async def compact() -> None:
         console.print_note(
             "the next batch needs room: waiting for a compaction, which may take many steps"
         )
-        await compact_until_now(connection, history)
+        await compact_until_now(connection, history, bytes_per_second=scope.bytes_per_second)
 
-    announce = partial(print_forecast, history=history, defragments=defragment is not None)
+    announce = partial(
+        print_forecast, scope=scope, history=history, defragments=defragment is not None
+    )
     return RoomMaker(compact, defragment, partial(_feed, etcd), announce)
 
 
@@ -52,7 +55,9 @@ async def measure_for_forecast(
     return usage
 
 
-def print_forecast(work: Worklist, usage: QuotaUsage, history: float, *, defragments: bool) -> None:
+def print_forecast(
+    work: Worklist, usage: QuotaUsage, scope: Scope, history: float, *, defragments: bool
+) -> None:
     """Name the batches and their time, unless all fits at once."""
     if work.fits_at_once(usage):
         return
@@ -62,7 +67,7 @@ def print_forecast(work: Worklist, usage: QuotaUsage, history: float, *, defragm
         )
         return
     forecast = forecast_batches(work, usage, defragments=defragments)
-    text = f"etcd has little room. This takes {forecast.effort(history)}"
+    text = f"etcd has little room. This takes {forecast.effort(history, scope.bytes_per_second)}"
     if forecast.left:
         left = format_count(forecast.left, "value")
         text = f"etcd has too little room. This is expected to stop with about {left} left"

@@ -41,7 +41,7 @@ class ProposedRewrite:
             return console.confirm(question, otherwise)
         # The answers of a script are meant for the other questions.
         self.defragments &= bool(sys.stdin and sys.stdin.isatty())
-        tell = partial(print_forecast, self._found.work, usage, self.history)
+        tell = partial(print_forecast, self._found.work, usage, self.scope, self.history)
         tell(defragments=self.defragments)
         if not console.confirm(question, otherwise):
             return False

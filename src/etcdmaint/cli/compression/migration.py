@@ -34,7 +34,7 @@ from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.quantities import format_count, format_list
-from etcdmaint.rollout._batches import Batches
+from etcdmaint.rollout._batches import Batches, UnwrittenValues
 from etcdmaint.rollout._worklist import Worklist
 from etcdmaint.rollout.decision import Turn, whose_turn
 from etcdmaint.rollout.observation import receipt_of
@@ -76,7 +76,7 @@ class Follower:
         self.accept_changes = accept_changes
         self.left: dict[str, LeftObjects] = {}
         self._obj = obj
-        # The resources that were migrated before their turn, each with the revision of the operator's plan.
+        # The resources whose objects were all tried, each with the revision of the operator's plan.
         self._migrated = set[tuple[int | None, str]]()
         self._policy = file_of(obj["spec"]).policy
 
@@ -108,7 +108,7 @@ class Follower:
                     await self._migrate(names, status, None)
                 async with await self.plane.connection.open() as cluster:
                     await request_audit(cluster, self.plane.scope, has_written=True)
-                await compact_until_now(self.plane.connection, self.history)
+                await self._compact()
                 await unfinished.remove()
         finally:
             for name, objects in self.left.items():
@@ -126,6 +126,9 @@ class Follower:
 
         while True:
             status = await self.wait(needs_us)
+            # The operator can migrate a resource in its turn, although this command has left objects of it.
+            for name in status.migrated:
+                self.left.pop(name, None)
             match self._whose_turn(status):
                 case Turn.ENDED if self.left.keys() >= set(status.incomplete):
                     return status
@@ -134,7 +137,7 @@ class Follower:
                     await self._tell_operator(status.retry_request)
                 case Turn.COMPACTOR:
                     try:
-                        await compact_until_now(self.plane.connection, self.history)
+                        await self._compact()
                         compacted_for = status.migrated_revision
                     except PASSING as error:
                         if error.reason == "NoRoom":
@@ -145,6 +148,10 @@ class Follower:
                     await self._take_turn(status)
                 case _:
                     raise click.ClickException(status.message)
+
+    async def _compact(self) -> None:
+        rate = self.plane.scope.bytes_per_second
+        await compact_until_now(self.plane.connection, self.history, bytes_per_second=rate)
 
     async def _take_turn(self, status: MigrationStatus) -> None:
         """Migrate the next resource. Together with the others, fewer values stay between the replaced ones."""
@@ -158,10 +165,8 @@ class Follower:
             except _OperatorGoesOn:
                 self.left = {each: left for each, left in self.left.items() if each not in names}
                 return
-            # Objects that are left of the others are tried again in their own turn, perhaps by the operator.
-            for other in names[1:]:
-                if not self.left.pop(other, None):
-                    self._migrated.add((status.revision, other))
+            # In their own turns, the other resources are only reported, as complete or incomplete.
+            self._migrated.update((status.revision, each) for each in names)
         await self._tell_operator(
             status.incomplete_receipt if name in self.left else status.receipt
         )
@@ -228,7 +233,7 @@ class Follower:
             }
             writer = _Writer(self, etcd, objects, status if status.pending and names[1:] else None)
             defragment = partial(defragment_members, plane.connection)
-            maker = room_maker(plane.connection, etcd, self.history, defragment)
+            maker = room_maker(plane.connection, plane.scope, etcd, self.history, defragment)
             line = console.ProgressLine(
                 lambda: f"{sum(o.sent for o in objects.values())} of {what}"
             )
@@ -302,12 +307,14 @@ class _Writer:
                     console.print_note(f"waiting: {error}")
             await asyncio.sleep(1.0)
 
-    async def write(self, values: Sequence[PendingValue]) -> set[bytes]:
+    async def write(self, values: Sequence[PendingValue]) -> UnwrittenValues:
         await self._etcd.scanner.spend(sum(value.size for value in values))
         unwritten = {value.key for value in values}
+        changed = 0
         for name, objects in self._objects.items():
             prefix = self._plane.scope.keyspace.prefix(*group_and_plural(name))
             if own := [value for value in values if value.key.startswith(prefix)]:
                 await objects.write(own)
                 unwritten -= objects.replaced
-        return unwritten
+                changed += objects.changed
+        return UnwrittenValues(unwritten, changed)

@@ -73,7 +73,8 @@ class ObjectWriter:
     """Writes objects of one resource.
 
     `sent` counts the objects that were dealt with. `replaced` has the keys of the last portion for which etcd
-    has stored a new revision.
+    has stored a new revision. `changed` counts the other objects of that portion that may have one: another
+    client has written or deleted them, or their write got no answer.
     """
 
     def __init__(
@@ -87,12 +88,14 @@ class ObjectWriter:
         self._told_of_retry = False
         self.sent = 0
         self.replaced = set[bytes]()
+        self.changed = 0
         self.left = LeftObjects()
 
     async def write(self, values: Sequence[PendingValue]) -> None:
         """Write one portion. Raises KubeError, and ClickException if a write has changed an object."""
         self._told_of_retry = False
         self.replaced.clear()
+        self.changed = 0
         # The storage version may change during a long migration.
         definition = await retry_while_unavailable(
             lambda: read_definition(self._plane.api, self._resource), self._tell_of_retry
@@ -124,12 +127,20 @@ class ObjectWriter:
                 f"the migration has stopped, because it has changed {shown(value.key)}: {error}"
             ) from None
         except (WouldChange, KubeError) as error:
-            self.left.reasons[value.key] = conversion_failure(error) or str(error)
+            self._leave(value.key, conversion_failure(error) or str(error))
             self.left.would_change |= isinstance(error, WouldChange)
             if isinstance(error, Unavailable) and not is_webhook_failure(error):
                 self._unanswered += 1
+                self.changed += 1
                 return
         self._unanswered = 0
+
+    def _leave(self, key: bytes, reason: str) -> None:
+        """Note an object that was not rewritten. Print the first at once, because the list comes much later."""
+        if not self.left.count:
+            console.print_note(f"skipping {shown(key)}: {reason}")
+            console.print_note("the migration goes on, and lists the skipped objects at its end")
+        self.left.reasons[key] = reason
 
     async def _write(
         self, value: PendingValue, at: Location, definition: Definition | None
@@ -138,6 +149,7 @@ class ObjectWriter:
         if definition:
             entry = await self._read_unchanged(value)
             if entry is None:
+                self.changed += 1
                 return
             stored = await asyncio.to_thread(self._decode, entry, at)
             # A CRD that was never edited has pruned every object with the schema that it has now.
@@ -153,6 +165,7 @@ class ObjectWriter:
             # Admission also answers so, for example if the object's Namespace is gone.
             if await self._read_unchanged(value):
                 raise
+            self.changed += 1
 
     async def _read_unchanged(self, value: PendingValue) -> KeyValue | None:
         """Read the value from etcd; None if another client has written or deleted it."""

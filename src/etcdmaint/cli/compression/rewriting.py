@@ -16,6 +16,7 @@ from etcdmaint.cli.source.scanning import ClusterReading, Scope, reading_cluster
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EncryptionKeyMissing, EtcdError, InvalidInput
 from etcdmaint.quantities import format_count
+from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 
 if TYPE_CHECKING:
     from etcdmaint.compression.encryption.chain import ResourceChain
@@ -99,7 +100,7 @@ async def rewrite_all(
     written = 0
     async with reading_cluster(connection, scope, serializable=False) as etcd:
         quota = connection.target.quota_bytes
-        maker = room_maker(connection, etcd, history, defragment)
+        maker = room_maker(connection, scope, etcd, history, defragment)
         if found:
             maker = replace(maker, announce=None)
         rewriter = Rewriter(
@@ -219,4 +220,4 @@ def scope_of(
 ) -> Scope:
     """These resources alone, at the rate that `storage rewrite` has by default."""
     keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
-    return Scope(keyspace, (resource, *others), bytes_per_second=20 << 20)
+    return Scope(keyspace, (resource, *others), bytes_per_second=DEFAULT_BYTES_PER_SECOND)

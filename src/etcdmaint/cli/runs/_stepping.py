@@ -25,14 +25,13 @@ from etcdmaint.health.consistency import MembersDiffer, require_same_data
 from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.quantities import format_count, format_duration
 from etcdmaint.storage._beside import ValuesBeside
+from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 from etcdmaint.storage.quota_usage import quota_usage
 from etcdmaint.storage.scan import MOST_FAILURES, PASSING, ScanProgress
 from etcdmaint.storage.value_sizes import ValueSizeSampler
 
 _UNCHECKED: Final = "warning: the room for this compaction is not checked, because"
 _POLL_SECONDS: Final = 2.0
-# That of a scan by default.
-_BYTES_PER_SECOND: Final = 20 << 20
 # Before its first step, `compact` has no reason yet to wait long for a measurement.
 _FEW_FAILURES: Final = 2
 # The share of the free quota that other clients may fill while `compact` takes steps or measures for them.
@@ -40,10 +39,15 @@ _MOST_FILLED: Final = 0.25
 
 
 async def compact_after(
-    connection: ConnectionOptions, cluster: ClusterClient, interval: float
+    connection: ConnectionOptions,
+    cluster: ClusterClient,
+    interval: float,
+    bytes_per_second: int | None,
 ) -> None:
     """Do what `compact_until_now` says, on an open cluster."""
-    timeout, clock, store = connection.command_timeout, SystemClock(), _Store(connection, cluster)
+    timeout = connection.command_timeout
+    clock = SystemClock()
+    store = _Store(connection, cluster, bytes_per_second=bytes_per_second)
     await require_same_data(cluster, timeout=timeout, thorough=False)
     revision = (await uncompacted(cluster, timeout)).revision
     due = clock.monotonic() + interval
@@ -178,15 +182,17 @@ class StepsBeforeRound:
 
 
 class _Store:
-    """Implements `Store` of a compaction in steps."""
+    """Implements `Store` of a compaction in steps. Its scans read at most `bytes_per_second`."""
 
     def __init__(
         self,
         connection: ConnectionOptions,
         cluster: ClusterClient,
         tell: Callable[[str], None] = print_note,
+        bytes_per_second: int | None = DEFAULT_BYTES_PER_SECOND,
     ) -> None:
         self._tell = tell
+        self._bytes_per_second = bytes_per_second
         self._connection = connection
         self._cluster = cluster
         self._keyspace = Keyspace(connection.target.kubernetes_prefix.encode())
@@ -216,7 +222,7 @@ class _Store:
 
     async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
         found = ValuesBeside(compacted, revision)
-        scope = Scope(self._keyspace, bytes_per_second=_BYTES_PER_SECOND)
+        scope = Scope(self._keyspace, bytes_per_second=self._bytes_per_second)
         for at, take in ((compacted, found.take_before), (revision, found.take)):
             progress = ScanProgress(revisions=[at])
             async with (

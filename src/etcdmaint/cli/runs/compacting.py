@@ -13,6 +13,7 @@ from etcdmaint.cli.runs._preconditions import state_before_round
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.quantities import format_duration
+from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 
 if TYPE_CHECKING:
     from etcdmaint.compaction.election import Round, State
@@ -106,15 +107,21 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:
     await asyncio.gather(*(wait_for(each) for each in cluster.members if not each.is_learner))
 
 
-async def compact_until_now(connection: ConnectionOptions, interval: float) -> None:
+async def compact_until_now(
+    connection: ConnectionOptions,
+    interval: float,
+    *,
+    bytes_per_second: int | None = DEFAULT_BYTES_PER_SECOND,
+) -> None:
     """Wait for an interval (seconds), and then compact the old revisions of now, in steps that fit.
 
+    To find the size of the steps, it may read all of etcd, at `bytes_per_second`. None is no limit.
     It returns when members have freed the pages. Raises EtcdError, and ClusterNotHealthy if no step fits.
     """
     from etcdmaint.cli.runs._stepping import compact_after
 
     async with await connection.open() as cluster:
-        await compact_after(connection, cluster, interval)
+        await compact_after(connection, cluster, interval, bytes_per_second)
 
 
 def result_of(held: Round, state: State) -> CompactResult:

@@ -23,6 +23,7 @@ from etcdmaint.cli.source.resource_names import resource_named
 from etcdmaint.clock import SystemClock
 from etcdmaint.errors import InvalidInput
 from etcdmaint.quantities import format_duration, format_size
+from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 
 if TYPE_CHECKING:
     from etcdmaint.cli.source.connection import ConnectionOptions
@@ -127,7 +128,7 @@ limit_rate = option(
     "Read at most this many bytes per second, and pause while etcd responds slowly. 0: no limit.",
     name="bytes_per_second",
     type=RATE,
-    default="20Mi",
+    default=format_size(DEFAULT_BYTES_PER_SECOND),
 )
 _decryption = (
     encryption_config,

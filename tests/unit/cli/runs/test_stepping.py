@@ -42,7 +42,7 @@ def steps(monkeypatch):
 
 async def compact():
     target = Mock(kubernetes_prefix="/registry", quota_bytes=None)
-    await _stepping.compact_after(Mock(command_timeout=5, target=target), FakeEtcd(), HISTORY)
+    await _stepping.compact_after(Mock(command_timeout=5, target=target), FakeEtcd(), HISTORY, None)
 
 
 async def test_a_fault_during_the_wait_does_not_shorten_the_history(steps):
