@@ -59,14 +59,40 @@ def with_sample(samples: Sequence[SizeSample], new: SizeSample) -> tuple[SizeSam
     return (*kept, new.model_copy(update=extremes))
 
 
-def forecast_in_use(samples: Sequence[SizeSample], quota: int | None, now: datetime) -> Forecast:
-    """When what is in use reaches the quota: then no defragmentation helps any more.
+def forecast_in_use(
+    samples: Sequence[SizeSample], quota: int | None, now: datetime, present: int | None = None
+) -> Forecast:
+    """Forecast when the size in use reaches the quota. No defragmentation helps then.
 
-    The low points tell the pace, since they are what compaction cannot drop; the highest one tells how far
-    it is.
+    The low points give the pace, since they are what compaction cannot drop. The highest point since the last
+    cure gives the distance to the quota. `present` is the size in use now. Without it, the most that the
+    newest sample allows is assumed.
     """
-    high = highest([each.in_use_high for each in samples])
+    if present is None:
+        present = min(samples[-1].in_use_high, samples[-1].db_size)
+    highs = [each.in_use_high for each in _after_last_cure(samples, quota, present)]
+    high = highest(highs) if highs else present
     return _forecast([(each.hour, each.in_use_low) for each in samples], high, quota, now)
+
+
+def _after_last_cure(
+    samples: Sequence[SizeSample], quota: int | None, present: int
+) -> Sequence[SizeSample]:
+    """Return the samples after the last hour in which space was given back, or all if there was none.
+
+    The highest size of that hour is from before the cure, so it says nothing about the room that is left.
+    """
+    # An etcd that was full and has shrunk by a few percent is not cured. A rescue would leave NOSPACE armed.
+    has_room = quota is not None and present < _SHRUNK * quota
+    for index in reversed(range(len(samples))):
+        sample = samples[index]
+        was_full = quota is not None and sample.in_use_high >= quota
+        # Regular compaction returns to about the same low point in every hour.
+        earlier_lows = [each.in_use_low for each in samples[max(index - LEAST, 0) : index]]
+        has_fallen = sample.in_use_low < _SHRUNK * min(earlier_lows, default=0)
+        if has_room and (was_full or has_fallen):
+            return samples[index + 1 :]
+    return samples
 
 
 def highest(highs: Sequence[int]) -> int:

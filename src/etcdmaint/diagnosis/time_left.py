@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+import math
+from collections.abc import Sequence
 from datetime import UTC, datetime
+from typing import TYPE_CHECKING
 
 from etcdmaint.diagnosis._model.pace import FAR_SECONDS, USUAL_INTERVAL, Pace, Signs, pace_of
-from etcdmaint.diagnosis.summary import ClusterSummary
+from etcdmaint.diagnosis.summary import ClusterSummary, MemberReport
 from etcdmaint.storage.activity import Activity
+
+if TYPE_CHECKING:
+    from etcdmaint.api.connection import ForecastStatus
 
 BY_OPERATOR = "as the operator has measured for hours"
 SOON_SECONDS = 72 * 3600.0
@@ -36,8 +42,27 @@ def _deadline(
             seconds, watched = full_in, max(watched, 1)
             source = f"if as much is written as in these {watched:.0f} seconds, and {unless}"
     if report.forecast is not None and (seconds is None or seconds > HISTORY_SECONDS):
-        moments = (report.forecast.in_use_full_at, report.forecast.file_full_at)
-        left = [(each - datetime.now(UTC)).total_seconds() for each in moments if each]
-        if left and min(left) < SOON_SECONDS:
-            return max(min(left), 0.0), BY_OPERATOR
+        left = _left_by_operator(report.forecast, report.members)
+        if left < SOON_SECONDS:
+            return left, BY_OPERATOR
     return seconds, source
+
+
+def _left_by_operator(forecast: ForecastStatus, members: Sequence[MemberReport]) -> float:
+    """Return the seconds until etcd is full by the operator's forecast, or infinity if that gives no time.
+
+    A time that has passed counts only while a member is at its limit. Otherwise etcd was cured since, or
+    the operator has stopped measuring.
+    """
+    limits = [(each, each.limit or math.inf) for each in members]
+    in_use_is_full = any((each.db_size_in_use or 0) >= limit for each, limit in limits)
+    file_is_full = any((each.db_size or 0) >= limit for each, limit in limits)
+    now = datetime.now(UTC)
+    left = math.inf
+    for full_at, is_full in (
+        (forecast.in_use_full_at, in_use_is_full),
+        (forecast.file_full_at, file_is_full),
+    ):
+        if full_at and (full_at > now or is_full):
+            left = min(left, max((full_at - now).total_seconds(), 0.0))
+    return left

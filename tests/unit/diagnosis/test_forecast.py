@@ -130,3 +130,50 @@ def test_two_hours_after_a_clean_up_it_no_longer_says_that_etcd_is_nearly_full()
 
     assert left(cleaned, 48) == pytest.approx(0, abs=2)
     assert left(cleaned, 50.2) == pytest.approx(48, rel=0.2)
+
+
+def cured(samples, now, mib):
+    """The forecast one minute later, when so many MiB are in use and the file is as large as before."""
+    later = now + timedelta(minutes=1)
+    new = sample(later, mib * MIB, samples[-1].db_size, samples[-1].revision + 1)
+    return forecast_in_use(with_sample(samples, new), QUOTA, later, present=mib * MIB), later
+
+
+def test_a_cure_ends_full_at_once_although_nothing_else_is_known():
+    samples, now = grown(lambda _: 2050, 0.5, churn=0)
+    assert forecast_in_use(samples, QUOTA, now).text == "full"
+    forecast, _ = cured(samples, now, 635)
+    assert forecast.full_at is None
+    assert forecast.text.startswith("not known yet")
+
+
+def test_a_burst_that_filled_etcd_is_forgotten_from_its_cure_on():
+    def burst(hour):
+        return 2050 if 20.1 < hour < 20.4 else 635
+
+    for steps in range(124, 170):
+        samples, now = grown(burst, steps / 6 + 0.01, churn=0)
+        assert forecast_in_use(samples, QUOTA, now).full_at is None, steps
+
+
+@pytest.mark.parametrize("peak", [2060, 1990], ids=["full", "only the file was full"])
+def test_after_a_cure_a_leak_is_forecast_from_the_present_size(peak):
+    samples, now = grown(lambda hour: peak - 30 * (40.3 - hour), 40.5, churn=0)
+    assert hours_left(forecast_in_use(samples, QUOTA, now).full_at, now) < 3
+    forecast, later = cured(samples, now, 608)
+    assert hours_left(forecast.full_at, later) == pytest.approx((2048 - 608) / 30, rel=0.05)
+
+
+@pytest.mark.parametrize("mib", [2050, 2000])
+def test_full_stays_while_live_data_fills_etcd(mib):
+    """A compaction that frees two percent is no cure."""
+    samples, now = grown(lambda hour: 900 if hour < 10.1 else 2050, 10.5, churn=0)
+    forecast, later = cured(samples, now, mib)
+    assert (forecast.text, forecast.full_at) == ("full", later)
+
+
+def test_the_low_point_of_a_compaction_is_no_cure():
+    samples, now = grown(lambda hour: 1000 + 10 * hour, 30.5, churn=400)
+    before = hours_left(forecast_in_use(samples, QUOTA, now).full_at, now)
+    forecast, later = cured(samples, now, 1305)
+    assert hours_left(forecast.full_at, later) == pytest.approx(before, rel=0.1)

@@ -230,7 +230,8 @@ def _with_forecast(
     )
     sizes = with_sample(status.sizes, sample)
     limit = min(filter(None, (quota, found.volume_limit)), default=None)
-    live, file = forecast_in_use(sizes, limit, now), forecast_file(sizes, limit, now)
+    live = forecast_in_use(sizes, limit, now, present=in_use)
+    file = forecast_file(sizes, limit, now)
     if limit != quota:
         live, file = live.of_volume(), file.of_volume()
     forecast = ForecastStatus(

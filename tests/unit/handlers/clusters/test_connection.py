@@ -216,6 +216,20 @@ def test_a_status_keeps_hourly_sizes_and_forecasts_from_them() -> None:
     assert len((wanted_status(found, other, later) or {})["sizes"]) == 1
 
 
+def test_the_forecast_is_full_until_the_size_in_use_falls():
+    """The file keeps its size, as after a compaction."""
+    found = obj(look())
+    forecasts = []
+    for minute, mib in enumerate((2050, 2050, 600), start=1):
+        measured = look(db_size_in_use=mib * MIB, db_size=2050 * MIB)
+        status = wanted_status(found, measured, NOW + timedelta(minutes=minute))
+        found = {**found, "status": status or found["status"]}
+        forecasts.append(found["status"]["forecast"])
+    assert [each["inUse"] == "full" for each in forecasts] == [True, True, False]
+    assert [bool(each.get("inUseFullAt")) for each in forecasts] == [True, True, False]
+    assert forecasts[-1]["file"] == "full"
+
+
 # The client certificate
 
 EXPIRES = datetime(2027, 3, 1, 12, tzinfo=UTC)
