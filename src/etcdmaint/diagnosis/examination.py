@@ -14,6 +14,7 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.defrag._locking.tickets import TICKETS_KEY, read_tickets
+from etcdmaint.defrag._member.recorded_turns import read_turns_for_advice
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis._meaning.snapshots import holders
 from etcdmaint.diagnosis._measuring.compactor import history_stays, with_roles
@@ -167,6 +168,10 @@ class Examination:
         link = await self._link_to(member_id)
         self.counting_seconds = link.allow(self.counting_seconds)
         facts = replace(facts, round_trip=link.round_trip)
+        # The read needs a majority. A plan under NOSPACE leaves the prediction to the rescue.
+        if facts.majority and AlarmKind.NOSPACE not in facts.alarms:
+            turns = await read_turns_for_advice(self.cluster, SystemClock().now())
+            facts = replace(facts, turns=turns)
         sampler = LeaseSampler(SystemClock(), self.counting_seconds)
         facts = await self._with_leases(facts, sampler)
         metrics = self.survey.latest.members.get(member_id) or MemberMetrics()

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 from fractions import Fraction
 
-from etcdmaint.defrag._duration.turn_limit import predict
 from etcdmaint.defrag.rule import (
     MemberSizes,
     effective_quota,
     evaluate,
     is_fragmented,
 )
+from etcdmaint.diagnosis._meaning.block_time import blocked_seconds
 from etcdmaint.diagnosis._model.calls import SPARSE, Verb
 from etcdmaint.diagnosis._remedies import cures
 from etcdmaint.diagnosis._remedies.defrag_steps import (
@@ -134,7 +134,6 @@ def blocking(facts: Facts) -> str:
 
 
 def defrag_duration(facts: Facts) -> str:
-    """How long the defragmentation of one member takes."""
-
-    sizes = [member.db_size_in_use or 0 for member in facts.measured]
-    return rough_duration(max(predict(0, max(sizes, default=0), (), ()).seconds, 1.0))
+    """Say how long the defragmentation of the slowest member takes."""
+    blocks = [blocked_seconds(facts, each, each.db_size_in_use or 0) for each in facts.measured]
+    return rough_duration(max([*blocks, 1.0]))

@@ -11,12 +11,14 @@ from etcdmaint.cli._pod_advice import repeat_flags
 from etcdmaint.cli._way_advice import note_ways
 from etcdmaint.cli.runs._crash_loop import CrashLoop
 from etcdmaint.cli.source.connection import with_connection
+from etcdmaint.defrag._duration.turn_limit import Turn
 from etcdmaint.defrag.record import MemberRow
 from etcdmaint.etcd.access import Login
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube._pods.credentials import name_to_verify
 from etcdmaint.kube._pods.state import life_when_full, state_of
 from tests.controlplane.certificates import CertificateAuthority
+from tests.unit.clock import START
 from tests.unit.kube.hosting import BACKING_OFF, FLAG, RUNNING, Hosting, from_secret, variables
 
 CA = CertificateAuthority()
@@ -348,6 +350,15 @@ def test_new_pods_are_advised_only_if_time_is_short_and_the_data_stays(
     said = capsys.readouterr().err
     assert ("warning: a probe" in said) is warned
     assert ("kubectl --context=x --namespace=apps delete pod" in said) is deletes
+
+
+def test_a_recorded_slow_disk_makes_the_time_short_for_a_small_etcd(hosting, capsys):
+    hosting.statefulset(livenessProbe=HEALTH | {"initialDelaySeconds": 60}, mounts={})
+    found = reached("--context=x")
+    row = MemberRow(member_id=1, name="etcd-0", db_size_in_use_before=1 << 27)
+    slow = Turn(member_id=2, size=200_000_000, seconds=100.0, finished_at=START)
+    CrashLoop(found, found.pods, ()).advise_before([row], [slow])
+    assert "warning: a probe" in capsys.readouterr().err
 
 
 def test_a_connection_names_the_keys_of_existing_secrets(hosting):

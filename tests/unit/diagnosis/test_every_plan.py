@@ -174,13 +174,13 @@ def free_pages_suffice(case):
 
 
 def copying_history_harms(case):
-    """At 50 MB/s, controllers wait for 477 MiB. The drawn volumes have 12, 600 or 9000 MiB free."""
+    """Controllers wait for 10 s: 477 MiB at 50 MB/s. The drawn volumes have 12, 600 or 9000 MiB free."""
     true, facts = case.true, case.facts
     in_use, disk = true.live + true.old + true.leases, facts.fullest.disk
     stays = true.live + true.leases / 2
-    blocks = (
-        facts.kubernetes and true.is_counted and (stays < 477 <= in_use or in_use - stays >= 477)
-    )
+    copied_in_time = 10 * facts.turns[0].rate / MIB if facts.turns else 477
+    history_decides = stays < copied_in_time <= in_use or in_use - stays >= copied_in_time
+    blocks = facts.kubernetes and true.is_counted and history_decides
     return blocks or facts.copy_is_too_large or bool(disk and disk.free < 1000 * MIB)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
@@ -11,12 +12,13 @@ from etcdmaint.cli.runs._without_probes import advise
 from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.cli.source._statefulset import EtcdInPods
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.clock import wait_for_event
-from etcdmaint.defrag._duration.turn_limit import RESERVE, predict
+from etcdmaint.clock import SystemClock, wait_for_event
+from etcdmaint.defrag._duration.turn_limit import RESERVE, Turn, predict
+from etcdmaint.defrag._member.recorded_turns import read_turns_for_advice
 from etcdmaint.defrag._presence import Presence
 from etcdmaint.defrag.record import Ending, MemberRow, RunOver
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.errors import ClusterNotHealthy, EtcdError, StopRequested, TLSFailed
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, StopRequested, TLSFailed
 from etcdmaint.etcd.cluster import ask_any
 from etcdmaint.etcd.types import MemberStatus
 from etcdmaint.kube._pods.state import PodState
@@ -156,10 +158,20 @@ class CrashLoop:
         """The longest silence of a member. After its back-off, it answers only when a majority runs."""
         return BACK_OFF + min(self.pods.life or 0.0, BACK_OFF)
 
-    def advise_before(self, rows: Sequence[MemberRow]) -> None:
+    async def recorded_turns(self) -> tuple[Turn, ...]:
+        """Read the defragmentations that give the rate of the disk, if a probe limits the rescue's time."""
+        if self.pods.life:
+            with suppress(EtcdmaintError):
+                async with await self.connection.open() as cluster:
+                    return await read_turns_for_advice(cluster, SystemClock().now())
+        return ()
+
+    def advise_before(self, rows: Sequence[MemberRow], recorded: Sequence[Turn] = ()) -> None:
         """Warn if a probe may restart the members before the rescue has ended."""
-        sizes = (row.db_size_in_use_before or 0 for row in rows)
-        turns = [RESERVE * predict(0, size, (), ()).seconds for size in sizes]
+        turns = [
+            RESERVE * predict(row.member_id, row.db_size_in_use_before or 0, (), recorded).seconds
+            for row in rows
+        ]
         life, limit = self.pods.life, self.pods.probe_limit
         if life and (_CHECKS + sum(turns) > life or any(each > (limit or life) for each in turns)):
             self._advise(

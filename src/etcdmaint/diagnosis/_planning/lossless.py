@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdmaint.defrag._duration.turn_limit import predict
 from etcdmaint.diagnosis._meaning import volume
+from etcdmaint.diagnosis._meaning.block_time import blocked_seconds
 from etcdmaint.diagnosis._meaning.fill import Fill
 from etcdmaint.diagnosis._model.pace import FAR_SECONDS
 from etcdmaint.diagnosis._remedies.defrag_steps import leader_has_room
@@ -59,7 +59,7 @@ def _copy_fits(member: MemberReport) -> bool:
 
 def _stalls_controllers(fill: Fill) -> bool:
     """Whether history makes a member block for longer than Kubernetes' controllers wait, or adds as much."""
-    with_history = predict(0, fill.member.db_size_in_use or 0, (), ()).seconds
-    without_history = predict(0, fill.stays, (), ()).seconds
+    with_history = blocked_seconds(fill.facts, fill.member, fill.member.db_size_in_use or 0)
+    without_history = blocked_seconds(fill.facts, fill.member, fill.stays)
     decides = without_history < RENEW_DEADLINE <= with_history
     return fill.facts.kubernetes and (decides or with_history - without_history >= RENEW_DEADLINE)

@@ -9,8 +9,8 @@ from dataclasses import replace
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.result import Result, Verdict
 from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
-from etcdmaint.defrag._duration.turn_limit import predict
 from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
+from etcdmaint.diagnosis._meaning.block_time import blocked_seconds
 from etcdmaint.diagnosis._model.calls import SPARSE, Call, Verb
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Role, Step
@@ -132,7 +132,7 @@ def _decision(facts: Facts, leader: MemberReport, freed: int) -> Result:
         file_full_in=facts.full_in if scattered and facts.full_in is not None else math.inf,
         may_stay=True,
         history=history,
-        blocked=predict(0, in_use, (), ()).seconds,
+        blocked=blocked_seconds(facts, leader, in_use),
     )
     rate = facts.bytes_per_second
     inputs = Inputs(name=leader.name, sizes=sizes, of_policy=True, write_rate=rate)
