@@ -244,7 +244,9 @@ def _busy(facts: Facts) -> Iterator[Finding]:
         return
     share = facts.writers[0].percent
     whose = "nearly all" if share > 80 else f"{share}%"
-    rates = f"{facts.writes_per_second:.0f} writes and {format_size(round(facts.bytes_per_second))}"
+    rates = f"{facts.writes_per_second:.0f} writes"
+    if not facts.unexplained_rate:
+        rates += f" and {format_size(round(facts.bytes_per_second))}"
     yield Finding(
         State.BUSY,
         f"{rates} a second, {whose} of them by one writer.",

@@ -16,6 +16,7 @@ from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.defrag._locking.tickets import TICKETS_KEY, read_tickets
 from etcdmaint.defrag._member.recorded_turns import read_turns_for_advice
 from etcdmaint.diagnosis import evidence
+from etcdmaint.diagnosis._meaning.missed_writes import Measured, what_was_missed, without_bystanders
 from etcdmaint.diagnosis._meaning.snapshots import holders
 from etcdmaint.diagnosis._measuring.compactor import history_stays, with_roles
 from etcdmaint.diagnosis._measuring.contents import ContentsReader, trying
@@ -308,10 +309,13 @@ class Examination:
         latest = await self._scrape([each for each, told in earlier.members.items() if told])
         self.survey = replace(self.survey, earlier=earlier, latest=latest, reads=reads.result())
         seconds = max(latest.at - earlier.at, self.watching_seconds)
-        growth = _grown(earlier.members.get(member_id), latest.members.get(member_id)) / seconds
+        before = earlier.members.get(member_id)
+        after = latest.members.get(member_id)
+        growth = _grown(before, after) / seconds
         elapsed = max(time.time() - first.at, seconds)
         members = growth_since(self.survey, await self._statuses(answering), elapsed)
-        file_growth = members[self.survey.observation.name(member_id)].file / elapsed
+        by_status = members[self.survey.observation.name(member_id)]
+        file_growth = by_status.file / elapsed
         # The member that has run longest has seen most compactions.
         oldest = min(surveyed, key=lambda each: surveyed[each].process_start or 0, default=0)
         signs = Signs(
@@ -327,16 +331,22 @@ class Examination:
         )
         pace = pace_of(self.report, now, signs)
         full_in, full_by = _deadline(self.report, pace, now.seconds)
-        facts = replace(facts, growth=members)
+        # Without /metrics, only the statuses show the growth.
+        measured = Measured(seconds=elapsed, put=None, in_use=by_status.in_use)
+        if before and after and before.put_bytes is not None and after.put_bytes is not None:
+            put = after.put_bytes - before.put_bytes
+            measured = Measured(seconds=seconds, put=put, in_use=_grown(before, after))
+        facts = without_bystanders(replace(facts, growth=members, pace=pace), now, measured)
+        self._unknown += what_was_missed(facts, now)
         held = any(facts.growth_of(each).full_in < HOUR for each in holders(facts))
         if self.report.forecast is None and full_in is None and not (facts.alarms or held):
             self._unknown.append(
                 "When etcd will be full: that takes hours of measurements. To see those of the operator, "
                 "name etcd only by --connection."
-                + (f" {pace.seen}" if pace and pace.history_rate else "")
+                + (f" {facts.pace.seen}" if facts.pace and facts.pace.history_rate else "")
             )
         full_in = full_in and max(full_in - elapsed, 0)
-        return replace(facts, pace=pace, full_in=full_in, full_by=full_by)
+        return replace(facts, full_in=full_in, full_by=full_by)
 
 
 def _grown(before: MemberMetrics | None, after: MemberMetrics | None) -> int:

@@ -152,7 +152,7 @@ STEPS = {
     "space_steps._IS_IT_A_BURST": [AGAIN],
     "rescue_steps._PROBE": [down("Change the probe")],
     "space_steps._with_doubts": [Followed("test_a_healthy_cluster_gets_no_deadline_and_no_harm")],
-    "causes._against_part": ["See TABLES."] * 2,
+    "causes._against_part": ["See TABLES."],
     "space_steps._STOP_REPORTED": [CLIENT],
     "causes._SHRINK_LATER": [AGAIN],
     "causes._not_counted": [HISTORY],
@@ -197,14 +197,17 @@ STEPS = {
     "reclaim.compaction": [AGAIN, HISTORY],
     "snapshots.ending": [backup("stop the backup"), AGAIN],
     "members.before_restart": ["It says why the step before it comes first."],
-    "across._SNAPSHOT_FIRST": [
+    "causes._READ_SNAPSHOT": [
         Followed("test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them")
     ],
     "across._with_caveats": [backup("cannot begin now"), "It says where a flag is set."],
     "findings.Facts": ["Its callers are listed."],
     "writers.stop_before_rescue": ["It is the next step, before the rescue."] * 3,
     "writers.stop_while_full": [CLIENT, CLIENT],
-    "writers.stop": [flood("Stop scanner")],
+    "writers.stop": [
+        Followed("test_a_watch_that_misses_the_writer_blames_nobody_and_top_finds_it"),
+        flood("Stop scanner"),
+    ],
     "purge_steps._deletion": [leak("Have the application"), CLIENT],
     "purge_steps._purge": [Followed("test_helms_history_is_deleted_and_its_release_stays", "superseded")],
     "deletion._lasting": [CLIENT, CLIENT],
@@ -265,7 +268,6 @@ TABLES = {
     Followed("test_the_limit_of_open_files_is_raised", "or raise the limit"): "OpenFiles",
     Followed("test_a_restore_under_a_running_api_server"): "APIServerCache",
     Followed("test_leases_are_no_old_revisions"): "leases",
-    Followed("test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them"): "not",
     Followed("test_the_command_of_diagnose_works_beside_a_member_that_never_started"): "MemberNotStarted",
 }  # fmt: skip
 

@@ -135,6 +135,19 @@ def a_writer_that_fills_etcd_within_the_hour_is_named_and_stopped(case):
             yield all(stops[0].number < each.number for each in slow)
 
 
+def a_writer_that_was_missed_is_searched_for_and_nobody_else_is_stopped(case):
+    facts = case.facts
+    if facts.unexplained_rate and facts.full_in is not None and facts.full_in < 3600:
+        stops = case.doing(Effect.STOPS_WRITER, case.shown)
+        yield bool(stops) and all("etcdmaint top" in each.command for each in stops)
+
+
+def no_snapshot_is_read_before_room_is_made(case):
+    for step in (each for each in case.steps if "diagnose --file" in f"{each.text}{each.warnings}"):
+        yield step not in case.shown
+        yield all(each.number < step.number for each in case.doing(Effect.RESCUES, case.own))
+
+
 def the_majority_comes_before_a_restart(case):
     if case.facts.silent and len(case.facts.voters) == 3:
         for each in case.doing(Effect.RESTARTS_MEMBERS)[:1]:
@@ -480,6 +493,8 @@ RULES = (
     step_1_is_an_action,
     without_evidence_it_measures_and_does_not_guess,
     a_writer_that_fills_etcd_within_the_hour_is_named_and_stopped,
+    a_writer_that_was_missed_is_searched_for_and_nobody_else_is_stopped,
+    no_snapshot_is_read_before_room_is_made,
     the_majority_comes_before_a_restart,
     a_member_that_misses_the_rescue_shrinks_after_its_return,
     a_compaction_comes_before_the_one_defragmentation,

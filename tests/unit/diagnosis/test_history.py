@@ -9,9 +9,9 @@ import pytest
 from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.cli.reports.html_report import render
 from etcdmaint.diagnosis._model.pace import HOUR, Kept, Pace
-from etcdmaint.diagnosis.findings import Evidence, State
+from etcdmaint.diagnosis.findings import Evidence, Role, State
 from etcdmaint.health.result import CheckName
-from tests.unit.diagnosis.diagnosing import FULL, MIB, etcd
+from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, etcd
 from tests.unit.diagnosis.volumes import on
 from tests.unit.health.volumes import volume
 
@@ -69,7 +69,7 @@ def test_what_no_key_explains_is_history_if_nothing_was_ever_dropped(alarms):
     found = conclude(etcd(2040, 2040, 2, 90, never_compacted=9000, alarms=alarms), 1.0)
     assert found.findings[0].cause.startswith("probably old revisions. Nothing has ever compacted")
     assert "--auto-compaction-retention" in str(found.plan.steps)
-    assert "snapshot" not in str(found.plan.steps)
+    assert "snapshot" not in str([part.sections for part in found.plan.parts])
 
 
 @pytest.mark.parametrize(("old", "is_sure"), [(1, False), (590, True)])
@@ -82,13 +82,19 @@ def test_a_headline_says_probably_of_history_that_was_not_counted(old, is_sure):
     ("old", "revisions"), [(90, 0), (0, 9000), (1, 20)], ids=["compacted", "no history", "few writes"]
 )  # fmt: skip
 @pytest.mark.parametrize("alarms", [FULL, frozenset()], ids=["full", "nearly full"])
-def test_a_snapshot_is_advised_before_the_step_that_may_remove_its_evidence(alarms, old, revisions):
+def test_a_snapshot_is_only_a_detail_after_the_steps_that_make_room(alarms, old, revisions):
     found = conclude(etcd(2040, 2040, 2, old, never_compacted=revisions, alarms=alarms), 1.0)
-    first, *later = found.plan.steps
+    first, *_, last = found.plan.steps
     assert found.findings[0].cause == "not known."
     assert re.match("etcdmaint (rescue|compact)", first.command)
-    assert ("snapshot save" in str(first.warnings), "snapshot" in str(later)) == (True, False)
-    assert "not on etcd's disk" in str(first.warnings)
+    assert "snapshot" not in str([part.sections for part in found.plan.parts])
+    assert (last.role, "diagnose --file" in last.text) == (Role.DETAIL, True)
+
+
+@pytest.mark.parametrize("writers", [(), (EVENTS,)], ids=["no writer", "a writer"])
+def test_a_snapshot_is_offered_for_old_revisions_only_if_their_writer_is_not_known(writers):
+    steps = conclude(etcd(2040, 2040, 40, 2000, rewritten=writers, alarms=FULL), 1.0).plan.steps
+    assert ("diagnose --file" in str(steps)) == (not writers)
 
 
 def test_a_snapshot_can_wait_if_history_is_gone_already():

@@ -271,9 +271,9 @@ class Fill:
 
     @property
     def is_flooded(self) -> bool:
-        """Whether the writers that were seen have to be stopped, however large the file is."""
+        """Whether the present writers have to be stopped, however large the file is."""
         is_soon = self.left < HOUR or self.leak < FAR_SECONDS
-        return is_soon and bool(self.facts.growing) and not self.armed
+        return is_soon and self.facts.is_written and not self.armed
 
     @property
     def writer_can_wait(self) -> bool:

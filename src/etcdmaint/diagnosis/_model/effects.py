@@ -11,8 +11,6 @@ class Effect(Flag):
     NONE = 0
     MEASURES = auto()
     """It changes nothing, and shows what to do."""
-    NEEDS_HISTORY = auto()
-    """It examines what a compaction may remove."""
     WAITS = auto()
     """It lets something end that is under way."""
     STOPS_WRITER = auto()

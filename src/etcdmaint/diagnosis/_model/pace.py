@@ -103,6 +103,8 @@ class Pace:
     kept: Kept
     usual_rate: float = 0.0
     burst: bool = False
+    is_unexplained: bool = False
+    """Whether the watch missed most of the growth. It counts as history then, but may be new keys."""
 
     def full_in(self, kept: float) -> float:
         """Return the seconds until etcd is full, if so many seconds of history are kept."""
@@ -118,9 +120,8 @@ class Pace:
     def seen(self) -> str:
         """What was seen of history, in sentences."""
         rate = f"{format_size(round(self.history_rate))} a second"
-        return (
-            f"History grows by {rate}{', far more than usual' * self.burst}, and {self.kept.seen}."
-        )
+        subject = "The size in use" if self.is_unexplained else "History"
+        return f"{subject} grows by {rate}{', far more than usual' * self.burst}, and {self.kept.seen}."
 
 
 def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
@@ -159,11 +160,16 @@ def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
     return Pace(room, live_rate, rate, history, kept, put / uptime, surge > 3 and not lasting)
 
 
+def file_bytes_of(now: Activity) -> float:
+    """Return the bytes that the watched writes take in etcd's file."""
+    groups = now.groups.values()
+    return sum(each.writes * file_bytes(round(each.bytes / each.writes)) for each in groups)
+
+
 def _rates(now: Activity, signs: Signs, room: int) -> tuple[float, float, float, float]:
     """Return the bytes that were seen, and those a second of all writes, of new keys and of history."""
-    groups = now.groups.values()
-    size = sum(each.bytes for each in groups)
-    pages = sum(each.writes * file_bytes(round(each.bytes / each.writes)) for each in groups)
+    size = sum(each.bytes for each in now.groups.values())
+    pages = file_bytes_of(now)
     written = now.scale * pages
     # The size in use includes what no watch shows, but also the copies that a commit has not released yet.
     if signs.in_use_growth > 2 * written:

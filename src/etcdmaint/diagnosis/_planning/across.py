@@ -17,11 +17,6 @@ from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 
 _Lists = list[list[Advice]]
 _OLD_REVISIONS = "First check how long the application needs old revisions."
-_SNAPSHOT_FIRST = Step(
-    "This may remove what is not explained. To learn what that is, first save a snapshot with `etcdctl "
-    "snapshot save`, but not on etcd's disk. `diagnose --file` reads it later.",
-    role=Role.WARNING,
-)
 
 
 def reconciled(facts: Facts, findings: Sequence[Finding]) -> tuple[Finding, ...]:
@@ -34,7 +29,6 @@ def reconciled(facts: Facts, findings: Sequence[Finding]) -> tuple[Finding, ...]
         _only_in_one(ranked, effect)
     if not (facts.fullest and defragmentation_suffices(Fill(facts, facts.fullest))):
         _compact_first(lists)
-    _evidence_first(lists)
     return tuple(
         replace(
             finding,
@@ -81,18 +75,6 @@ def _compact_first(lists: _Lists) -> None:
             else:
                 first = _having(compacting, Effect.COMPACTS)[0]
                 advice.insert(advice.index(shrink), first.as_role(shrink.role))
-
-
-def _evidence_first(lists: _Lists) -> None:
-    """A snapshot after a compaction shows nothing of what that has dropped. No cure waits for one."""
-    if not any(_having(advice, Effect.NEEDS_HISTORY) for advice in lists):
-        return
-    for advice in lists:
-        for compaction in _having(advice, Effect.COMPACTS)[:1]:
-            advice[advice.index(compaction)] = grouped((_SNAPSHOT_FIRST, *compaction.steps))[0]
-            for others in lists:
-                others[:] = [each for each in others if not each.does(Effect.NEEDS_HISTORY)]
-            return
 
 
 def _writer_first(advice: list[Advice]) -> list[Advice]:

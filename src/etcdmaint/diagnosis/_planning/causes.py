@@ -41,9 +41,14 @@ _ADVICE = {
     LEASES: REVOKE_LEASES,
     USERS: "Find the client that creates users or roles (`etcdctl user list`, `etcdctl role list`), and "
     "delete those that are not needed.",
-    UNEXPLAINED: "To see what these bytes are, save a snapshot with `etcdctl snapshot save` and give it to "
-    "`diagnose --file`, which reads all of it.",
 }
+_READ_SNAPSHOT = Step(
+    "Optional: a snapshot shows exactly what etcd holds, and who wrote its old revisions. Make room first, "
+    "because a compaction frees nothing while a snapshot is read. Save it with `etcdctl snapshot save`, "
+    "but not on etcd's disk, and give it to `diagnose --file`.",
+    role=Role.DETAIL,
+    effect=Effect.MEASURES,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,13 +70,13 @@ def cause_of(fill: Fill) -> Cause:
     """Take the first that applies. A writer that floods etcd is named beside any other."""
     cause = next(filter(None, (each(fill) for each in _CAUSES)), None) or _by_part(fill)
     growing = fill.facts.growing
-    if not fill.is_flooded or cause.evidence is growing:
+    if not (fill.is_flooded and growing) or cause.evidence is growing:
         return cause
     told = cause.evidence[:1] if writers.named(cause.evidence, "in") else ()
     if (growing[0].resource, growing[0].writer) not in [
         (each.resource, each.writer) for each in told
     ]:
-        text = f"{cause.text} Besides, {_writes(fill.facts)}"
+        text = f"{cause.text} Besides, {writers.present_writes(fill.facts)}"
         return replace(cause, text=text, evidence=cause.evidence or growing)
     return cause
 
@@ -105,22 +110,19 @@ def _smaller_quota(fill: Fill) -> Cause | None:
 
 
 def _present_writer(fill: Fill) -> Cause | None:
-    if fill.armed or fill.left == math.inf or not fill.facts.growing:
+    if fill.armed or fill.left == math.inf or not fill.facts.is_written:
         return None
+    if fill.facts.unexplained_rate and fill.blamed in (LEASES, USERS):
+        return None  # No watch shows these, so they may be what grows.
     if fill.is_nearly_full and not (fill.left < HOUR and fill.blamed == FREE):
         return None
-    return Cause(_writes(fill.facts), fill.facts.growing)
+    return Cause(writers.present_writes(fill.facts), fill.facts.growing)
 
 
 def _reported_writer(fill: Fill) -> Cause | None:
     if fill.armed or fill.is_nearly_full or not fill.facts.flood_reported:
         return None
     return Cause(f"new objects{writers.named(fill.reported, 'in')}.", fill.flooded)
-
-
-def _writes(facts: Facts) -> str:
-    rate = format_size(round(facts.bytes_per_second))
-    return f"{rate} are written a second{writers.named(facts.growing, 'to', ' by')}."
 
 
 def _not_counted(fill: Fill) -> Cause | None:
@@ -251,9 +253,8 @@ def _against_part(fill: Fill) -> Iterator[Step]:
     if most in (LEASES, USERS):
         role = Role.FOLLOW_UP if fill.armed and fill.rescue_suffices else Role.CURE
         yield Step(_ADVICE[most], role=role, effect=Effect.DELETES, gain=fill.parts[most])
-    elif most == UNEXPLAINED and not (fill.is_compacting or fill.has_uncounted_history):
-        effect = Effect.MEASURES if facts.just_compacted else Effect.MEASURES | Effect.NEEDS_HISTORY
-        yield Step(_ADVICE[most], role=Role.FOLLOW_UP, effect=effect)
+    elif _snapshot_would_explain(fill):
+        yield _READ_SNAPSHOT
     may_not_fit = fill.armed and not fill.rescue_suffices
     if fill.excess:
         yield from (steps := _against_excess(fill, fill.excess))
@@ -273,6 +274,14 @@ def _against_part(fill: Fill) -> Iterator[Step]:
         elif leads and facts.estimated and fill.exceeds(fill.live.likely, ROOMY):
             what = "Before you delete any of it instead, confirm the sample"
             yield _count(facts, what, Role.FOLLOW_UP)
+
+
+def _snapshot_would_explain(fill: Fill) -> bool:
+    """Whether the cause is old revisions without a known writer, or bytes that may be such revisions."""
+    # A file was read whole already, and a running compaction removes what it has not reached yet.
+    if fill.facts.file or fill.is_compacting:
+        return False
+    return fill.blamed == UNEXPLAINED or (fill.blamed == OLD and not fill.facts.rewritten)
 
 
 def _finished_runs(fill: Fill) -> Evidence | None:

@@ -97,19 +97,20 @@ def while_writable(fill: Fill, cause: Cause, *, is_urgent: bool) -> tuple[Step, 
     steps = [*stop, *cure, *lasting]
     if is_urgent and stop:
         steps += _pruning(steps, fill.reported or (facts.growing if fill.leak < math.inf else ()))
-    if fill.left < math.inf:
+    if fill.left < math.inf and not (stop and facts.unexplained_rate):
         text, command = "See who writes what, live:", facts.command("top")
         steps.append(Step(text, command, role=Role.DETAIL, effect=Effect.MEASURES))
     steps += _more_room(fill, steps, is_urgent=is_urgent)
     if not is_urgent:
-        return _with_one_limit([_IS_IT_A_BURST] * bool(facts.growing) + steps)
+        return _with_one_limit([_IS_IT_A_BURST] * facts.is_written + steps)
     return _with_doubts(fill, _with_a_cure(_with_one_limit(steps)))
 
 
 def stop_now(facts: Facts, role: Role, otherwise: str = "") -> Iterator[Step]:
     """Stop the present writer, or else brake it."""
     yield writers.stop(facts, facts.growing, role, otherwise)
-    yield from brake_now(facts, facts.growing[0])
+    if facts.growing:
+        yield from brake_now(facts, facts.growing[0])
 
 
 def _stop(fill: Fill, cause: Cause, lasting: list[Step], *, is_urgent: bool) -> Iterator[Step]:

@@ -1,0 +1,66 @@
+"""Compares the writes that a watch has seen with what etcd has measured meanwhile. Pure.
+
+On a busy etcd, the watch rests and skips revisions. On a starved machine, it falls behind. A client that
+writes in batches can then be missed altogether, and the writers that were seen must not get its blame.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, replace
+
+from etcdmaint.diagnosis._meaning.snapshots import holders
+from etcdmaint.diagnosis._model.growth import NOISE_BYTES
+from etcdmaint.diagnosis._model.pace import file_bytes_of
+from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.storage.activity import Activity
+
+# A commit copies the last pages of the file, so a few large writes can grow the size in use severalfold.
+_MOST_GROWTH_BY_COPIES = 10
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Measured:
+    """What the watched member has taken in so many `seconds` around the watch, in bytes."""
+
+    seconds: float
+    put: int | None
+    """The keys and values of all puts. None if /metrics does not tell."""
+    in_use: int
+    """The growth of the size in use. It includes what no watch shows, such as leases."""
+
+
+def without_bystanders(facts: Facts, watch: Activity, measured: Measured) -> Facts:
+    """Return the facts without the writers in `growing`, if they explain little of what was measured."""
+    rate = _unexplained_rate(facts, watch, measured) if facts.growing else 0.0
+    if not rate:
+        return facts
+    pace = facts.pace and replace(facts.pace, is_unexplained=True)
+    return replace(facts, growing=(), unexplained_rate=rate, pace=pace)
+
+
+def _unexplained_rate(facts: Facts, watch: Activity, measured: Measured) -> float:
+    """Return the measured bytes a second if the watch explains little of them, else 0."""
+    watched = facts.bytes_per_second * measured.seconds
+    if measured.put is not None and measured.put > max(2 * watched, NOISE_BYTES):
+        return measured.put / measured.seconds
+    # A snapshot or a compaction grows the size in use far beyond what is written.
+    if holders(facts) or facts.compacting:
+        return 0.0
+    seen_bytes = sum(each.bytes for each in watch.groups.values())
+    in_file = watched * file_bytes_of(watch) / max(seen_bytes, 1)
+    # Without the count of puts, only the size in use can show what the skipped revisions held.
+    is_only_measure = measured.put is None and watch.share < 1
+    most = in_file * (2 if is_only_measure else _MOST_GROWTH_BY_COPIES)
+    return measured.in_use / measured.seconds if measured.in_use > most + NOISE_BYTES else 0.0
+
+
+def what_was_missed(facts: Facts, watch: Activity) -> list[str]:
+    """Return the line for `Facts.unknown` if the watch has seen only a part, else no line."""
+    sentences = []
+    if watch.share < 1:
+        percent = math.floor(100 * watch.share)
+        sentences.append(f"{percent}% of the writes were seen, so the figures are estimates.")
+    if facts.unexplained_rate:
+        sentences.append("The writes that were seen explain little of the growth.")
+    return [f"Who writes: {' '.join(sentences)}"] if sentences else []
