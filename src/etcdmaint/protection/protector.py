@@ -43,7 +43,7 @@ from etcdmaint.protection._early_compaction.prevention import Prevention
 from etcdmaint.protection._floods.late_brake import LateBrake
 from etcdmaint.protection._fuse import Fuse
 from etcdmaint.protection._reasons import NotProtected
-from etcdmaint.protection._rescue.activity import RescueActivity
+from etcdmaint.protection._rescue.activity import ActivityRecorder, RescueActivity
 from etcdmaint.protection._rescue.dialler import RescueDialler
 from etcdmaint.protection._rescue.healer import Healer
 from etcdmaint.protection._rescue.obstacles import Obstacles
@@ -167,9 +167,10 @@ class Protector:
         self._find_brake = find_brake
         self._dialler = RescueDialler(connect)
         self._credentials = CredentialCheck(deps.clock, self._dialler, deps.timing.rpc_timeout)
-        self._activity = RescueActivity()
+        self._activity = RescueActivity(deps.clock)
         environment = _BelievedEnvironment(deps.environment, self.sampler, self._activity)
-        self._deps = replace(deps, environment=environment)
+        recorder = ActivityRecorder(deps.recorder, self._activity)
+        self._deps = replace(deps, environment=environment, recorder=recorder)
         self._refusal = WithdrawnRefusal()
         self._full_at = -math.inf
         self._full_since: datetime | None = None

@@ -5,9 +5,8 @@ from collections import defaultdict
 
 import pytest
 
-from etcdmaint.defrag.record import Phase, RunState
 from etcdmaint.errors import PermissionDenied, RPCTimeout, WrongMember
-from etcdmaint.protection._rescue.activity import RescueActivity
+from etcdmaint.protection._rescue.activity import SHORT_TURN
 from tests.unit.defrag.pretended import QUOTA, now, timeless
 from tests.unit.protection.protected import RESCUE, Protection, fill, with_tickets
 from tests.unit.protection.restarting import beside
@@ -138,9 +137,37 @@ def test_it_is_not_at_work_once_another_client_has_ended_the_outage(scene):
     assert not scene.protector.is_rescuing
 
 
-@pytest.mark.parametrize("member_at_work", [False, True])
-def test_the_wait_for_a_member_that_defragments_is_work(member_at_work):
-    activity = RescueActivity()
-    state = RunState(phase=Phase.RUNNING, reason="WaitingForMember", member_at_work=member_at_work)
-    activity.note_sweep(state)
-    assert activity.is_at_work is member_at_work
+def activity_in_turns(scene, seconds):
+    """Rescue members that each take so long. Return whether it was at work, by the whole seconds into a turn."""
+    members = scene.world.members.values()
+    seen = defaultdict(set)
+
+    async def watch(member):
+        member.takes = seconds
+        while member.busy is None:  # noqa: ASYNC110 - the fake has no event for the start
+            await asyncio.sleep(0.01)
+        began = now()
+        while member.busy is not None:
+            seen[int(now() - began)].add(scene.protector.is_rescuing)
+            await asyncio.sleep(1)
+
+    async def main():
+        async with beside(*map(watch, members)):
+            assert await fill(scene) == "Rescued"
+
+    timeless(main())
+    return seen
+
+
+@pytest.mark.parametrize("has_metrics", [True, False])
+@pytest.mark.parametrize("seconds", [30, 200], ids=["within its timeout", "beyond its timeout"])
+def test_it_is_not_at_work_while_it_only_waits_for_a_defragmentation(scene, seconds, has_metrics):
+    scene.world.tells = has_metrics
+    seen = activity_in_turns(scene, seconds)
+    assert all(seen[second] == {False} for second in range(int(SHORT_TURN), seconds - 1))
+    assert scene.seen["defragment"] == scene.seen["disarm"] == {True}
+
+
+def test_short_defragmentations_let_no_routine_work_in(scene):
+    seen = activity_in_turns(scene, 3.5)
+    assert seen == {0: {True}, 1: {True}, 2: {True}, 3: {True}}
