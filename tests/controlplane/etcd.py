@@ -278,17 +278,22 @@ class EtcdCluster(Startable):
         """Within the ``with``, a Defragment sent to the member does not end; see ``stalling``."""
         return stalling.hold_snapshot(member)
 
-    def restore(self, snapshot: Path, *flags: str) -> None:
-        """Put a snapshot in the place of a one-member cluster's data, and start it again."""
-        (member,) = self.members
-        member.kill()
-        shutil.rmtree(member.data_dir)
-        command = [str(build.program("etcdutl")), "snapshot", "restore", str(snapshot), *flags]
-        command += [f"--name={member.name}", f"--data-dir={member.data_dir}"]
-        command += [f"--initial-cluster={member.name}={member.peer_url}"]
-        command += [f"--initial-advertise-peer-urls={member.peer_url}"]
-        subprocess.run(command, check=True, capture_output=True, timeout=60)
-        member.start()
+    def restore(self, snapshot: Path, *flags: str, members: Sequence[Member] = ()) -> None:
+        """Make a new cluster of a snapshot, in the place of all members or of these, and start it."""
+        members = members or self.members
+        peers = ",".join(f"{member.name}={member.peer_url}" for member in members)
+        for member in members:
+            member.kill()
+        for member in members:
+            shutil.rmtree(member.data_dir)
+            command = [str(build.program("etcdutl")), "snapshot", "restore", str(snapshot), *flags]
+            command += [f"--name={member.name}", f"--data-dir={member.data_dir}"]
+            command += [f"--initial-cluster={peers}"]
+            command += [f"--initial-advertise-peer-urls={member.peer_url}"]
+            subprocess.run(command, check=True, capture_output=True, timeout=60)
+            member.server.start()
+        for member in members:
+            member.wait_serving()
 
     def _plan_member(self) -> Member:
         """A member with its ports and folder, not yet with its arguments."""

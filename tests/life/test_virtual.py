@@ -12,7 +12,6 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.defrag.run import Timing
 from tests.life import story
 from tests.life.scenes import Scene
 from tests.life.virtual.stage import play
@@ -27,11 +26,6 @@ LIMITS = {
     656: (
         "a run did not defragment ['host-2'] and end, with Ready and Healthy True",
         "member host-2: it restarted in its last defragmentation",
-    ),
-    # The cluster is restored under another ID during a turn. The run waits until its deadline.
-    802: (
-        "a run did not defragment ['host-4', 'host-5', 'host-3'] and end, with Ready and Healthy True",
-        "member host-3 may still be defragmenting",
     ),
 }
 """For each seed that meets a limit of docs/reference/defragmentation.md: its only fault, and its cause."""
@@ -69,17 +63,10 @@ def test_a_migration_defragments_only_after_a_burst():
     assert migration.index("WriteBurst") < migration.index("etcd: turn")
 
 
-def test_a_rescue_does_not_wait_for_a_run_whose_cluster_was_restored():
-    _, log = play(Scene.draw(802))
-    _, _, waiting = "\n".join(log).partition("may still be defragmenting")
-    assert "Rescued:" in waiting
-    assert "OutcomeUnknown" not in waiting
-
-
-def test_the_policy_goes_on_after_the_deadline_of_a_run_whose_cluster_was_restored(monkeypatch):
-    monkeypatch.setattr(story, "RUNS_WITHIN", Timing().deadline_floor + story.RUNS_WITHIN)
+def test_a_run_whose_cluster_was_restored_ends_before_its_deadline():
     outcome, log = play(Scene.draw(802))
-    assert any("OutcomeUnknown: the deadline is over" in line for line in log)
+    assert any("OutcomeUnknown: another etcd has replaced" in line for line in log)
+    assert not any("the deadline is over" in line for line in log)
     assert outcome.faults == []
 
 

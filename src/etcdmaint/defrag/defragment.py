@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.defrag._checks.checklist import BEFORE_DEFRAGMENT
 from etcdmaint.defrag._checks.context import Intent, run_checks
+from etcdmaint.defrag._cluster.replacement import is_replaced
 from etcdmaint.defrag._duration.stopwatch import Stopwatch
 from etcdmaint.defrag._duration.turn_limit import restarted_message
 from etcdmaint.defrag._locking.run_lock import RunLock
@@ -21,7 +22,7 @@ from etcdmaint.defrag._member.turn_report import Block, TurnReport
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag._presence import is_running
 from etcdmaint.defrag.members import member_sizes
-from etcdmaint.defrag.record import IN_FLIGHT, OUTCOME_UNKNOWN, MemberRow, Outcome
+from etcdmaint.defrag.record import IN_FLIGHT, OUTCOME_UNKNOWN, Ending, MemberRow, Outcome, RunOver
 from etcdmaint.defrag.run import MemberTurn
 from etcdmaint.errors import (
     ClusterNotHealthy,
@@ -148,6 +149,9 @@ class Defragmenter:
         except ClusterNotHealthy as waiting:
             if isinstance(waiting, StillAtWork):
                 self._worked = self._age(row)
+            elif await is_replaced(self._view, waiting.__cause__, self._deps.timing.rpc_timeout):
+                message = f"another etcd has replaced the cluster of member {row.name}, as after a restore"
+                raise RunOver(Ending.FAILED, "OutcomeUnknown", message) from waiting
             elif await self._stays_down(row):
                 await self._turns.learn(row, self._worked, restarted=True, presumed=True)
                 return await self.record_down(row)

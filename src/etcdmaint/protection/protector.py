@@ -32,6 +32,7 @@ from etcdmaint.errors import (
     PermissionDenied,
     RPCTimeout,
     SpaceExceeded,
+    WrongMember,
 )
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
@@ -71,6 +72,8 @@ _OFFER_KEEPS = 10.0
 """Seconds. A person may lift a brake, or delete its objects, while etcd is full."""
 _SAME_WRITER_WITHIN = timedelta(minutes=30)
 _COMPACTED = "Compacted history ahead of the regular compaction."
+_RESCUING = Condition(None, "Rescuing", "etcd is full, and waits for its rescue.")
+_OTHER_ETCD_ANSWERS = (WrongMember.reason, "MixedClusters")
 
 FindCause = Callable[[MemberClient, str], Awaitable[IncidentCause | None]]
 """Names who wrote most of late, given the storage prefix. Returns within two seconds, and never raises."""
@@ -108,7 +111,7 @@ class _BelievedEnvironment:
 
     environment: Environment
     sampler: Sampler
-    activity: RescueActivity
+    on_record: Callable[[RunState], None]
 
     async def look(self) -> Target:
         return self.sampler.believed(await self.environment.look())
@@ -117,7 +120,7 @@ class _BelievedEnvironment:
         return await self.environment.probes(target, cluster, member)
 
     async def record(self, state: RunState) -> None:
-        self.activity.note_sweep(state)
+        self.on_record(state)
         await self.environment.record(state)
 
 
@@ -168,7 +171,7 @@ class Protector:
         self._dialler = RescueDialler(connect)
         self._credentials = CredentialCheck(deps.clock, self._dialler, deps.timing.rpc_timeout)
         self._activity = RescueActivity(deps.clock)
-        environment = _BelievedEnvironment(deps.environment, self.sampler, self._activity)
+        environment = _BelievedEnvironment(deps.environment, self.sampler, self._follow_sweep)
         recorder = ActivityRecorder(deps.recorder, self._activity)
         self._deps = replace(deps, environment=environment, recorder=recorder)
         self._refusal = WithdrawnRefusal()
@@ -258,6 +261,19 @@ class Protector:
         if (now := self.condition).reason != before.reason:
             severity = Severity.NORMAL if now.status else Severity.WARNING
             self._recorder.event(severity, now.reason, now.message)
+
+    def _follow_sweep(self, state: RunState) -> None:
+        """Take in the record of a rescue's sweep. No step ends while that waits for its member."""
+        self._activity.note_sweep(state)
+        member = state.in_flight
+        if member is not None and state.reason in _OTHER_ETCD_ANSWERS:
+            why = (
+                f"Not protected: {state.message.rstrip('.')}. "
+                f"The rescue waits for member {member.name}, which may still be defragmenting."
+            )
+            self.condition = Condition(False, state.reason, why)
+        elif state.begun and self.condition.reason in _OTHER_ETCD_ANSWERS:
+            self.condition = _RESCUING
 
     def _check_volume_size(self, target: Target) -> None:
         """Warn once of a stated size that is not believed."""
@@ -425,7 +441,7 @@ class Protector:
         if self._full_since is None:
             self._full_since = _outage_start(self.incidents, self._now())
             self._full_at = self._clock.monotonic()
-            self.condition = Condition(None, "Rescuing", "etcd is full, and waits for its rescue.")
+            self.condition = _RESCUING
             if allowed.rescue:
                 self._activity.begin()
                 self._recorder.event(Severity.NORMAL, "Rescuing", self.condition.message)

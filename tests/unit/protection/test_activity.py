@@ -138,7 +138,7 @@ def test_it_is_not_at_work_once_another_client_has_ended_the_outage(scene):
 
 
 def activity_in_turns(scene, seconds):
-    """Rescue members that each take so long. Return whether it was at work, by the whole seconds into a turn."""
+    """Rescue members that each take so long. Return whether it was at work, by the second of a turn."""
     members = scene.world.members.values()
     seen = defaultdict(set)
 

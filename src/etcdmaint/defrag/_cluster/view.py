@@ -140,6 +140,8 @@ class ClusterView(ClusterConnection):
         """Those that were armed when a member last answered."""
         self.first: Observation | None = None
         """What they said in the first check that has passed."""
+        self.is_redirected = False
+        """Whether `reach_somehow` last found that the target has changed, and leads to another cluster."""
         self._looked = self._gated = self.counted_at = -math.inf
         self._waiting = 0
         """How many members had no outcome at the last look."""
@@ -201,11 +203,13 @@ class ClusterView(ClusterConnection):
 
     async def reach_somehow(self) -> ClusterClient:
         """The cluster, where it must be looked after: by the old way where there is no new one (D7)."""
+        self.is_redirected = False
         try:
             return await self.reach(heed_pause=False)
-        except EtcdmaintError:
+        except EtcdmaintError as error:
             if not self.connected:
                 raise
+            self.is_redirected = isinstance(error, WrongMember)
             return self.cluster
 
     async def observe(self, *, activity: bool = True, patient: bool = False) -> Observation:

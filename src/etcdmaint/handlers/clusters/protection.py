@@ -74,8 +74,12 @@ class ProtectedCluster(Tracked):
     @property
     def proven(self) -> Condition | None:
         """The condition, which is True only while the step that found it still describes the present."""
-        if self.condition is None or not self.condition.status:
+        if self.condition is None or self.condition.status is False:
             return self.condition
+        if self.condition.status is None:
+            # A rescue that is under way may have met an obstacle since.
+            latest = self.protector.condition
+            return latest if latest.status is False else self.condition
         if self.failures.count or self.condition_generation != generation_of(self.obj):
             return _UNPROVEN
         # The step that is under way may know better. A rescue can take minutes.

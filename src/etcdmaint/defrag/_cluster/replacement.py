@@ -1,0 +1,61 @@
+"""Decides whether the etcd of a run was replaced by another, as by a restore under a new cluster ID.
+
+A run waits for its member in flight until that is idle. A member of an etcd that is gone never says so, and
+the wait would keep quota protection and the policy from the new etcd for an hour. But one address can also
+lead to another etcd by mistake, while the member is only cut off and goes on defragmenting.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection
+
+from etcdmaint.defrag._cluster.view import ClusterView
+from etcdmaint.errors import EtcdError, WrongMember
+from etcdmaint.etcd.calls import MemberIdentity
+from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.reachability import Unreachable, why_unreachable
+from etcdmaint.etcd.types import Member
+
+
+async def is_replaced(view: ClusterView, failure: BaseException | None, timeout: float) -> bool:
+    """Return whether the endpoints lead to another etcd, and the run's own is gone.
+
+    `failure` is why the member in flight could not be asked. `timeout` is in seconds.
+    """
+    if not view.connected or not (view.is_redirected or isinstance(failure, WrongMember)):
+        return False
+    # The connection only knows why each member was lost, and not what is at its address by now.
+    voters = [member for member in view.cluster.members if not member.is_learner]
+    async with asyncio.TaskGroup() as group:
+        probes = [group.create_task(_probe(view, member, timeout)) for member in voters]
+    return is_gone([probe.result() for probe in probes], is_redirected=view.is_redirected)
+
+
+def is_gone(voters: Collection[Unreachable | None], *, is_redirected: bool) -> bool:
+    """Return whether an etcd is gone, given that its endpoints lead to another.
+
+    `voters` has what was found at each voter's address, with None where the voter itself answers.
+    `is_redirected` is whether a person has changed the endpoints to those of the other etcd.
+    """
+    if None in voters:
+        return False
+    taken_over = sum(found is Unreachable.OTHER_CLUSTER for found in voters)
+    stopped = sum(found is Unreachable.REFUSED for found in voters)
+    # A silent host may be dead or only cut off. It is given up for a person's choice, or for a majority.
+    return is_redirected or 2 * taken_over > len(voters) or taken_over + stopped == len(voters)
+
+
+async def _probe(view: ClusterView, member: Member, timeout: float) -> Unreachable | None:
+    """Dial a member anew. Return why it does not answer at its address, or None if it does."""
+    identity = MemberIdentity(view.cluster.cluster_id, member.id)
+    try:
+        endpoint = view.cluster.endpoint(member.id)
+        async with MemberClient(
+            endpoint, view.target.access, timeout=timeout, identity=identity
+        ) as client:
+            # A member answers this call also while it defragments.
+            await client.member_list(linearizable=False)
+    except EtcdError as error:
+        return why_unreachable(error)
+    return None
