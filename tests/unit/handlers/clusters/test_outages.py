@@ -7,6 +7,7 @@ import pytest
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.connection import ConnectionMember
 from etcdmaint.api.defrag import EtcdDefrag
+from etcdmaint.defrag.record import IN_FLIGHT, MemberRow, Phase, RunState
 from etcdmaint.errors import MemberUnreachable
 from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.handlers.runtime._precedence import LONGEST_WAIT
@@ -151,3 +152,14 @@ def test_a_run_under_way_follows_its_annotation_for_writes(replica):
 def test_an_etcd_that_no_dial_has_failed_to_reach_is_protected(replica):
     replica.protected.etcd.error = None
     assert replica.waiting() == ROUTINE - {"protection"}
+
+
+def test_a_repeated_rescue_shows_another_etcd_for_as_long_as_that_answers(replica):
+    """The step before has ended with the condition Unknown, and this one waits for its member."""
+    replica.protected.condition = Condition(None, "Rescuing", "")
+    row = MemberRow(name="a", member_id=1, reason=IN_FLIGHT)
+    shown = []
+    for reason in "WaitingForMember", "WrongMember", "WaitingForMember":
+        replica.protector._follow_sweep(RunState(phase=Phase.RUNNING, reason=reason, rows=(row,)))
+        shown.append(replica.protected.proven.reason)
+    assert shown == ["Rescuing", "WrongMember", "Rescuing"]
