@@ -16,6 +16,7 @@ from tests.compat import (
     kubernetes_outputs,
     member_stories,
     outputs,
+    restart_stories,
     setup_stories,
     stories,
     surface,
@@ -78,6 +79,9 @@ def record(root, folder, scratch, *, migrations=True):
     if (root / "src/etcdmaint/api/_flood.py").exists():
         stored["objects"].insert(-1, flood_stories.of_objects(scratch))
         stored["objects"].insert(-1, flood_stories.of_keys(scratch))
+    if (root / "src/etcdmaint/cli/compression/_unfinished.py").exists():
+        stored["objects"].insert(-1, restart_stories.awaiting(root, scratch))
+        stored["unfinished"] = restart_stories.unfinished(scratch)
     for each in [*stored["objects"], *stored.get("brakes", ())]:
         del each["metadata"]["managedFields"]
     text = yaml.safe_dump(stored, default_flow_style=None, width=120)

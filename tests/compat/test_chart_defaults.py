@@ -41,6 +41,7 @@ def values_of(release):
         "19ea7f2c",
         "85a96469",
         "a8717abd",
+        "a195d678",
     ],
 )
 def test_reused_values_gain_what_is_new_and_nothing_that_was_removed(release, tmp_path):

@@ -12,6 +12,8 @@ from etcdmaint.api.connection import ETCD_CONNECTIONS, EtcdConnectionStatus
 from etcdmaint.api.defrag import ClusterRef
 from etcdmaint.api.policy import EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import ClusterKind
+from etcdmaint.cli.compression._unfinished import UnfinishedMark
+from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.clock import SystemClock
 from etcdmaint.compression.gateway_policy import GatewayPolicy, policy_key
 from etcdmaint.defrag import lock, tickets, turns
@@ -24,6 +26,7 @@ from etcdmaint.health.observation import observe
 from etcdmaint.kube.targets._resolver import ClusterResolver
 from etcdmaint.kube.targets.clusters import Clusters
 from etcdmaint.storage import gateway_keys
+from etcdmaint.target import Target
 from tests.compat import outputs, setup_stories, stories, surface
 from tests.compat.models import MODELS
 from tests.controlplane.etcd import EtcdCluster
@@ -168,6 +171,26 @@ async def test_the_key_of_a_rewrite_still_asks_for_an_audit(release, etcd_cluste
     revision = etcd.members[0].gateway.put(stored["key"].encode(), stored["value"].encode())
     async with client_of(etcd.members[0]) as client:
         assert (await gateway_keys.read_from(client, "/registry")).rewritten == revision
+
+
+def test_an_awaited_compaction_is_among_what_is_read():
+    connections = [
+        each for each in surface.stored("a195d678")["objects"] if each["kind"] == "EtcdConnection"
+    ]
+    compactions = [EtcdConnectionStatus.of(each).compaction for each in connections]
+    assert any(each and each.awaited for each in compactions)
+
+
+@pytest.mark.etcd
+@pytest.mark.parametrize("release", surface.releases_with("unfinished"))
+async def test_the_key_of_an_unfinished_rewrite_is_still_found(release, etcd_cluster_factory):
+    (member,) = etcd_cluster_factory(size=1).members
+    connection = ConnectionOptions(Target(seeds=(Endpoint.parse(member.client_url),)))
+    for commands, stored in surface.stored(release)["unfinished"].items():
+        mark = UnfinishedMark(connection, commands)
+        assert not await mark.exists()
+        member.gateway.put(stored["key"].encode(), stored["value"].encode())
+        assert await mark.exists()
 
 
 @pytest.mark.parametrize("release", surface.releases_with("applied"))
