@@ -7,6 +7,8 @@ keys mean, and what to do when a member or a revision goes away, is the caller's
 
 from __future__ import annotations
 
+import asyncio
+import math
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from typing import TYPE_CHECKING
@@ -20,9 +22,14 @@ if TYPE_CHECKING:
 # Above so many keys that etcd has counted, a page is taken from a part of the range.
 _PART_KEYS = 10_000
 _FIRST_PAGE_KEYS = 8
-# Bytes and keys of a page: about twice what kube-apiserver asks for at once; and for who must be small.
+# etcd takes no limit in bytes, and loads a whole page even if large values follow small ones.
+# So a page has only this many keys, unless the round trips to a distant member would slow the read.
+_USUAL_PAGE_KEYS = 250
+# The most bytes and keys of a page: about twice what kube-apiserver asks for at once, and with `low_memory`.
 _PAGE = (2 << 20, 1_000)
-_SMALL_PAGE = (512 << 10, 250)
+_SMALL_PAGE = (512 << 10, _USUAL_PAGE_KEYS)
+# A page may grow until it takes this many round trips to fetch and use. Waiting is then a third of the time.
+_ROUND_TRIPS_PER_PAGE = 3
 # So many values of etcd's largest default size still fit into an answer.
 _CAREFUL_PAGE_KEYS = 16
 _NO_END = b"\0"
@@ -51,6 +58,8 @@ class RangeReader:
         self._timeout = timeout
         self._streams = not low_memory
         self._page = _SMALL_PAGE if low_memory else _PAGE
+        # Seconds of the quickest request for a page.
+        self._round_trip = math.inf
 
     async def newest(self, key: bytes = b"\0") -> int:
         """The newest revision of the cluster, which this member then has; `key` may be read."""
@@ -106,8 +115,11 @@ class RangeReader:
         """Read pages. They stay small for the next `refused` keys, which were too large for one answer."""
         window = Window(start, end, _PART_KEYS)
         most_bytes, most_keys = self._page
+        key_limit = _USUAL_PAGE_KEYS
         keys = _FIRST_PAGE_KEYS
+        now = asyncio.get_running_loop().time
         while True:
+            began = now()
             try:
                 answer = await self.client.range(
                     window.position,
@@ -124,18 +136,32 @@ class RangeReader:
                     raise
                 refused, keys = max(refused, keys), max(min(keys // 8, _CAREFUL_PAGE_KEYS), 1)
                 continue
+            self._round_trip = min(self._round_trip, now() - began)
             if answer.kvs:
                 chunk = _chunk(list(answer.kvs))
                 window.passed([entry.key for entry in answer.kvs], answer.count)
                 refused -= len(answer.kvs)
-                most = _CAREFUL_PAGE_KEYS if refused > 0 else most_keys
-                keys = max(1, min(most_bytes * len(answer.kvs) // chunk.size, 4 * keys, most))
+                fitting = most_bytes * len(answer.kvs) // chunk.size
                 yield chunk
                 # Not held while the next one is waited for.
                 del chunk
+                # The last page of a window is not full, so its time says nothing about a full one.
+                if answer.more:
+                    key_limit = min(self._keys_for_distance(keys, now() - began), most_keys)
+                most = _CAREFUL_PAGE_KEYS if refused > 0 else key_limit
+                keys = max(1, min(fitting, 4 * keys, most))
             if not answer.more and not window.widen():
                 return
             del answer
+
+    def _keys_for_distance(self, keys: int, seconds: float) -> int:
+        """Return how many keys a page may have, if `keys` took `seconds` to fetch and use.
+
+        With a round trip of 1 ms, 250 keys in 10 ms stay 250. With one of 100 ms, 250 keys in 110 ms become 681.
+        """
+        if seconds <= 0:  # The loop's clock may be too coarse for a page.
+            return _USUAL_PAGE_KEYS
+        return max(int(keys * _ROUND_TRIPS_PER_PAGE * self._round_trip / seconds), _USUAL_PAGE_KEYS)
 
 
 def _chunk(entries: list[KeyValue]) -> Chunk:
