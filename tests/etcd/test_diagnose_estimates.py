@@ -59,6 +59,8 @@ def test_the_announced_block_is_the_one_that_a_dry_run_expects(etcd_cluster_fact
     cluster = etcd_cluster_factory(size=1)
     member = cluster.members[0]
     plant(cluster, ((b"/mill/parts/%d" % (n % 25), bytes(400_000)) for n in range(320)))
+    # A commit copies the last page. With large values there, the two commands could see different sizes.
+    plant(cluster, ((b"/mill/notes/%d" % n, bytes(200)) for n in range(100)))
     cluster.etcdctl("compact", "--physical", str(member.status().revision))
     slow = Turn(member_id=1, size=100_000_000, seconds=200.0, finished_at=datetime.now(UTC))
 
