@@ -157,7 +157,7 @@ class RangeReader:
     def _keys_for_distance(self, keys: int, seconds: float) -> int:
         """Return how many keys a page may have, if `keys` took `seconds` to fetch and use.
 
-        With a round trip of 1 ms, 250 keys in 10 ms stay 250. With one of 100 ms, 250 keys in 110 ms become 681.
+        At a round trip of 1 ms, 250 keys in 10 ms stay 250. At 100 ms, 250 keys in 110 ms become 681.
         """
         if seconds <= 0:  # The loop's clock may be too coarse for a page.
             return _USUAL_PAGE_KEYS
