@@ -1,23 +1,26 @@
 """Measures what takes the space in a member's file, within seconds.
 
-etcd reports only the total. Live data is read or sampled. Old revisions cannot be listed without loading them
-all into etcd's memory, so they are estimated twice: from how often live keys were written, and from the
-latest revisions, which also show deleted keys.
+etcd reports only the total. Live data is read or sampled here, and `_old_revisions` samples the history.
 """
 
 from __future__ import annotations
 
 import asyncio
-import heapq
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import replace
+from random import Random
 
 from etcdmaint._purge.undeletable import Picks
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
-from etcdmaint.diagnosis._burst import has_lasted
 from etcdmaint.diagnosis._model.deletions import Deletions
+from etcdmaint.diagnosis._old_revisions.draws import KeptHistory
+from etcdmaint.diagnosis._old_revisions.estimate import OldRevisionEstimate
+from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory, Sample
+from etcdmaint.diagnosis._old_revisions.live_keys import LiveKeys
+from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
+from etcdmaint.diagnosis._old_revisions.rounds import MIN_ROUNDS
 from etcdmaint.errors import RevisionCompacted
 from etcdmaint.etcd._link import Link
 from etcdmaint.etcd.client import MemberClient
@@ -28,19 +31,13 @@ from etcdmaint.storage._sampling.parts import Part, PartReader, add_resource, we
 from etcdmaint.storage._watch_cost import present_revision
 from etcdmaint.storage.footprint import ByteRange, Footprint
 from etcdmaint.storage.groups import By, Grouper
-from etcdmaint.storage.latest_changes import MOST_BYTES, latest_changes
 from etcdmaint.storage.sample import ResourceSample
 from etcdmaint.storage.scan import EVERYTHING, Span
-from etcdmaint.storage.usage import Usage, file_bytes, size_of
+from etcdmaint.storage.usage import Usage, file_bytes
 
 READ_WHOLE_BYTES = 128 << 20
 """Up to this size in use, every value is read, unless that takes too long."""
 _READ_SECONDS = 3.0
-# No further step back in history begins after this time.
-_STEPPING_SECONDS = 4.0
-_MOST_KEYS, _LOOKUPS, _LARGEST = 2_000, 60, 20
-# At so many times, the writers of a key with much history are looked up.
-_MOMENTS = 6
 
 Weighted = list[tuple[KeyValue, int]]
 """Revisions, each with the number of revisions that it stands for."""
@@ -50,7 +47,7 @@ class Inventory:
     """Measures one member that has `in_use` bytes. Its methods raise EtcdError and KmsUnavailable.
 
     `live` is exact unless it is `estimated`; `samples` has the resources that were only sampled. `live_size` is
-    what it takes of the file. `old` has the larger estimate of old revisions so far, `old_bytes` their size,
+    what it takes of the file. `old` has a sample of the old revisions, `old_bytes` their estimated size,
     and `old_sampled` whether keys are missing. `cut_short`: whether the sample of live data has not ended.
     `mixed`: whether it has left folders of an application unexplored. The range then ends at the size in use.
     `deletions` finds something only with the revision to which the member is `compacted`.
@@ -69,22 +66,25 @@ class Inventory:
         self.live_size = Footprint().estimate()
         self.samples: list[ResourceSample] = []
         self.picks = Picks(in_use, keyspace, decrypt_for)
-        self.old: Weighted = []
+        self.old: Sample = []
         self.old_bytes = 0
         self.deletions = Deletions(keyspace, decrypt_for, compacted)
         self.estimated = self.old_sampled = self.cut_short = self.mixed = False
         self.half_recounted = False
         """Whether a recount was cut short, so that a folder may have more keys than `live` gives it."""
         self.has_unread_history = False
-        """Whether live keys do not explain the history, and the latest revisions were only a part of it."""
+        """Whether the sample of old revisions may have missed a writer."""
+        self.has_clear_leader = True
+        """Whether that sample is precise enough to tell who wrote most."""
+        self.was_compacted = False
+        """Whether a compaction has dropped the history before it was sampled."""
         self._link = link or Link()
         self._sampling = Sampling(PartReader(client, keep_values=True, link=self._link))
         self._client = client
         self._in_use = in_use
         self._compacted = compacted
         self._reading = keyspace, decrypt_for
-        self._rewritten: Weighted = []
-        self._rewritten_bytes = 0
+        self._live_keys = LiveKeys()
         self._counted_samples = set[int]()
 
     async def count_live(self) -> None:
@@ -139,7 +139,8 @@ class Inventory:
         grouper, footprint = Grouper(keyspace, By.WRITER, decrypt_for), Footprint()
         found = (ResourceSample.of(grouper, *each) for each in self._sampling.resources.items())
         self.samples = sorted(found, key=lambda each: -each.bytes)
-        self.live, self._rewritten, self._rewritten_bytes = Usage(*self._reading), [], 0
+        self.live = Usage(*self._reading)
+        self._live_keys = LiveKeys(self.samples)
         self.picks = Picks(self._in_use, *self._reading)
         self.deletions = Deletions(*self._reading, self._compacted)
         for each in self.samples:
@@ -194,10 +195,7 @@ class Inventory:
             self.live.add(entry, number, among)
             self.picks.add((entry,), number)
             self.deletions.count_live(entry, number)
-            if entry.version > 1:
-                self._rewritten.append((entry, number))
-                self._rewritten_bytes += _earlier_bytes((entry, number))
-        self._rewritten = heapq.nlargest(_MOST_KEYS, self._rewritten, key=_earlier_bytes)
+            self._live_keys.add(entry, number)
 
     async def count_old(self, compacted: int, revision: int) -> None:
         """Estimate the old revisions between these two, after `count_live`."""
@@ -206,118 +204,32 @@ class Inventory:
         negligible = self._in_use // 10 if self.samples else 0
         if rest <= negligible or revision <= max(compacted, 1):
             return
-        with suppress(RevisionCompacted):
-            await self._from_versions(compacted)
-            if self.old_bytes < 0.8 * rest:
-                await self._from_latest(max(compacted, 1), revision, rest)
-                for prefix in self.deletions.prefixes():
-                    lost = await self._keys(prefix, compacted) - await self._keys(prefix, revision)
-                    self.deletions.compare(prefix, lost)
-
-    async def _from_versions(self, compacted: int) -> None:
-        """A key's version counts its writes: those since the compaction have left old revisions."""
-        taken: Weighted = []
-        lookups = 0
-        for entry, number in self._rewritten:
-            lookups += entry.create_revision <= compacted < entry.mod_revision
-            if lookups > _LOOKUPS:
-                break
-            taken.append((entry, number))
-        found: Weighted = []
-        looked_up = 0
-
-        async def add(row: tuple[KeyValue, int]) -> None:
-            nonlocal looked_up
-            entry, number = row
-            first = entry.version if entry.mod_revision <= compacted else 1
-            if entry.create_revision <= compacted < entry.mod_revision:
-                first = (await self._at(entry.key, compacted) or entry).version
-            if entry.version > first:
-                typical = []
-                if looked_up < _LARGEST + 2 * _MOMENTS:
-                    moments = _MOMENTS if 5 * _earlier_bytes(row) > self._rewritten_bytes else 1
-                    looked_up += 2 * moments if moments > 1 else 1
-                    typical = await self._earlier(entry, compacted, moments)
-                if entry.version == first + 1:
-                    for each in typical:
-                        self.deletions.add(each, entry)
-                found.extend(weighted(typical or [entry], number * (entry.version - first)))
-
-        await self._link.each(add, taken)
-        covered = sum(map(_earlier_bytes, taken))
-        self._offer(found, self._rewritten_bytes / max(covered, 1), sampled=self.estimated)
-
-    async def _earlier(self, entry: KeyValue, compacted: int, moments: int) -> list[KeyValue]:
-        """Read earlier revisions of a key: its value may have grown, and its writers may have taken turns."""
-        start, found = max(entry.create_revision, compacted), []
-        for moment in range(moments):
-            revision = start + (entry.mod_revision - start) * (2 * moment + 1) // (2 * moments)
-            if then := await self._at(entry.key, revision):
-                found.append(then)
-                # A write that another follows at once is hardly ever met by chance.
-                if moments > 1 and then.mod_revision > start:
-                    found += filter(None, [await self._at(entry.key, then.mod_revision - 1)])
-        return found
-
-    async def _from_latest(self, oldest: int, revision: int, rest: int) -> None:
-        """Each update or deletion makes one revision old: read some of those."""
-        self.has_unread_history = True
-        # No more than a sample needs: any further revision may be the deletion of a million keys.
-        needed = MOST_BYTES * (revision - oldest) // rest + 1
-        latest = await self._latest(after=max(revision - needed, oldest))
-        if not latest:
+        # The revision may be another member's, which is ahead of this one.
+        kept = KeptHistory(max(compacted, 1), min(revision, await present_revision(self._client)))
+        if kept.length <= 0:
             return
-        self.deletions.count(latest)
-        found = await self._made_old(latest)
-        first = latest[0].mod_revision
-        self.has_unread_history = first > oldest + 1
-        scale = max((revision - oldest) / (latest[-1].mod_revision - first + 1), 1)
-        if found and scale * sum(map(size_of, latest)) > 2 * self._in_use:
-            # These are larger than the others. Their writer must have had the time to make half of the rest.
-            times = rest / 2 / sum(size_of(entry) * number for entry, number in found)
-            reading = self._client, self._reading[0]
-            if times > 1 and not await has_lasted(
-                *reading, latest, found, times=times, oldest=oldest
-            ):
-                scale = 1
-        is_sample = self.has_unread_history or any(number > 1 for _, number in found)
-        self._offer(found, scale, sampled=is_sample)
-
-    async def _made_old(self, latest: list[KeyValue]) -> Weighted:
-        """Find the revisions that these changes have made old."""
-        known, unknown = _with_replaced(latest)
-        # Odd, so that writes that alternate are all met.
-        step = len(unknown) // _LOOKUPS | 1
-        drawn = unknown[::step]
-        before = await self._link.each(lambda kv: self._at(kv.key, kv.mod_revision - 1), drawn)
-        found: Weighted = []
-        for pairs, number in ((known, 1), (zip(drawn, before, strict=True), step)):
-            for change, replaced in pairs:
-                if replaced:
-                    found.append((replaced, number))
-                    self.deletions.add(replaced, change)
-                if change.version == 0:
-                    found.append((change, number))
-        return found
-
-    async def _latest(self, after: int) -> list[KeyValue]:
-        """Read back from the present revision: a burst may have followed the survey."""
-        clock = asyncio.get_running_loop().time
-        deadline = clock() + _STEPPING_SECONDS
-        head = await present_revision(self._client)
-        changes: list[KeyValue] = []
-        windows = latest_changes(self._client, head, head - after, bounded=True)
-        async with aclosing(windows):
-            async for changes in windows:
-                if clock() > deadline:
-                    return changes
-        return changes
-
-    def _offer(self, found: Weighted, scale: float, *, sampled: bool) -> None:
-        size = round(scale * sum(size_of(entry) * number for entry, number in found))
-        if size > self.old_bytes:
-            self.old, self.old_bytes = found, size
-            self.old_sampled = sampled or scale > 1
+        keyspace, decrypt_for = self._reading
+        reader = PastReader(self._client, self._link)
+        random = Random(kept.head)  # noqa: S311  # an unchanged etcd gets the same draws
+        history = KeyHistory(reader, kept, self.deletions, random)
+        grouper = Grouper(keyspace, By.WRITER, decrypt_for)
+        estimate = OldRevisionEstimate(self._live_keys, history, grouper, rest)
+        try:
+            await estimate.run()
+        except RevisionCompacted:
+            self.was_compacted = len(estimate.rounds) < MIN_ROUNDS
+        finally:
+            # Also if the caller's deadline ends it: the finished rounds are an estimate too.
+            self.old = estimate.rounds.sample
+            self.old_bytes = estimate.rounds.bytes
+            self.old_sampled = not estimate.is_exact
+            self.has_unread_history = estimate.may_have_missed_keys
+            self.has_clear_leader = estimate.has_clear_leader
+            self.deletions.count_deleted(self.old)
+        with suppress(RevisionCompacted):
+            for prefix in self.deletions.prefixes():
+                lost = await self._keys(prefix, compacted) - await self._keys(prefix, kept.head)
+                self.deletions.compare(prefix, lost)
 
     async def _keys(self, prefix: bytes, revision: int) -> int:
         span = (prefix, prefix_end(prefix)) if prefix else EVERYTHING
@@ -325,26 +237,6 @@ class Inventory:
             *span, revision=revision, count_only=True, serializable=True
         )
         return answer.count
-
-    async def _at(self, key: bytes, revision: int) -> KeyValue | None:
-        answer = await self._client.range(key, revision=revision, serializable=True)
-        return answer.kvs[0] if answer.kvs else None
-
-
-def _with_replaced(
-    changes: Iterable[KeyValue],
-) -> tuple[list[tuple[KeyValue, KeyValue]], list[KeyValue]]:
-    """Pair updates and deletions with the change that each replaces. Also return those that have none."""
-    pairs, others = [], []
-    last: dict[bytes, KeyValue] = {}
-    for change in changes:
-        if change.version != 1:
-            if replaced := last.get(change.key):
-                pairs.append((change, replaced))
-            else:
-                others.append(change)
-        last[change.key] = change
-    return pairs, others
 
 
 def _counted(resource: ResourceSample, footprint: Footprint) -> Weighted:
@@ -362,8 +254,3 @@ def _least(parts: Sequence[Part]) -> int:
     """The bytes of a resource, if no value is smaller than those read. One place stands only for itself."""
     sizes = [file_bytes(size) for part in parts for size in part.sizes]
     return sum(sizes) + (len(parts) > 1) * sum(part.unread for part in parts) * min(sizes)
-
-
-def _earlier_bytes(row: tuple[KeyValue, int]) -> int:
-    entry, number = row
-    return number * (entry.version - 1) * size_of(entry)

@@ -16,6 +16,7 @@ from etcdmaint.etcd.client import MemberClient
 _SPACING, _WIDEST = 0.01, 16
 # Waits in a row for each second that is allowed near by. A cluster's sample has ten seconds, and up to 200.
 _WAITS: Final = 20
+_SMALL_REQUESTS: Final = 6
 _PROBES, _PROBE_SECONDS = 3, 1.0
 
 _Item = TypeVar("_Item")
@@ -56,6 +57,18 @@ class Link:
             if (quickest := min(quickest, clock() - began)) < _SPACING:
                 break
         return cls(quickest)
+
+    def for_small_requests(self) -> Link:
+        """Return a link that keeps a few requests open also near by, if the member is known to answer quickly.
+
+        On a busy machine, a request for one key or a count mostly waits for a processor.
+        """
+        if not self.is_known_near:
+            return self
+        link = Link(self.round_trip)
+        link._width = _SMALL_REQUESTS
+        link.slots = asyncio.Semaphore(_SMALL_REQUESTS)
+        return link
 
     def allow(self, seconds: float) -> float:
         """Return the seconds for some reading that may take so many near by."""

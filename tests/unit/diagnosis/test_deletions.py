@@ -1,7 +1,6 @@
 """What a plan says of deleted objects, from the writes to the steps. The member is a fake."""
 
 import json
-from contextlib import asynccontextmanager
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -14,8 +13,7 @@ from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.diagnosis._measuring.contents import ContentsReader
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role
-from etcdmaint.etcd.types import KeyValue
-from tests.unit.storage.fake_etcd import FakeEtcd
+from tests.unit.storage.versioned_etcd import VersionedEtcd
 
 from .diagnosing import FULL, MIB, member
 
@@ -24,21 +22,14 @@ OLD, NEW = range(41), range(100, 141)
 MANY, NEXT = range(1000, 2100), range(3000, 4100)
 
 
-class Reports(FakeEtcd):
-    """It has the `OLD` reports from before its compaction, and serves the changes since then."""
-
-    read_timeout = 5
+class Reports(VersionedEtcd):
+    """It has the `OLD` reports from before its compaction."""
 
     def __init__(self, key):
         super().__init__()
         self.key = key
-        self.changes = []
         self.create(OLD)
         self.compacted = self.revision
-
-    def write(self, key, value, lease=0):
-        super().write(key, value, lease)
-        self.changes.append(self.entries.get(key) or KeyValue(key, b"", 0, 0, self.revision))
 
     def create(self, numbers, **metadata):
         managers = [{"manager": "scanner", "time": "2027-01-01T00:00:00Z"}]
@@ -73,28 +64,6 @@ class Reports(FakeEtcd):
         value = {"metadata": {"managedFields": [{"manager": "looper"}]}, "spec": "x" * 9000}
         for _ in numbers:
             self.write(b"/registry/b.io/locks/etl/lock", json.dumps(value).encode())
-
-    async def range(self, key, *end, revision=0, **options):
-        if revision and options.get("count_only"):
-            then = {each.key: each for each in self.changes if each.mod_revision <= revision}
-            last = b"\xff" if end[0] == b"\0" else end[0]
-            inside = [each for each in then.values() if key <= each.key < last and each.version]
-            return SimpleNamespace(count=len(inside))
-        if end or not revision:
-            return await super().range(key, *end, **options)
-        then = [each for each in self.changes if each.key == key and each.mod_revision <= revision]
-        return SimpleNamespace(kvs=[each for each in then[-1:] if each.version])
-
-    @asynccontextmanager
-    async def watch(self, *_, start_revision):
-        async def batches():
-            later = (each for each in self.changes if each.mod_revision >= start_revision)
-            yield SimpleNamespace(events=[SimpleNamespace(kv=each) for each in later])
-
-        yield batches()
-
-    async def lease_count(self, **_):
-        return 0
 
 
 async def told(changes, key=b"/registry/a.io/reports/etl/r-%d", **facts):

@@ -7,8 +7,6 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._measuring.contents import ContentsReader
-from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.storage.activity import Activity, follow
 from etcdmaint.storage.latest_changes import latest_changes
@@ -19,8 +17,6 @@ LARGE = bytes(3 * MIB // 2 - 1000)
 
 
 class Member(FakeEtcd):
-    read_timeout = 5
-
     def __init__(self):
         super().__init__()
         self.changes = []
@@ -34,19 +30,10 @@ class Member(FakeEtcd):
         for _ in range(times):
             self.write(b"/shop/heartbeat", value)
 
-    def burst(self, values, between=0):
+    def burst(self, values):
         for number in range(values):
             self.write(b"/shop/results/%d" % number, LARGE)
             self.write(b"/shop/results/%d" % number, None)
-            self.beat(between)
-
-    async def range(self, key, *end, revision=0, **options):
-        if not revision:
-            return await super().range(key, *end, **options)
-        (last,) = end or [key + b"\0"]
-        then = {each.key: each for each in self.changes if each.mod_revision <= revision}
-        kvs = sorted(each for each in then.values() if key <= each.key < last and each.version)
-        return SimpleNamespace(kvs=kvs[:1], count=len(kvs))
 
     @asynccontextmanager
     async def watch(self, *_, start_revision, **__):
@@ -56,9 +43,6 @@ class Member(FakeEtcd):
 
     async def batches(self, loaded):
         yield batch(loaded[:1000])
-
-    async def lease_count(self, **_):
-        return 0
 
 
 def batch(changes):
@@ -92,56 +76,6 @@ async def test_what_is_written_between_the_steps_counts_too():
     async for _ in latest_changes(member, member.revision, 1000, bounded=True):
         member.burst(2)
     assert max(member.loads) < 12 * MIB
-
-
-async def examined(member, meanwhile=lambda: None):
-    history = SimpleNamespace(compacted_revision=0, revision=member.revision)
-    unknown = []
-    reader = ContentsReader(member, member.in_use, Keyspace(), lambda *_: None, 60, unknown)
-    meanwhile()
-    facts = await reader.add_to(Facts(members=()), history, None)
-    assert max(member.loads) <= 48 * MIB
-    return [each.name for each in facts.rewritten], unknown
-
-
-@pytest.mark.parametrize(("between", "later"), [(0, 0), (0, 300), (0, 900), (29, 0), (31, 0)])
-async def test_diagnose_names_a_burst_that_it_reaches(between, later):
-    member = Member()
-    member.beat(15_000)
-    member.burst(80, between)
-    member.beat(later)
-    assert await examined(member) == (["/shop/results/*"], [])
-
-
-async def test_diagnose_does_not_load_what_was_written_since_its_survey():
-    member = Member()
-    member.burst(80)
-    assert await examined(member, lambda: member.burst(80)) == (["/shop/results/*"], [])
-
-
-async def test_diagnose_names_nobody_if_the_latest_revisions_explain_little():
-    member = Member()
-    member.burst(80)
-    member.beat(1500)
-    named, (why,) = await examined(member)
-    assert named == []
-    assert max(member.loads) < 200, "a sample needs no more of these bytes"
-    assert why.startswith("Who wrote the old revisions: the latest ones explain too little.")
-
-
-@pytest.mark.parametrize("deleted", [True, False])
-async def test_diagnose_does_not_blame_a_few_large_writes_for_the_history_of_a_queue(deleted):
-    member = Member()
-    for number in range(2000):
-        member.write(b"/queue/%d" % number, bytes(30_000))
-        member.write(b"/queue/%d" % number, None)
-    if deleted:
-        member.burst(8)
-    else:
-        for number in (*range(8), 0):
-            member.write(b"/models/%d" % number, LARGE)
-    named, why = await examined(member)
-    assert (named, len(why)) == ([], 1)
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable
 
@@ -12,7 +13,7 @@ from etcdmaint.etcd.types import KeyValue
 
 Folder = tuple[bytes, ...]
 
-# Each costs two counts of its keys. For the others, the latest changes decide.
+# Each costs two counts of its keys. For the others, the samples decide.
 _MOST_FOLDERS = 4
 
 
@@ -35,53 +36,52 @@ class Deletions:
         self._keyspace = keyspace
         self._decrypt_for = decrypt_for
         self._compacted = compacted
-        self._new = Counter[Folder]()
-        self._created = Counter[Folder]()
-        self._deleted = Counter[Folder]()
-        self._refilled = set[Folder]()
+        self._new = Counter[bytes]()
+        self._deleted = Counter[bytes]()
+        self._refilled = set[bytes]()
         self._left: set[tuple[bytes, int]] = set()
+        self._last_revisions: set[tuple[bytes, int]] = set()
 
     def count_live(self, entry: KeyValue, number: int) -> None:
         """Count a present key that stands for so many, if it is newer than the compaction."""
         if entry.create_revision > self._compacted:
-            self._new[folder_of(entry.key, self._keyspace)] += number
+            self._new[self._prefix_of(entry.key)] += number
 
-    def count(self, changes: Iterable[KeyValue]) -> None:
-        """Count the new and the deleted keys among the latest changes."""
-        for each in changes:
-            if each.version < 2:
-                counts = self._created if each.version else self._deleted
-                counts[folder_of(each.key, self._keyspace)] += 1
+    def count_deleted(self, sample: Iterable[tuple[KeyValue, float]]) -> None:
+        """Count the deleted keys that are older than the compaction, from a sample that `add` has seen."""
+        for entry, number in sample:
+            if (entry.key, entry.mod_revision) in self._last_revisions:
+                self._deleted[self._prefix_of(entry.key)] += math.ceil(number)
 
     def add(self, old: KeyValue, change: KeyValue) -> None:
         """Look at a revision, and at the `change` that has replaced it. Raises KmsUnavailable."""
         if old.create_revision > self._compacted:
             return
+        if change.version == 0:
+            self._last_revisions.add((old.key, old.mod_revision))
         if change.version == 0 or (self._is_marked(change) and not self._is_marked(old)):
             self._left.add((old.key, old.mod_revision))
 
     def prefixes(self) -> list[bytes]:
-        """How the keys begin in the few folders that have most of these revisions."""
-        found = Counter(self._prefix_of(key) for key, _ in sorted(self._left))
-        return [prefix for prefix, _ in found.most_common(_MOST_FOLDERS)]
+        """How the keys begin in the few folders that have lost most keys."""
+        return [prefix for prefix, _ in self._deleted.most_common(_MOST_FOLDERS)]
 
     def compare(self, prefix: bytes, lost: int) -> None:
-        """Note how many keys fewer a folder has than at the compaction: `count` sees only the latest."""
-        folder = folder_of(prefix, self._keyspace)
-        lately = self._deleted[folder]
-        # A sample of the present keys can miss the new ones.
-        deleted = max(lost + self._new[folder], lately)
-        if lately and 2 * lost < deleted:
-            self._refilled.add(folder)
+        """Note how many keys fewer a folder has than at the compaction: a sample can miss the new ones."""
+        if 2 * lost < self._deleted[prefix]:
+            self._refilled.add(prefix)
 
     def have_left(self, old: KeyValue) -> bool:
         """Whether this revision is one of them."""
-        folder = folder_of(old.key, self._keyspace)
-        is_replaced = folder in self._refilled or 2 * self._created[folder] > self._deleted[folder]
+        prefix = self._prefix_of(old.key)
+        is_replaced = prefix in self._refilled or 2 * self._new[prefix] > self._deleted[prefix] > 0
         return (old.key, old.mod_revision) in self._left and not is_replaced
 
     def _prefix_of(self, key: bytes) -> bytes:
         folder = folder_of(key, self._keyspace)
+        if len(folder) > 1 and b"." in folder[-1]:
+            # That is an API group, whose resources do not replace each other.
+            folder = tuple(key.lstrip(b"/").split(b"/")[:-1][: len(folder) + 1])
         slashes = key[: len(key) - len(key.lstrip(b"/"))]
         return slashes + b"".join(name + b"/" for name in folder)
 

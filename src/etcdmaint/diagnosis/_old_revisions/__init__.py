@@ -1,0 +1,1 @@
+"""Estimates whose old revisions fill a member, from a sample. Begin with `estimate.py`."""

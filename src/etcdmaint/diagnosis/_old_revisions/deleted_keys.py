@@ -1,0 +1,311 @@
+"""Samples the old revisions of deleted keys, from the keys that existed at drawn revisions.
+
+A key that lived briefly was unlikely to be met, so it stands for that many more. A *visit* counts a range
+of keys at one revision, with one request. Some visits that show unknown keys lead to a search for them, and
+some of the keys found are *followed* to their deletion. Each folder with deleted keys is a range of its own,
+so that a few large values are not lost among many small ones.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field
+from functools import partial
+from statistics import fmean, median_low
+from typing import NamedTuple
+
+from etcdmaint.diagnosis._old_revisions.draws import WeightedRows
+from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory, Sample, scaled
+from etcdmaint.diagnosis._old_revisions.key_search import Found, KeyIndex, KeySearch
+from etcdmaint.diagnosis._old_revisions.live_keys import LiveKeys
+from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.storage.scan import EVERYTHING, Span
+from etcdmaint.storage.usage import size_of
+
+# Folders are looked for at so many revisions. Further ones stay in the ranges between those found.
+_SURVEY_VISITS = 8
+_MAX_FOLDERS = 12
+_TRIAL_REQUESTS = 16
+# What a search is taken to cost, until one has shown it.
+_SEARCH_REQUESTS = 4
+# Before 3.7, etcd loads the value of each key that it lists. Pages stay small until sizes are known.
+_CAREFUL_PAGE_KEYS = 8
+_PAGE_KEYS = 64
+_PAGE_BYTES = 8 << 20
+# At least this share of a range's requests goes into visits, and the rest into searches.
+_VISITS_SHARE = 0.35
+# So many keys of a range are followed to their exact end, to see whether they are written just before it.
+_EXACT_LIVES = 3
+_REMEMBERED_LIVES = 24
+# This share of the draws favors young keys, which may belong to a writer with shorter lives than those known.
+_YOUNG_SHARE = 0.15
+# A request counts as taking at least this long, so that chance does not make a quick count look slow.
+_REQUEST_SECONDS = 0.003
+
+
+class _Candidate(NamedTuple):
+    """A key that a visit has found at a `revision`, and that stands for `number` keys of that visit."""
+
+    entry: KeyValue
+    revision: int
+    number: float
+
+
+@dataclass(slots=True)
+class _KeyRange:
+    """A range of keys, with what its visits have shown. That only decides how later effort is spent."""
+
+    span: Span
+    is_folder: bool = False
+    largest_value: int = 0
+    old_bytes: float = 0.0
+    lives: list[int] = field(default_factory=list)
+    """How many revisions the followed keys have lived."""
+    has_updates: bool = False
+    first_surplus: int | None = None
+    """The number of its unknown keys at the start of the history."""
+    visits: int = 0
+    hits: int = 0
+    """The visits that have shown unknown keys."""
+    searches: int = 0
+    search_requests: int = 0
+    count_seconds: float = math.inf
+    """The time of its quickest count, which passes all deleted keys too."""
+
+    @property
+    def weight(self) -> int:
+        """Its claim to effort, whatever has been found in it."""
+        return 4 if self.is_folder else 1
+
+    @property
+    def page_keys(self) -> int:
+        if not self.largest_value:
+            return _CAREFUL_PAGE_KEYS
+        return max(min(_PAGE_BYTES // self.largest_value, _PAGE_KEYS), 2)
+
+    def lives_from(self, age: int) -> list[int]:
+        """Return the latest lives that a key of this age may have, or a guess if it is older than those."""
+        return [life for life in self.lives[-_REMEMBERED_LIVES:] if life >= age] or [2 * age]
+
+    def plan(self, requests: float, request_seconds: float) -> tuple[int, int]:
+        """Return the visits and the searches that cost about so many `requests` of so many seconds."""
+        visit_cost = max(self.count_seconds // max(request_seconds, _REQUEST_SECONDS), 1)
+        usual_search = self.search_requests / self.searches if self.searches else _SEARCH_REQUESTS
+        # The halves that a search counts add up to one whole count.
+        search_cost = usual_search + visit_cost - 1
+        # Where few visits show anything, all of those can be searched.
+        visits = requests / (visit_cost + search_cost * self.hits / self.visits)
+        visits = max(visits, _VISITS_SHARE * requests / visit_cost)
+        searches = (1 - _VISITS_SHARE) * requests / search_cost
+        return math.ceil(visits), math.ceil(searches)
+
+
+class DeletionSampler:
+    """Call `find_folders` once, and `sample` for each round. Raises EtcdError."""
+
+    def __init__(self, live: LiveKeys, history: KeyHistory) -> None:
+        self._index = KeyIndex(live)
+        self._history = history
+        self._kept = history.kept
+        self._link = history.reader.link
+        self._ranges: list[_KeyRange] = []
+        self._folders = 0
+
+    @property
+    def has_covered_history(self) -> bool:
+        """Whether the history is so short that each revision has probably been visited in each range."""
+        return all(each.visits > 3 * self._kept.length for each in self._ranges)
+
+    @property
+    def has_found_keys(self) -> bool:
+        """Whether any round has found old revisions."""
+        return any(each.old_bytes for each in self._ranges)
+
+    async def find_folders(self) -> None:
+        """Divide all keys into the folders that show unknown keys, and the ranges between them.
+
+        A small trial then shows how long their keys live, which makes the rounds far more precise.
+        """
+        revisions = [self._kept.oldest, *self._kept.draw(_SURVEY_VISITS, self._history.random)]
+        await self._divide(EVERYTHING, revisions)
+        self._ranges.sort(key=lambda each: each.span)
+        await self._link.each(self._try_folder, [each for each in self._ranges if each.is_folder])
+
+    async def _try_folder(self, folder: _KeyRange) -> None:
+        folder.first_surplus = await self._visit(folder, self._kept.oldest)
+        candidates = await self._candidates(folder, _TRIAL_REQUESTS)
+        await self._follow_some(folder, candidates, _EXACT_LIVES)
+
+    async def _divide(self, span: Span, revisions: list[int]) -> None:
+        """Cut one folder with unknown keys out of a span, and go on with what lies before and behind it."""
+        whole = _KeyRange(span)
+        surpluses = await self._link.each(partial(self._visit, whole), revisions)
+        hits = [hit for hit in zip(revisions, surpluses, strict=True) if hit[1] > 0]
+        found: Found = []
+        if hits and self._folders < _MAX_FOLDERS:
+            self._folders += 1
+            revision, surplus = min(hits, key=lambda hit: hit[1])
+            found = await self._search(whole, revision, surplus)
+        if not found:
+            self._ranges.append(whole)
+            return
+        key = found[0][0].key
+        start, end = _folder_span(key, span)
+        folder = _KeyRange((start, end), is_folder=True)
+        self._note_sizes(folder, await self._history.reader.key(key, revision))
+        self._ranges.append(folder)
+        sides = [(span[0], start)] if start > span[0] else []
+        sides += [(end, span[1])] if end != span[1] else []
+        # The other revisions had no unknown keys in the whole span.
+        revisions = [revision for revision, _ in hits]
+        await self._link.each(lambda side: self._divide(side, revisions), sides)
+
+    def _note_sizes(self, folder: _KeyRange, entry: KeyValue | None) -> None:
+        known = self._index.live.known
+        sizes = [known[self._index.keys[at]].size for at in self._index.places(folder.span)]
+        folder.largest_value = max([*sizes, size_of(entry) if entry else 0])
+
+    async def sample(self, requests: int, draws: int) -> Sample:
+        """Return one round's estimate, from visits of about so many `requests`, and `draws` followed keys."""
+        all_bytes = sum(each.old_bytes for each in self._ranges)
+        all_weights = sum(each.weight for each in self._ranges)
+
+        async def sample_range(key_range: _KeyRange) -> Sample:
+            share = key_range.weight / all_weights
+            if all_bytes:
+                # Ranges in which little was found yet keep a part of the effort: they may hide a burst.
+                share = (share + key_range.old_bytes / all_bytes) / 2
+            candidates = await self._candidates(key_range, requests * share)
+            return await self._follow_some(key_range, candidates, 1 + round(draws * share))
+
+        samples = await self._link.each(sample_range, self._ranges)
+        return [row for sample in samples for row in sample]
+
+    async def _candidates(self, key_range: _KeyRange, requests: float) -> list[_Candidate]:
+        """Sample the unknown keys of a range at drawn revisions, with about so many requests."""
+        kept = self._kept
+        visits, searches = key_range.plan(requests, self._history.reader.quickest_seconds)
+        revisions = sorted(kept.draw(min(visits, kept.length), self._history.random))
+        surpluses = await self._link.each(partial(self._visit, key_range), revisions)
+        hits = [hit for hit in zip(revisions, surpluses, strict=True) if hit[1] > 0]
+        guesses = [surplus / kept.chance(revision, revision + 1) for revision, surplus in hits]
+        # A revision with few keys keeps a fair chance: they may be the short-lived ones.
+        floor = fmean(guesses) / 4 if guesses else 0
+        drawn = WeightedRows(hits, [guess + floor for guess in guesses])
+
+        async def new_keys_at(row: tuple[tuple[int, int], float]) -> list[_Candidate]:
+            (revision, surplus), stands_for = row
+            found = await self._search(key_range, revision, surplus)
+            new = [(entry, n) for entry, n in found if entry.create_revision > kept.oldest]
+            new = await self._without_live(new, key_range.page_keys)
+            return [
+                _Candidate(entry, revision, n * stands_for / len(revisions)) for entry, n in new
+            ]
+
+        # Keys that are older than the history are all there at its start, and count only there.
+        first_keys = await self._first_keys(key_range)
+        candidates = [_Candidate(entry, kept.oldest, number) for entry, number in first_keys]
+        for found in await self._link.each(new_keys_at, drawn.draw(searches, self._history.random)):
+            candidates += found
+        return candidates
+
+    async def _follow_some(
+        self, key_range: _KeyRange, candidates: list[_Candidate], draws: int
+    ) -> Sample:
+        drawn = self._weighted(key_range, candidates).draw(draws, self._history.random)
+        followed = await self._link.each(partial(self._follow, key_range), drawn)
+        sample = [row for rows in followed for row in rows]
+        key_range.old_bytes += sum(size_of(entry) * number for entry, number in sample)
+        if sample and key_range.is_folder:
+            largest = max(size_of(entry) for entry, _ in sample)
+            key_range.largest_value = max(key_range.largest_value, largest)
+        return sample
+
+    async def _first_keys(self, key_range: _KeyRange) -> Found:
+        oldest = self._kept.oldest
+        if key_range.first_surplus is None:
+            key_range.first_surplus = await self._visit(key_range, oldest)
+        found = await self._search(key_range, oldest, key_range.first_surplus)
+        return await self._without_live(found, key_range.page_keys)
+
+    async def _visit(self, key_range: _KeyRange, revision: int) -> int:
+        """Count the keys that a range had at a revision, and that are not known."""
+        count, seconds = await self._history.reader.count(key_range.span, revision)
+        surplus = count - self._index.count_at(key_range.span, revision)
+        key_range.count_seconds = min(key_range.count_seconds, seconds)
+        key_range.visits += 1
+        key_range.hits += surplus > 0
+        return surplus
+
+    async def _search(self, key_range: _KeyRange, revision: int, surplus: int) -> Found:
+        if surplus <= 0:
+            return []
+        reader = self._history.reader
+        search = KeySearch(reader, self._index, revision, key_range.page_keys, self._history.random)
+        found = await search.find(key_range.span, surplus)
+        key_range.searches += 1
+        key_range.search_requests += search.requests
+        return found
+
+    async def _without_live(self, found: Found, page_keys: int) -> Found:
+        """Drop keys that still exist, where only a sample of those is known. They would use up the draws."""
+        doubtful = sorted(entry.key for entry, _ in found if self._index.live.is_sampled(entry.key))
+        if not doubtful:
+            return found
+        # One page suffices: `_follow` tells the rest.
+        span = (doubtful[0], doubtful[-1] + b"\0")
+        page = await self._history.reader.page(span, self._kept.head, page_keys)
+        live = {(entry.key, entry.create_revision) for entry in page.kvs}
+        return [row for row in found if (row[0].key, row[0].create_revision) not in live]
+
+    def _weighted(
+        self, key_range: _KeyRange, candidates: list[_Candidate]
+    ) -> WeightedRows[_Candidate]:
+        """Weigh keys by a guess of the revisions that they stand for."""
+        usual: list[float] = []
+        if_dying_now: list[float] = []
+        for entry, revision, number in candidates:
+            born = entry.create_revision
+            if born <= self._kept.oldest:
+                usual.append(number)
+                if_dying_now.append(number)
+                continue
+            lives = key_range.lives_from(revision - born + 1)
+            life = round(len(lives) / sum(1 / each for each in lives))
+            usual.append(number * entry.version / self._kept.chance(born, born + life))
+            if_dying_now.append(number * entry.version / self._kept.chance(born, revision + 1))
+        factor = _YOUNG_SHARE * sum(usual) / max(sum(if_dying_now), 1e-9)
+        weights = [each + factor * young for each, young in zip(usual, if_dying_now, strict=True)]
+        return WeightedRows(candidates, weights)
+
+    async def _follow(self, key_range: _KeyRange, drawn: tuple[_Candidate, float]) -> Sample:
+        """Return the old revisions of a drawn key, scaled by the inverse of its chance to be met."""
+        (entry, revision, number), stands_for = drawn
+        is_new = entry.create_revision > self._kept.oldest
+        born = max(entry.create_revision, self._kept.oldest)
+        exactly = key_range.has_updates or len(key_range.lives) < _EXACT_LIVES
+        usual_life = median_low(key_range.lives_from(revision - born + 1))
+        life = await self._history.follow(entry, revision, usual_life, exactly=exactly)
+        if is_new and life.deleted_at:
+            key_range.lives.append(life.deleted_at - born)
+        key_range.has_updates |= life.last.version > 1
+        if life.deleted_at is None and self._index.live.is_sampled(entry.key):
+            return []  # The sample of live keys stands for it.
+        sample = await self._history.replaced_by_updates(life.last)
+        sample += await self._history.replaced_by_deletion(life)
+        if is_new:
+            number /= self._kept.chance(entry.create_revision, life.deleted_at or self._kept.head)
+        return scaled(sample, number * stands_for)
+
+
+def _folder_span(key: bytes, within: Span) -> Span:
+    """Return the keys with the same first two folders, such as a resource. An API group's name adds one."""
+    names = key.split(b"/")[:-1]
+    depth = 2 + key.startswith(b"/")
+    if b"." in b"".join(names[depth - 1 : depth]):
+        depth += 1
+    prefix = b"".join(name + b"/" for name in names[:depth])
+    if not prefix:
+        return within
+    end = prefix_end(prefix)
+    return max(prefix, within[0]), end if within[1] == EVERYTHING[1] else min(end, within[1])

@@ -1,0 +1,138 @@
+"""Estimates the old revisions of a member, in rounds, until it is clear who wrote most of them.
+
+etcd cannot list old revisions without loading them all into its memory. But each one belongs either to a live
+key (`live_keys.py`) or to a deleted key (`deleted_keys.py`). A *round* samples both, and adds them. Rounds are
+independent, so their spread shows how far their mean can be off.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+from etcdmaint.diagnosis._old_revisions.deleted_keys import DeletionSampler
+from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory
+from etcdmaint.diagnosis._old_revisions.live_keys import LiveKeys, UpdateSampler
+from etcdmaint.diagnosis._old_revisions.rounds import MIN_ROUNDS, Rounds
+from etcdmaint.storage.groups import Grouper
+from etcdmaint.storage.latest_changes import MOST_BYTES
+
+# The effort of a round: live keys that are drawn, requests that search deleted keys, and those followed.
+_LIVE_DRAWS = 24
+_SEARCH_REQUESTS = 120
+_DELETED_DRAWS = 8
+# If finding the folders takes this long, as from afar or on a busy machine, rounds get half that effort.
+_SLOW_SECONDS = 1.0
+_LISTING_SECONDS = 1.0
+# No round begins after the usual time, unless a slow machine has finished too few for an answer.
+_USUAL_SECONDS = 3.0
+_USUAL_ROUNDS = 20
+_MAX_SECONDS = 9.0
+_MAX_ROUNDS = 64
+_MAX_VALUE_BYTES = 96 << 20
+# Standard errors by which the first writer must lead: to be named, and for the rounds to end early.
+_ERRORS_TO_NAME = 2.0
+_ERRORS_TO_END = 3.0
+# An estimate explains the history if it is within this share of its size. Pages are never quite full.
+_TOLERANCE = 0.2
+# In a large etcd, deleted keys are not searched for if live keys leave less than this share unexplained.
+_NEGLIGIBLE_SHARE = 0.1
+
+
+class OldRevisionEstimate:
+    """Estimates who wrote the `expected_bytes` that live data does not explain.
+
+    Its `rounds` can be used wherever `run` is cut short.
+    """
+
+    def __init__(
+        self, live: LiveKeys, history: KeyHistory, grouper: Grouper, expected_bytes: int
+    ) -> None:
+        self.rounds = Rounds(grouper)
+        self.is_exact = False
+        """Whether the rounds have every key with old revisions."""
+        self.may_have_missed_keys = True
+        """Whether a writer can be missing from the rounds."""
+        self._live = live
+        self._history = history
+        self._grouper = grouper
+        self._expected_bytes = expected_bytes
+        self._link = history.reader.link
+        self._is_slow = False
+
+    @property
+    def has_clear_leader(self) -> bool:
+        """Whether the first writer's lead is beyond the error of the sample."""
+        return self.rounds.has_clear_leader(_ERRORS_TO_NAME, self._expected_bytes)
+
+    async def run(self) -> None:
+        """Sample until the answer is clear, or the time is over. Raises EtcdError and KmsUnavailable."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self._link.allow(_MAX_SECONDS)):
+                await self._sample()
+
+    async def _sample(self) -> None:
+        clock = asyncio.get_running_loop().time
+        began = clock()
+        updates = UpdateSampler(self._live, self._history)
+        enough_bytes = (1 - _NEGLIGIBLE_SHARE) * self._expected_bytes
+        if self._live.sampled and updates.guessed_bytes > enough_bytes:
+            await self._add_rounds(MIN_ROUNDS, updates, None)
+            if self._is_settled() and self.rounds.bytes > enough_bytes:
+                self.may_have_missed_keys = False
+                return
+            self.rounds = Rounds(self._grouper)
+        if self._live.sampled:
+            # No more than a sample needs: any further revision may be the deletion of a million keys.
+            revisions = MOST_BYTES * self._history.kept.length // self._expected_bytes + 1
+            revisions = min(revisions, self._history.kept.length)
+            seconds = self._link.allow(_LISTING_SECONDS)
+            await self._live.complete(self._history.reader, seconds, revisions)
+            updates = UpdateSampler(self._live, self._history)
+        deletions = DeletionSampler(self._live, self._history)
+        listed = clock()
+        await deletions.find_folders()
+        self._is_slow = clock() - listed > _SLOW_SECONDS
+        await self._add_rounds(MIN_ROUNDS, updates, deletions)
+        while not self._is_settled() and self._may_go_on(clock() - began):
+            if deletions.has_covered_history and self.has_clear_leader:
+                break
+            await self._add_rounds(2, updates, deletions)
+        self.may_have_missed_keys = bool(self._live.sampled) or not deletions.has_covered_history
+        self.is_exact = updates.is_exact and not deletions.has_found_keys
+
+    def _is_settled(self) -> bool:
+        """Whether the rounds explain the history, and the rest could not change who leads."""
+        unseen = self._expected_bytes - self.rounds.bytes
+        if abs(unseen) > _TOLERANCE * self._expected_bytes:
+            return False
+        return self.rounds.has_clear_leader(_ERRORS_TO_END, self._expected_bytes, max(unseen, 0))
+
+    def _may_go_on(self, seconds: float) -> bool:
+        if len(self.rounds) >= _MAX_ROUNDS or self.rounds.value_bytes > _MAX_VALUE_BYTES:
+            return False
+        is_open = len(self.rounds) < _USUAL_ROUNDS and not self._is_answered()
+        return is_open or seconds < _USUAL_SECONDS
+
+    def _is_answered(self) -> bool:
+        return self.has_clear_leader and 2 * self.rounds.bytes > self._expected_bytes
+
+    async def _add_rounds(
+        self, count: int, updates: UpdateSampler, deletions: DeletionSampler | None
+    ) -> None:
+        effort = 0.5 if self._is_slow else 1
+        # Each of the two samples gets effort by the share that it probably has to explain.
+        live_share = min(updates.guessed_bytes / self._expected_bytes, 1)
+        live_effort = effort * min(0.25 + live_share, 1)
+        deleted_effort = effort * min(1.25 - live_share, 1)
+        if len(self.rounds) >= MIN_ROUNDS:
+            deleted_effort = effort  # That guess has not settled it.
+
+        async def add_round(number: int) -> None:
+            sample = await updates.sample(number, round(_LIVE_DRAWS * live_effort))
+            if deletions:
+                requests = round(_SEARCH_REQUESTS * deleted_effort)
+                sample += await deletions.sample(requests, round(_DELETED_DRAWS * deleted_effort))
+            self.rounds.add(sample)
+
+        await self._link.each(add_round, range(len(self.rounds), len(self.rounds) + count))

@@ -1,0 +1,112 @@
+"""Looks up the past of single keys: when one was deleted, and what its old revisions hold."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from math import isqrt
+from random import Random
+from typing import NamedTuple
+
+from etcdmaint.diagnosis._model.deletions import Deletions
+from etcdmaint.diagnosis._old_revisions.draws import KeptHistory
+from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
+from etcdmaint.etcd.types import KeyValue
+
+Sample = list[tuple[KeyValue, float]]
+"""Old revisions, each with the number of revisions that it stands for."""
+
+# Of a key with larger values, one revision is read where otherwise two are.
+_LARGE_VALUE_BYTES = 128 << 10
+
+
+class Life(NamedTuple):
+    """The `last` revision of a key without its value, as it was at `alive_at`, and when it was deleted."""
+
+    last: KeyValue
+    alive_at: int
+    deleted_at: int | None
+
+
+def scaled(sample: Sample, factor: float) -> Sample:
+    """Return the sample with each revision standing for `factor` times as many."""
+    return [(entry, number * factor) for entry, number in sample]
+
+
+@dataclass(frozen=True, slots=True)
+class KeyHistory:
+    """Reads single keys at past revisions, and shows `deletions` what has replaced them. Raises EtcdError."""
+
+    reader: PastReader
+    kept: KeptHistory
+    deletions: Deletions
+    random: Random
+
+    async def follow(
+        self, entry: KeyValue, seen_at: int, usual_life: int, *, exactly: bool
+    ) -> Life:
+        """Find out how long a key has lived. One that was created again under the same name is another key.
+
+        Unless it is followed `exactly`, the end of a key without updates is found to a fifth of its life.
+        That takes two requests if it has had the `usual_life`.
+        """
+        before_birth = max(entry.create_revision, self.kept.oldest) - 1
+        last = entry
+        alive_at = seen_at
+        gone_at = self.kept.head + 1
+        guesses = [before_birth + usual_life * share // 100 for share in (92, 109)]
+        while gone_at - alive_at > 1:
+            is_close = 5 * (gone_at - alive_at) < alive_at - before_birth
+            if is_close and not exactly and last.version == 1 and gone_at <= self.kept.head:
+                return Life(last, alive_at, (alive_at + gone_at + 1) // 2)
+            # The geometric mean finds a short life in a long history within a few steps.
+            age = isqrt((alive_at - before_birth) * (gone_at - before_birth))
+            middle = max(before_birth + age, alive_at + 1)
+            middle = next((guess for guess in guesses if alive_at < guess < gone_at), middle)
+            then = await self.reader.key(entry.key, middle, keys_only=True)
+            if then and then.create_revision == entry.create_revision:
+                last = then
+                alive_at = middle
+            else:
+                gone_at = middle
+        return Life(last, alive_at, gone_at if gone_at <= self.kept.head else None)
+
+    async def replaced_by_updates(self, last: KeyValue, reads: int = 1) -> Sample:
+        """Sample the kept revisions of a key before its `last` one, at `reads` points of its life.
+
+        A key's version counts its writes, so their number is exact. Its values are read because they may have
+        grown, and because writers may have taken turns.
+        """
+        start = max(last.create_revision, self.kept.oldest)
+        if last.mod_revision <= start:
+            return []
+        first_version = 1
+        if last.create_revision < start:
+            first = await self.reader.key(last.key, start, keys_only=True)
+            first_version = (first or last).version
+        updates = last.version - first_version
+        entries: list[KeyValue] = []
+        for number in range(min(reads, updates)):
+            share = (number + self.random.random()) / min(reads, updates)
+            then = await self.reader.key(last.key, start + int(share * (last.mod_revision - start)))
+            if then is None:
+                continue
+            entries.append(then)
+            if updates > 1 and (reads > 1 or len(then.value) < _LARGE_VALUE_BYTES):
+                # A write that another follows at once is hardly ever met by chance. So read the write
+                # before this one too. The first write takes the last one as its neighbor.
+                later = then if then.version > first_version else last
+                entries += filter(None, [await self.reader.key(last.key, later.mod_revision - 1)])
+        if updates == 1 and entries and last.create_revision <= self.kept.oldest:
+            # That one update may only have marked the object as being deleted.
+            update = await self.reader.key(last.key, last.mod_revision)
+            self.deletions.add(entries[0], update or last)
+        return [(entry, updates / len(entries)) for entry in entries]
+
+    async def replaced_by_deletion(self, life: Life) -> Sample:
+        """Return the last revision of a deleted key with its value, and the record of its deletion."""
+        if life.deleted_at is None:
+            return []
+        entry = await self.reader.key(life.last.key, life.alive_at) or life.last
+        tombstone = KeyValue(entry.key, b"", 0, 0, life.deleted_at)
+        self.deletions.add(entry, tombstone)
+        return [(entry, 1.0), (tombstone, 1.0)]

@@ -1,0 +1,80 @@
+"""Averages independent estimates of the old revisions, and tells from their spread who surely leads. Pure."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from statistics import fmean, stdev
+from typing import Final
+
+from etcdmaint.diagnosis._old_revisions.key_history import Sample
+from etcdmaint.etcd.types import KeyValue
+from etcdmaint.storage.groups import Grouper
+from etcdmaint.storage.usage import size_of
+
+MIN_ROUNDS: Final = 4
+"""The spread of fewer rounds says too little about their error."""
+# A writer with this share of the largest one's bytes is as good an answer.
+_AS_LARGE = 0.9
+# Below this share nobody is blamed alone, so the order of the writers does not matter.
+_LEADING_SHARE = 0.25
+
+
+class Rounds:
+    """The finished rounds. A writer is a field manager, or a folder of keys that name none."""
+
+    def __init__(self, grouper: Grouper) -> None:
+        self._grouper = grouper
+        self._numbers = defaultdict[KeyValue, float](float)
+        self._bytes_by_writer: list[Counter[str]] = []
+        self.value_bytes = 0
+        """The size of the values that are held."""
+
+    def __len__(self) -> int:
+        return len(self._bytes_by_writer)
+
+    def add(self, sample: Sample) -> None:
+        """Add one round's estimate. Raises KmsUnavailable."""
+        sizes = Counter[str]()
+        for entry, number in sample:
+            group = self._grouper.group(entry)
+            sizes[group.by or group.resource] += round(size_of(entry) * number)
+        for entry, number in sample:
+            self.value_bytes += len(entry.value) * (entry not in self._numbers)
+            self._numbers[entry] += number
+        self._bytes_by_writer.append(sizes)
+
+    @property
+    def sample(self) -> Sample:
+        """The mean of the rounds."""
+        return [(entry, number / len(self)) for entry, number in self._numbers.items()]
+
+    @property
+    def bytes(self) -> int:
+        """The estimated size of all old revisions."""
+        return sum(each.total() for each in self._bytes_by_writer) // max(len(self), 1)
+
+    def has_clear_leader(self, errors: float, expected_bytes: int, unseen_bytes: int = 0) -> bool:
+        """Whether no writer is much larger than the first, even if so many standard `errors` are allowed for.
+
+        A sum that misses the `expected_bytes` shows unlucky draws, and up to doubles that allowance.
+        `unseen_bytes` may all belong to one other writer.
+        """
+        if len(self) < MIN_ROUNDS:
+            return False
+        totals = sum(self._bytes_by_writer, Counter[str]())
+        writers = [writer for writer, _ in totals.most_common()]
+        if not writers or totals[writers[0]] < _LEADING_SHARE * totals.total():
+            return True
+        # Few rounds also misjudge their own spread. This is close to Student's t.
+        errors *= 1 + 3 / len(self)
+        mismatch = abs(expected_bytes - self.bytes)
+        for rival in writers[1:] or [""]:
+            leads = [
+                each[writers[0]] - _AS_LARGE * (each[rival] + unseen_bytes)
+                for each in self._bytes_by_writer
+            ]
+            allowance = errors * stdev(leads) / math.sqrt(len(self))
+            if fmean(leads) < max(allowance, min(mismatch, 2 * allowance)):
+                return False
+        return True

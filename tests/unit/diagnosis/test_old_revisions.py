@@ -1,0 +1,195 @@
+"""Who `diagnose` says wrote the old revisions, in workloads with a known truth. The member is a fake."""
+
+from collections import Counter
+from itertools import count
+from random import Random
+from types import SimpleNamespace
+
+import pytest
+
+from etcdmaint.compression.resources import Keyspace
+from etcdmaint.diagnosis._measuring.contents import ContentsReader
+from etcdmaint.diagnosis._old_revisions.draws import KeptHistory, WeightedRows
+from etcdmaint.diagnosis.findings import Facts
+from etcdmaint.etcd._link import Link
+from tests.sampling import soak
+from tests.unit.defrag.pretended import now, timeless
+from tests.unit.storage.versioned_etcd import VersionedEtcd
+from tests.workloads import MIB, SHAPES, Workload, Writer, drawn
+
+LARGE = bytes(3 * MIB // 2 - 1000)
+
+
+def member_with(workload):
+    member = VersionedEtcd()
+    for transaction in workload.before:
+        member.apply(transaction)
+    if workload.before:
+        member.compact()
+    for transaction in workload.after:
+        member.apply(transaction)
+    return member
+
+
+def examine(member, *, seconds=0.004, round_trip=0.001, hidden_bytes=0):
+    """Return the rows, what is not known, and the time. Each request takes so many `seconds`."""
+    member.seconds = seconds
+    history = SimpleNamespace(compacted_revision=member.compacted, revision=member.revision)
+    in_use = member.in_use + hidden_bytes
+
+    async def read():
+        link = Link(round_trip)
+        began = now()
+        reader = ContentsReader(
+            member, in_use, Keyspace(), lambda *_: None, link.allow(10), [], link
+        )
+        facts = await reader.add_to(Facts(members=()), history, None)
+        return SimpleNamespace(
+            rows=facts.rewritten, unknown=" ".join(reader.unknown), seconds=now() - began
+        )
+
+    result = timeless(read())
+    assert max(member.loads) <= 48 * MIB
+    return result
+
+
+def verdict(workload, **how):
+    return workload.verdict(examine(member_with(workload), **how).rows)
+
+
+def two_writers():
+    jobs = Writer("amber", "/app/amber", "jobs", 40_000, 20, 1000, [(0, 0.6)])
+    return Workload([jobs, Writer("birch", "/app/birch", "updates", 10_000, 200, 1500)], Random(1))
+
+
+def write_and_delete(member, folder, values, value=LARGE, beats=0):
+    for number in range(values):
+        member.write(b"%b/%d" % (folder, number), value)
+        member.write(b"%b/%d" % (folder, number), None)
+        beat(member, beats)
+
+
+def beat(member, times):
+    for _ in range(times):
+        member.write(b"/shop/heartbeat", b"x")
+
+
+def test_drawn_rows_stand_for_all_even_if_their_weights_are_poor_guesses():
+    random = Random(1)
+    rows = WeightedRows(range(100), [random.choice([1, 5, 300]) for _ in range(99)] + [9000])
+    totals = [sum(row * number for row, number in rows.draw(20, random)) for _ in range(5000)]
+    assert sum(totals) / len(totals) == pytest.approx(sum(range(100)), rel=0.05)
+
+
+def test_revisions_are_drawn_with_the_stated_chances():
+    kept = KeptHistory(100, 110)
+    drawn_revisions = Counter(kept.draw(5000, Random(1)))
+    chances = {revision: 5000 * kept.chance(revision, revision + 1) for revision in range(100, 110)}
+    assert drawn_revisions == pytest.approx(chances, abs=3)
+
+
+@pytest.mark.parametrize("one_resource", [False, True])
+@pytest.mark.parametrize("seed", range(3))
+def test_the_largest_of_drawn_writers_is_named(seed, one_resource):
+    assert verdict(drawn(seed, one_resource=one_resource)) == "right"
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("one_resource", [False, True])
+def test_no_wrong_writer_is_named_in_a_hundred_drawn_workloads(one_resource):
+    verdicts = Counter(verdict(drawn(seed, one_resource=one_resource)) for seed in range(100, 200))
+    assert verdicts["wrong"] == 0
+    assert verdicts["off"] <= 5
+    assert verdicts["silent"] <= 10
+
+
+QUICK_SHAPES = ["a busy key among too many to list", "a key that was busy among many"]
+QUICK_SHAPES += ["a few large keys beside more bytes in small ones", "jobs with values of 1 MB"]
+QUICK_SHAPES += ["many serial keys are replaced"]
+
+
+@pytest.mark.parametrize("shape", [*QUICK_SHAPES, *soak(*sorted(SHAPES.keys() - QUICK_SHAPES))])
+def test_the_largest_writer_is_named_where_a_sample_is_hard_to_draw(shape):
+    assert verdict(Workload(SHAPES[shape], Random(1))) == "right"
+
+
+def test_a_member_that_answers_slowly_is_still_sampled():
+    assert verdict(two_writers(), seconds=0.04) == "right"
+
+
+def test_a_distant_member_is_sampled_within_a_hundred_round_trips():
+    workload = two_writers()
+    result = examine(member_with(workload), seconds=0.1, round_trip=0.1)
+    assert workload.verdict(result.rows) == "right"
+    assert result.seconds < 10
+
+
+def test_nobody_is_named_if_the_time_ends_before_the_error_is_known():
+    result = examine(member_with(two_writers()), seconds=0.3, round_trip=None)
+    assert result.rows == ()
+    assert "Who wrote the old revisions" in result.unknown
+
+
+def test_what_is_written_during_the_diagnosis_does_not_count():
+    workload = two_writers()
+    member = member_with(workload)
+    key = next(each.key for each in member.changes if b"birch" in each.key)
+    value = bytes(10_000)
+    member.before_request = lambda: [member.write(key, value) for _ in range(40)]
+    assert workload.verdict(examine(member).rows) == "right"
+
+
+def test_a_busy_key_that_is_deleted_during_the_diagnosis_still_counts():
+    member = VersionedEtcd()
+    for _ in range(100):
+        member.write(b"/shop/state/cart", bytes(100_000))
+        beat(member, 3)
+    requests = count()
+    member.before_request = lambda: next(requests) or member.write(b"/shop/state/cart", None)
+    assert [each.name for each in examine(member).rows] == ["/shop/state/cart"]
+
+
+@pytest.mark.parametrize("requests", [0, 30, 200])
+def test_a_compaction_during_the_diagnosis_is_reported_and_nobody_is_named(requests):
+    member = member_with(two_writers())
+    answered = count()
+    member.before_request = lambda: next(answered) == requests and member.compact()
+    result = examine(member)
+    assert result.rows == ()
+    assert "etcd was compacted meanwhile" in result.unknown
+
+
+@pytest.mark.parametrize(("beats", "later"), [(0, 0), (0, 300), (0, 900), (29, 0), (31, 0)])
+def test_a_burst_of_short_lives_is_found_behind_many_small_writes(beats, later):
+    member = VersionedEtcd()
+    beat(member, 15_000)
+    write_and_delete(member, b"/shop/results", 80, beats=beats)
+    beat(member, later)
+    result = examine(member)
+    assert ([each.name for each in result.rows], result.unknown) == (["/shop/results/*"], "")
+
+
+def test_a_few_large_last_writes_are_not_blamed_for_the_history_of_a_queue():
+    member = VersionedEtcd()
+    write_and_delete(member, b"/mill/queue", 2000, bytes(30_000))
+    write_and_delete(member, b"/mill/models", 8)
+    first = examine(member).rows[0]
+    assert (first.name, first.percent) == ("/mill/queue/*", pytest.approx(83, abs=10))
+
+
+def test_nobody_is_named_if_a_larger_writer_may_have_been_missed():
+    result = examine(member_with(two_writers()), hidden_bytes=50 * MIB)
+    assert result.rows == ()
+    assert "a sample explains too little" in result.unknown
+
+
+def test_nobody_is_named_if_the_sample_cannot_tell_two_writers_apart():
+    """Few of the jobs are met, so the estimate of their bytes is rough."""
+    member = VersionedEtcd()
+    for _ in range(30):
+        member.write(b"/shop/state/cart", LARGE)
+        write_and_delete(member, b"/shop/results", 1, beats=300)
+    result = examine(member)
+    assert result.rows == ()
+    assert "a sample cannot tell who wrote most" in result.unknown
