@@ -211,6 +211,10 @@ class CompressionController(Controller[TrackedConfiguration]):
             with suppress(Unavailable):
                 await self._deps.resolver.resolve(it.obj)
             reference = self._deps.resolver.reference(it.obj)
+            by_fallback = reference.kind is not spec.cluster_ref.kind
+            if by_fallback:
+                # This also holds if the etcd cannot be reached, and only the status has its ID.
+                it.etcd = replace(it.etcd, by_fallback=True)
             target = await self._deps.clusters.find(it.ref.namespace, reference)
             cluster = await self._connect(it.ref, target, connection)
             prefix = target.kubernetes_prefix
@@ -219,7 +223,7 @@ class CompressionController(Controller[TrackedConfiguration]):
                 target=target,
                 cluster_id=cluster.cluster_id,
                 unproven=unproven,
-                by_fallback=reference.kind is not spec.cluster_ref.kind,
+                by_fallback=by_fallback,
             )
             if unproven:
                 return cluster, Condition(None, "NotThisCluster", unproven)
@@ -264,8 +268,8 @@ class CompressionController(Controller[TrackedConfiguration]):
     def _list_preceding(self, it: TrackedConfiguration) -> list[TrackedConfiguration]:
         """The objects that would win a conflict with this one, the strongest first.
 
-        A tenant's object counts only in its own namespace: its etcd can show any ID and any keys. It also
-        counts against an object that would displace it but for the fallback, or both would publish.
+        A tenant's object counts only in its own namespace: its etcd can show any ID and any keys. But one that
+        needs no fallback counts against every object that does, or both would steer the same gateways.
         """
 
         def rank(each: TrackedConfiguration) -> tuple[bool, bool, bool, str, str]:
@@ -274,14 +278,13 @@ class CompressionController(Controller[TrackedConfiguration]):
             created = str(each.obj["metadata"].get("creationTimestamp") or "")
             return each.etcd.by_fallback, not named, not trusted, created, each.ref.uid
 
-        def counts_everywhere(each: TrackedConfiguration) -> bool:
-            trusted = each.ref.namespace in self._control_plane_namespaces
-            return trusted or str(each.ref) == self._migration_object
-
         def counts(other: TrackedConfiguration) -> bool:
-            if other.ref.namespace == it.ref.namespace or counts_everywhere(other):
+            if other.ref.namespace == it.ref.namespace:
                 return True
-            return it.etcd.by_fallback and counts_everywhere(it)
+            if it.etcd.by_fallback and not other.etcd.by_fallback:
+                return True
+            allowed = other.ref.namespace in self._control_plane_namespaces
+            return allowed or str(other.ref) == self._migration_object
 
         others = (each for each in self if not each.deleting and counts(each))
         return sorted((each for each in others if rank(each) < rank(it)), key=rank)

@@ -5,6 +5,7 @@ import pytest
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.cli.compression.object import CompressionObject
 from etcdmaint.cli.options import ObjectName
+from etcdmaint.errors import ClusterNotFound
 from etcdmaint.handlers.compression import controller
 from etcdmaint.kube.client import Forbidden, NotFound
 from etcdmaint.kube.resources import ETCD_CLUSTERS
@@ -16,6 +17,7 @@ from tests.unit.handlers.compression.world import (
     NOTHING,
     PUBLISHED,
     World,
+    entry,
 )
 from tests.unit.handlers.discovery import SERVED, discovering
 
@@ -69,6 +71,7 @@ async def test_the_connection_is_meant_only_if_etcd_cluster_is_proven_absent(
         (("idle", "kube-system"), ("working", "ns")),
         (("kube-etcd", "kube-system"), ("working", "kube-system")),
         (("kube-etcd", "kube-system"), ("working", "ns")),
+        (("idle", "default"), ("working", "ns")),
     ],
 )
 async def test_an_upgrade_displaces_no_object_that_works(world, monkeypatch, idle, working):
@@ -114,6 +117,32 @@ async def test_the_loser_stays_one_when_the_fallback_ends(world, monkeypatch, re
     assert world.said("Published", "older") == CONFLICT
     assert ("working", "Conflict") not in world.events
     assert list(world.maps) == ["working-storage-compression"]
+
+
+async def test_a_loser_with_an_invalid_policy_stays_one_while_its_etcd_cannot_be_reached(
+    world, monkeypatch
+):
+    """Its status does not say Conflict, and still has the ID of the etcd."""
+    world.ids["broken"] = world.ids["etcd"]
+    reference = {"clusterRef": {"name": "broken", "kind": "EtcdCluster"}}
+    world.put("older", entry(algorithm="None", minSize=63) | reference)
+    world.put("working", AUDITED, creationTimestamp=LATER)
+    async with world.running():
+        await world.a_few_rounds()
+    assert world.said("Published", "older") == ("False", "InvalidSpec")
+
+    successor = restarted(world, monkeypatch, SERVED["EtcdConnection"])
+    find = successor.find
+
+    async def find_unless_broken(namespace, ref):
+        if ref.name == "broken":
+            raise ClusterNotFound("its EtcdConnection was deleted")
+        return await find(namespace, ref)
+
+    successor.find = find_unless_broken
+    async with successor.running():
+        await successor.a_few_rounds()
+    assert successor.said("Published", "working") == PUBLISHED
 
 
 async def test_an_older_object_for_a_real_etcd_cluster_still_wins(world):
