@@ -10,10 +10,15 @@ import pytest
 
 from etcdmaint.cli.commands.connect import NAME, NAMESPACE
 from etcdmaint.defrag.run import Timing
+from etcdmaint.errors import TLSFailed
+from etcdmaint.etcd.access import Tls
+from etcdmaint.etcd.endpoint import Endpoint
+from etcdmaint.kube.targets.clusters import Clusters
 from tests.cluster.objects import path_of
 from tests.life.scenes import Scene
 from tests.life.virtual.etcd import Etcd
 from tests.life.virtual.loop import VirtualLoop
+from tests.life.virtual.rpc import _Call
 from tests.life.virtual.stage import VirtualStage
 from tests.life.virtual.store import Store
 
@@ -98,6 +103,28 @@ class Stage(VirtualStage):
         self.network.hosts[f"{member.name}.invalid"] = to
         self.etcd.changed()
 
+    def change_target(self, monkeypatch, *, tls, seeds=None):
+        """Give the EtcdConnection other credentials, and perhaps endpoints. A full etcd takes no PATCH."""
+        find = Clusters.find
+
+        async def find_changed(*arguments):
+            target = await find(*arguments)
+            access = replace(target.access, tls=tls, last_seen=None)
+            return replace(target, seeds=seeds or target.seeds, access=access)
+
+        monkeypatch.setattr(Clusters, "find", find_changed)
+
+    def refuse(self, tls):
+        """Have the members of this etcd fail each handshake with these credentials."""
+        connect = self.network._connect
+
+        async def connect_or_refuse(call, now):
+            await connect(call, now)
+            if call.caller._connection._tls is tls and call.member.etcd is self.etcd:
+                raise TLSFailed("the certificate is of another CA")
+
+        self.network._connect = connect_or_refuse
+
     async def require_protection(self):
         assert await self.until(self.is_protected, NOTICED_WITHIN)
         await self.fill()
@@ -179,5 +206,69 @@ def test_one_address_that_leads_elsewhere_ends_no_rescue_whose_members_are_cut_o
         assert not stage.has_said("OutcomeUnknown")
         assert stage.protection().status is False
         assert f"waits for member {at_work.name}" in stage.protection().message
+
+    stage.play(story)
+
+
+def test_the_credentials_of_another_etcd_do_not_hide_that_the_voters_answer(stage, monkeypatch):
+    async def story():
+        at_work = await stage.fill_until("turn")
+        stage.lead_astray(at_work)
+        stage._strangers.clear()  # A person chooses that etcd, so it may be changed.
+        tls = Tls(ca=b"of the other etcd")
+        stage.refuse(tls)
+        stage.change_target(monkeypatch, tls=tls, seeds=(Endpoint.parse(at_work.url),))
+        await stage.sleep(Timing().settle_limit)
+        assert not stage.has_said(GIVES_UP)
+
+    stage.play(story)
+
+
+def test_a_renewed_certificate_is_no_choice_of_another_etcd(stage, monkeypatch):
+    async def story():
+        stage.api.serve("PATCH", CONNECTION, {"spec": {"compaction": None}})
+        at_work = await stage.fill_until("turn")
+        for member in stage.etcd.members:
+            stage.reroute(member, None)
+        stage.lead_astray(at_work)
+        stage.change_target(monkeypatch, tls=Tls(ca=b"renewed"))
+        await stage.sleep(Timing().settle_limit)
+        assert not stage.has_said(GIVES_UP)
+
+    stage.play(story)
+
+
+@pytest.fixture
+def shared_advertised_address(monkeypatch):
+    """As with k0s, all members advertise one address. It leads to the first, and endpoints list them all."""
+    member_list = _Call.MemberList
+
+    def with_one_address(call, request):
+        answer = member_list(call, request)
+        for member in answer.members:
+            member.client_urls = ["http://host-0.invalid:2379"]
+        return answer
+
+    monkeypatch.setattr(_Call, "MemberList", with_one_address)
+
+
+def test_one_advertised_address_does_not_stand_for_all_voters(stage, shared_advertised_address):
+    async def story():
+        stage.api.serve("PATCH", CONNECTION, {"spec": {"compaction": None}})
+        await stage.fill_until("turn")
+        for member in stage.etcd.members:
+            stage.reroute(member, None)
+        stage.lead_astray(stage.etcd.members[0])
+        await stage.sleep(Timing().settle_limit)
+        assert not stage.has_said(GIVES_UP)
+
+    stage.play(story)
+
+
+def test_a_restore_shows_at_the_addresses_that_were_in_use(stage, shared_advertised_address):
+    async def story():
+        await stage.fill_until("turn")
+        await stage.restore_at(["host-1", "host-2"])
+        assert await stage.until(lambda: stage.has_said(GIVES_UP), NOTICED_WITHIN)
 
     stage.play(story)

@@ -65,6 +65,7 @@ class ClusterClient:
         )
         self._members: dict[int, Member] = {}
         self._clients: dict[int, MemberClient] = {}
+        self._last_endpoints: dict[int, Endpoint] = {}
         self._others: dict[Endpoint, MemberClient] = {}
         self._faults: dict[int, EtcdError] = {}
         self._refreshing = asyncio.Lock()
@@ -146,6 +147,10 @@ class ClusterClient:
             for endpoint in self._addresses(self._members[member_id])[0]:
                 return endpoint
         return self.client(member_id).endpoint
+
+    def last_endpoint(self, member_id: int) -> Endpoint:
+        """Return where the member was last reached, else as `endpoint`. That need not be what it advertises."""
+        return self._last_endpoints.get(member_id) or self.endpoint(member_id)
 
     def _addresses(self, member: Member) -> tuple[list[Endpoint], Sequence[Exception]]:
         """Where to look for a member, and why not elsewhere."""
@@ -406,6 +411,7 @@ class ClusterClient:
             await client.close()
             raise
         self._clients[member.id] = client
+        self._last_endpoints[member.id] = client.endpoint
         self._faults.pop(member.id, None)
 
     async def _log_in(self, timeout: float) -> str:

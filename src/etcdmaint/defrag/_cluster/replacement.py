@@ -9,11 +9,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection
+from contextlib import suppress
 
 from etcdmaint.defrag._cluster.view import ClusterView
-from etcdmaint.errors import EtcdError, WrongMember
+from etcdmaint.errors import ClusterNotHealthy, EtcdError, WrongMember
 from etcdmaint.etcd.calls import MemberIdentity
 from etcdmaint.etcd.client import MemberClient
+from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 from etcdmaint.etcd.types import Member
 
@@ -25,11 +27,13 @@ async def is_replaced(view: ClusterView, failure: BaseException | None, timeout:
     """
     if not view.connected or not (view.is_redirected or isinstance(failure, WrongMember)):
         return False
-    # The connection only knows why each member was lost, and not what is at its address by now.
-    voters = [member for member in view.cluster.members if not member.is_learner]
-    async with asyncio.TaskGroup() as group:
-        probes = [group.create_task(_probe(view, member, timeout)) for member in voters]
-    return is_gone([probe.result() for probe in probes], is_redirected=view.is_redirected)
+    # The probes use the target's present credentials, which may be those of the other etcd.
+    with suppress(EtcdError, ClusterNotHealthy):
+        await view.cluster.refresh()
+        return False
+    # A renewed certificate also changes the target, but nobody has chosen another etcd by that.
+    is_redirected = view.is_redirected and not view.has_endpoints_of(view.target)
+    return is_gone(await _probe_voters(view, timeout), is_redirected=is_redirected)
 
 
 def is_gone(voters: Collection[Unreachable | None], *, is_redirected: bool) -> bool:
@@ -46,11 +50,32 @@ def is_gone(voters: Collection[Unreachable | None], *, is_redirected: bool) -> b
     return is_redirected or 2 * taken_over > len(voters) or taken_over + stopped == len(voters)
 
 
-async def _probe(view: ClusterView, member: Member, timeout: float) -> Unreachable | None:
-    """Dial a member anew. Return why it does not answer at its address, or None if it does."""
+async def _probe_voters(view: ClusterView, timeout: float) -> list[Unreachable | None]:
+    """Dial the last address of each voter anew, and return what is found for each voter.
+
+    The connection only knows why each member was lost, and not what is at its address by now.
+    An address counts for one voter only: with k0s, all members advertise the same loopback address.
+    """
+    voters = [member for member in view.cluster.members if not member.is_learner]
+    voter_at: dict[Endpoint, Member] = {}
+    for member in voters:
+        with suppress(EtcdError):
+            voter_at.setdefault(view.cluster.last_endpoint(member.id), member)
+    async with asyncio.TaskGroup() as group:
+        probes = [
+            group.create_task(_probe(view, member, endpoint, timeout))
+            for endpoint, member in voter_at.items()
+        ]
+    not_probed = [Unreachable.UNKNOWN] * (len(voters) - len(probes))
+    return [*(probe.result() for probe in probes), *not_probed]
+
+
+async def _probe(
+    view: ClusterView, member: Member, endpoint: Endpoint, timeout: float
+) -> Unreachable | None:
+    """Return why the member does not answer at this address, or None if it does."""
     identity = MemberIdentity(view.cluster.cluster_id, member.id)
     try:
-        endpoint = view.cluster.endpoint(member.id)
         async with MemberClient(
             endpoint, view.target.access, timeout=timeout, identity=identity
         ) as client:

@@ -61,6 +61,10 @@ class ClusterConnection:
         """Whether there is one."""
         return self._cluster is not None
 
+    def has_endpoints_of(self, target: Target) -> bool:
+        """Return whether the connection was made with the endpoints of this target."""
+        return self.connected and set(self._route[0]) == set(target.seeds)
+
     async def connect(self, target: Target, *, same_cluster: bool = False) -> ClusterClient:
         """Connect to the target, or keep the connection when the way there is still the same.
 
