@@ -27,6 +27,7 @@ from etcdmaint.api.vocabulary import (
 from etcdmaint.defrag.scheduling import _withheld as withheld
 from etcdmaint.defrag.scheduling._back_off import back_off
 from etcdmaint.defrag.scheduling._explanation import explained, with_retry
+from etcdmaint.defrag.scheduling._run_results import with_results
 from etcdmaint.defrag.scheduling._triggers import (
     awaits_free_space,
     is_space_freed,
@@ -42,7 +43,6 @@ from etcdmaint.defrag.scheduling.policy_record import (
     active_condition,
     expired_runs,
     healthy_condition,
-    with_results,
 )
 from etcdmaint.defrag.scheduling.schedule import Schedule, jitter, parse_schedule
 from etcdmaint.errors import InvalidInput

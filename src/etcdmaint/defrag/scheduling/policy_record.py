@@ -1,7 +1,4 @@
-"""What an EtcdDefragPolicy knows of its runs and its cluster, and what it says of them in its status.
-
-A run counts once: when it is over and the status still calls it active.
-"""
+"""What an EtcdDefragPolicy knows of its runs and its cluster, and what it says of them in its status."""
 
 from __future__ import annotations
 
@@ -17,23 +14,18 @@ from etcdmaint.api.defrag import EtcdDefragStatus
 from etcdmaint.api.fields import format_time
 from etcdmaint.api.metadata import asks_for_dry_run
 from etcdmaint.api.policy import (
-    ActiveRun,
-    DefragmentedMember,
     EtcdDefragPolicy,
     EtcdDefragPolicyStatus,
     LastRun,
     WhenSpec,
 )
-from etcdmaint.api.vocabulary import Cause, Outcome, Phase, PolicyCondition, PolicyResult, Role
-from etcdmaint.defrag._checks.quota import EXPIRING_KEYS
+from etcdmaint.api.vocabulary import Cause, Phase, PolicyCondition, PolicyResult
 from etcdmaint.defrag.rule import MemberSizes, is_fragmented, is_over_quota_share
-from etcdmaint.defrag.scheduling._empty_runs import NOTHING_TO_DO, RECHECKING, SHARES, is_empty
-from etcdmaint.defrag.scheduling._skipped_leader import skipped_leader, with_low
+from etcdmaint.defrag.scheduling._empty_runs import NOTHING_TO_DO, RECHECKING
 from etcdmaint.errors import SpaceExceeded, UnsafeEtcdVersion
 
 _CLUSTER_FAULTS = (PolicyResult.CLUSTER_NOT_FOUND, PolicyResult.CLUSTER_PAUSED)
 _KEPT: Final = 20
-_LONGEST_INTERVAL = timedelta(days=30)
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,138 +104,6 @@ class Situation:
     """Whether a measurement is overdue. Without samples and without this, the first is awaited."""
     outdated_at: datetime | None = None
     """Earlier samples trigger nothing: any run has defragmented the cluster then, or a pause has ended."""
-
-
-def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
-    """The status with what became of the runs that it calls active, and of the last attempt."""
-    status, attempt = it.status, it.attempt
-    last, failures = status.last_run, 0 if edited else status.failures or 0
-    unsuccessful_ticks = None if edited else status.unsuccessful_ticks
-    successful = status.last_successful_time
-    skipped = None if edited else status.skipped_leader
-    counts_empty = last is not None and last.reason in (NOTHING_TO_DO, RECHECKING)
-    members = {member.member_id: member.defragmented_at for member in status.members}
-    awaited = {run.name for run in status.active}
-    if attempt is not None and attempt.result is PolicyResult.CREATED:
-        awaited.add(attempt.run.name)
-        reason = RECHECKING if counts_empty else None
-        last = LastRun(
-            name=attempt.run.name, cause=attempt.run.cause, phase=Phase.PENDING, reason=reason
-        )
-        if skipped and it.samples:
-            skipped = with_low(skipped, it.samples[-1].members)
-    elif attempt is not None and attempt.result is PolicyResult.STAMP_FAILED:
-        last = LastRun(
-            name=attempt.run.name,
-            cause=attempt.run.cause,
-            phase=Phase.FAILED,
-            reason=attempt.result.value,
-            completed_at=it.now,
-        )
-        failures = 1 if counts_empty else failures + 1
-    for run in sorted(it.runs, key=lambda run: run.ended):
-        if not run.phase.terminal or run.name not in awaited:
-            continue
-        found = EtcdDefragStatus.of(run.obj)
-        cause = last.cause if last and last.name == run.name else None
-        empty = cause in SHARES and is_empty(found)
-        if empty != counts_empty:
-            failures = 0  # Empty runs and failed ones do not lengthen each other's waits.
-        counts_empty = empty
-        if empty or run.phase is Phase.FAILED or _left_standing(it, cause, run):
-            failures += 1
-        elif cause is Cause.NO_SPACE or (cause in (None, Cause.SCHEDULE) and run.dry):
-            pass  # the next measurement tells, or nothing does
-        else:
-            failures = 0
-        if run.phase is Phase.COMPLETE:
-            unsuccessful_ticks, skipped = None, skipped_leader(found, skipped, it.now)
-            successful = successful if run.dry else found.completed_at
-        for row in found.members:
-            if (
-                row.outcome is Outcome.DEFRAGMENTED
-                and row.member_id is not None
-                and row.finished_at
-            ):
-                members[row.member_id] = row.finished_at
-        end = find_condition(found.conditions, run.phase) or {}
-        last = LastRun(
-            name=run.name,
-            cause=cause,
-            phase=run.phase,
-            reason=NOTHING_TO_DO if empty else str(end.get("reason") or run.phase),
-            reclaimed=found.reclaimed,
-            completed_at=found.completed_at,
-        )
-    stays = _alarm_stays(it, last)
-    if stays is False and last is not None:
-        failures = 0
-        if last.reason == SpaceExceeded.reason:
-            last = last.model_copy(update={"reason": str(Phase.COMPLETE)})
-    elif stays and last is not None and last.reason != SpaceExceeded.reason:
-        last, failures = last.model_copy(update={"reason": SpaceExceeded.reason}), failures + 1
-    if (
-        last is not None
-        and last.phase is Phase.PENDING
-        and last.name not in {r.name for r in it.runs}
-    ):
-        last = last.model_copy(update={"phase": None, "reason": "Deleted"})
-        failures = 0 if counts_empty else failures
-    return status.model_copy(
-        update={
-            "observed_generation": it.generation,
-            "active": tuple(
-                ActiveRun(name=run.name)
-                for run in sorted(it.runs, key=lambda run: run.name)
-                if not run.phase.terminal
-            ),
-            "last_run": last,
-            "last_successful_time": successful,
-            "failures": failures or None,
-            "unsuccessful_ticks": unsuccessful_ticks,
-            "skipped_leader": skipped,
-            "members": tuple(
-                DefragmentedMember(member_id=member_id, defragmented_at=at)
-                for member_id, at in sorted(members.items())
-                if abs(it.now - at) < _LONGEST_INTERVAL
-            ),
-        }
-    )
-
-
-def _left_standing(it: Situation, cause: Cause | None, run: OwnRun) -> bool:
-    """Whether a member still exceeds the share that caused the run, by the sizes that the run recorded.
-
-    An idle etcd does not update its size in use. For NOSPACE, `_alarm_stays` reads the next measurement.
-    """
-    when = it.policy.spec.when
-    if cause in (None, Cause.SCHEDULE, Cause.NO_SPACE) or when is None:
-        return False
-    rows = EtcdDefragStatus.of(run.obj).members
-    if run.dry or not any(
-        row.outcome is Outcome.DEFRAGMENTED or row.reason == EXPIRING_KEYS for row in rows
-    ):
-        return True
-    for row in rows:
-        size = row.db_size_before if row.db_size_after is None else row.db_size_after
-        if size is not None and row.role is not Role.LEARNER and row.reason != EXPIRING_KEYS:
-            sizes = MemberSizes(size, row.db_size_in_use_before or 0, row.quota_bytes)
-            if exceeds_share(when, cause, sizes):
-                return True
-    return False
-
-
-def _alarm_stays(it: Situation, last: LastRun | None) -> bool | None:
-    """Whether the alarm is armed after the last run, which was made for it; None where that is not known."""
-    if last is None or (last.cause, last.phase) != (Cause.NO_SPACE, Phase.COMPLETE):
-        return None
-    if (
-        not it.samples
-        or was_before(it.samples[-1], last.completed_at)
-        or not it.samples[-1].healthy
-    ):
-        return None
-    return it.samples[-1].no_space
 
 
 def active_condition(
