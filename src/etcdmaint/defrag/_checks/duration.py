@@ -21,8 +21,7 @@ from etcdmaint.quantities import rough_duration
 async def within_time_limit(it: Candidate) -> Result:
     """The turn is expected to end before anything restarts the member."""
     turns, member_id, size = it.turns, it.row.member_id, it.row.db_size_in_use_before or 0
-    turns.full = it.seen.is_full
-    probes = await turns.probes(member_id)
+    probes = await turns.prepare(member_id, full=it.seen.is_full)
     budget, kept = turns.budget(probes), turns.relevant(it.earlier_turns, probes)
     if it.deps.is_rescue or turns.full or reads_first(it):
         prediction = turn_limit.predict(member_id, size, turns.own, kept)

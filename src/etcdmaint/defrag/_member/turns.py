@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 from typing import Any
@@ -124,7 +125,7 @@ class Turns:
         self.last_probes: dict[int, Probes] = {}
         """What `probes` has last found for each member."""
         self.full = False
-        """Whether NOSPACE was armed at the last decision: no controller can renew a Lease then."""
+        """Whether NOSPACE was armed at the last `prepare`. No controller can renew a Lease then."""
 
     def relevant(self, kept: Sequence[Turn], probes: Probes) -> list[Turn]:
         """Return the earlier turns that count for a member with these probes."""
@@ -134,16 +135,23 @@ class Turns:
         now = self._deps.clock.now()
         return [turn for turn in kept if holds_back(turn, limit) and not is_forgiven(turn, now)]
 
+    async def prepare(self, member_id: int, *, full: bool) -> Probes:
+        """Begin the decision about a member's turn, and return the member's liveness probes.
+
+        `full` says whether NOSPACE is armed. It applies to that turn until its outcome is recorded.
+        """
+        self.full = full
+        return await self.probes(member_id)
+
     async def estimate(
         self, member_id: int, size: int, *, full: bool = False
     ) -> tuple[float, Budget]:
-        """How many seconds a member with so many bytes in use is expected to take, and may take.
+        """Return the expected seconds and the budget for a member with `size` bytes in use.
 
-        `full`: NOSPACE is armed.
+        `full` says whether NOSPACE is armed, for this estimate alone.
         """
-        self.full = full
         prediction = predict(member_id, size, self.own, await self.read_kept())
-        return prediction.seconds, self.budget(await self.probes(member_id))
+        return prediction.seconds, self._budget(await self.probes(member_id), full=full)
 
     async def learn(
         self,
@@ -154,47 +162,65 @@ class Turns:
         presumed: bool = False,
         at_most: float = 0.0,
     ) -> None:
-        """Remember for how many seconds a member was seen at work, for this run and for later ones.
+        """Record a finished turn, for this run and for later ones.
 
-        They are 0 where that is not known. `at_most`: after so many it had stopped. That a member restarted
-        must be kept: raises what is in the way of it, to be tried again.
+        `seconds` is how long the member was seen defragmenting, or 0 if that is unknown. `presumed` says that
+        the restart was not seen, but cannot be ruled out. `at_most` is the seconds after which the member
+        had certainly stopped, or 0.
+
+        Raises EtcdError if a restart could not be stored and the caller should try again.
         """
         size = row.db_size_in_use_before or 0
         turn = Turn(
             member_id=row.member_id,
+            # A size without its time would give a wrong rate. A restart needs its size in any case.
             size=size if seconds or restarted else 0,
             seconds=seconds,
             finished_at=self._deps.clock.now(),
             read=self.reads.get(row.member_id, 0.0) if seconds else 0.0,
         )
         if restarted:
-            probes = await self.probes(row.member_id)
-            limit = self._restart_limit(probes)
-            doubtful = not is_explained(seconds, limit)
-            if doubtful and limit is not None:
-                turn = replace(turn, seconds=max(seconds, at_most))
-            budget = self.budget(probes).seconds
-            turn = replace(
-                turn, restarted=True, presumed=presumed, doubtful=doubtful, budget=budget
-            )
-        try:
-            kept = await self.read_kept()
-            earlier = restart_of(turn.member_id, kept)
-            turn = replace(turn, repeated=restarted and earlier is not None)
-            if restarted or earlier or turn.size >= TELLING_SIZE:
-                await self._lock.put(TURNS_KEY, encode(with_turn(kept, turn)))
-        except (EtcdError, LockLost) as error:
-            if restarted and isinstance(error, SpaceExceeded | LockLost):
-                self._record.note(
-                    f"Later runs do not know that {row.name} restarted ({error}): to limit their "
-                    f"time, set {self._view.target.fields.max_turn}"
-                )
-            elif restarted:
-                raise
-        if not restarted:
+            turn = await self._as_restart(replace(turn, presumed=presumed), at_most)
+            await self._store_restart(turn, row.name)
+        else:
+            # Without this turn, later runs only predict less well.
+            with suppress(EtcdError, LockLost):
+                await self._store(turn)
             self.own.append(turn)
+        # Only a rescue has a `presence`.
         if presence := self._deps.presence:
             presence.note_turn(turn)
+
+    async def _as_restart(self, turn: Turn, at_most: float) -> Turn:
+        """Return the turn marked as a restart, with its budget and whether a time limit explains it."""
+        probes = await self.probes(turn.member_id)
+        limit = self._restart_limit(probes)
+        # The member must have been seen working until its limit was near: of 60 s, for over 60 / 1.5 = 40 s.
+        unexplained = not is_explained(turn.seconds, limit)
+        if unexplained and limit is not None:
+            # Keep the upper bound, by which `holds_back` judges whether the limit can be the cause.
+            turn = replace(turn, seconds=max(turn.seconds, at_most))
+        budget = self.budget(probes).seconds
+        return replace(turn, restarted=True, doubtful=unexplained, budget=budget)
+
+    async def _store_restart(self, turn: Turn, member_name: str) -> None:
+        """Store a restart. If etcd is full or the lock is lost, add a note to the run's result instead."""
+        try:
+            await self._store(turn)
+        except (SpaceExceeded, LockLost) as error:
+            self._record.note(
+                f"Later runs do not know that {member_name} restarted ({error}): to limit their "
+                f"time, set {self._view.target.fields.max_turn}"
+            )
+
+    async def _store(self, turn: Turn) -> None:
+        """Add a turn to the history in etcd. Raises EtcdError or LockLost."""
+        history = await self.read_kept()
+        has_restarted_before = restart_of(turn.member_id, history) is not None
+        turn = replace(turn, repeated=turn.restarted and has_restarted_before)
+        # A small turn is worth a write only if it clears the member's earlier restart.
+        if turn.restarted or has_restarted_before or turn.size >= TELLING_SIZE:
+            await self._lock.put(TURNS_KEY, encode(with_turn(history, turn)))
 
     async def read_kept(self) -> tuple[Turn, ...]:
         """Read the recent turns on this etcd."""
@@ -220,9 +246,15 @@ class Turns:
         return restart_limit(probes, self._view.target.controllers, self._max_turn)
 
     def budget(self, probes: Probes) -> Budget:
-        """Return how long a turn may take."""
-        target, wanted = self._view.target, self._max_turn
+        """Return how long the prepared turn may take: `maxTurn`, or else what the liveness probes allow."""
+        return self._budget(probes, full=self.full)
+
+    def _budget(self, probes: Probes, *, full: bool) -> Budget:
+        target = self._view.target
+        max_turn = self._max_turn
         has_own_limit = self._deps.request.max_turn is not None
         source = target.fields.request_max_turn if has_own_limit else target.fields.max_turn
-        budget = budget_of(probes, wanted, source)
-        return budget if self.full or wanted is not None else within(budget, target.controllers)
+        budget = budget_of(probes, max_turn, source)
+        # Without `maxTurn`, an enforced deadline for the controllers' Leases can shorten the budget. It does
+        # not apply under NOSPACE, when the controllers cannot renew their Leases anyway.
+        return budget if full or max_turn is not None else within(budget, target.controllers)
