@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import math
 
-from etcdmaint.clock import _accompanied, wait_for_event
+from etcdmaint.clock import Clock, _accompanied, wait_for_event
 from etcdmaint.defrag._absence import describe_absence, reports_absence
 from etcdmaint.defrag._checks.result import BoundedWait
 from etcdmaint.defrag._cluster.view import PAUSED, ClusterView, Connect
@@ -37,6 +37,28 @@ from etcdmaint.errors import (
 )
 from etcdmaint.etcd.client import RpcObserver
 from etcdmaint.etcd.cluster import ClusterClient
+
+
+class _WaitTimer:
+    """Measures for how long the steps of a run have made no progress."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._since: float | None = None
+        self._is_bounded = False
+
+    def reset(self) -> None:
+        """End the wait, because a step has succeeded."""
+        self._since = None
+
+    def seconds_waited(self, error: EtcdmaintError) -> float:
+        """Return the age of the wait that `error` continues, or begin a new wait."""
+        # A BoundedWait ends by itself and does not count against `--wait`, so it is timed separately.
+        is_bounded = isinstance(error, BoundedWait)
+        if self._since is None or is_bounded != self._is_bounded:
+            self._since = self._clock.monotonic()
+            self._is_bounded = is_bounded
+        return self._clock.monotonic() - self._since
 
 
 class Sweep:
@@ -91,46 +113,59 @@ class Sweep:
         return RunResult(self._record.durable, ending)
 
     async def _take_steps(self, steps: Steps, admission: Admission) -> Ending:
-        """Step after step. What defers one is waited for, here and nowhere else."""
-        clock, record, limit = self._deps.clock, self._record, self._deps.timing.settle_limit
-        deferred: float | None = None
-        bounded = False
+        """Take steps until the run ends, and return how it ended.
+
+        A step that cannot go on raises an error, and this loop waits and tries again. To cut the run short,
+        the loop sets `steps.over`, and the following steps end the run.
+        """
+        timer = _WaitTimer(self._deps.clock)
         while True:
             self._deps.leadership.assert_held()
             try:
                 if (ending := await steps.step()) is not None:
                     return ending
-                deferred = None
+                timer.reset()
             except RunOver as over:
                 steps.over = over
             except LockLost as lost:
                 steps.over = RunOver(Ending.HELD, lost.reason, str(lost))
             except StopRequested:
-                if not record.unsaved:
+                # After a failed write, take another step, which saves the record first.
+                if not self._record.unsaved:
                     raise
             except (LeadershipLost, RunGone):
                 raise
             except EtcdmaintError as error:
-                if self._deps.stop.is_set() and not record.at_stake:
-                    raise StopRequested("asked to stop") from error
-                if deferred is None or bounded != isinstance(error, BoundedWait):
-                    deferred, bounded = clock.monotonic(), isinstance(error, BoundedWait)
-                waited = clock.monotonic() - deferred
-                unwritten = record.unsaved and isinstance(error, KubeError)
-                # An uninstall deletes the operator's rights while it stops, and they do not come back.
-                denied = self._deps.stop.is_set() and error.reason == "Forbidden"
-                if (
-                    unwritten
-                    and not record.state.in_flight
-                    and (denied or waited >= limit or await self._lock.blocks_rescue())
-                ):
-                    # Others may have the cluster. What is known is found out again, as after a crash.
-                    raise
-                if steps.over is None and (hopeless := self._hopeless(error, waited)):
-                    steps.over = hopeless
-                else:
-                    await admission.before_wait(error, waited)
-                    await self._wait(error, waited)
+                await self._wait_or_give_up(steps, admission, error, timer.seconds_waited(error))
+
+    async def _wait_or_give_up(
+        self, steps: Steps, admission: Admission, error: EtcdmaintError, waited: float
+    ) -> None:
+        """Handle the `error` of a step, after `waited` seconds without progress: sleep, or set `steps.over`.
+
+        Raises StopRequested, or `error` itself, if the run must be left without a terminal phase.
+        """
+        # A run that is asked to stop keeps waiting only while a member may be defragmenting.
+        if self._deps.stop.is_set() and not self._record.at_stake:
+            raise StopRequested("asked to stop") from error
+        if await self._gives_up_saving(error, waited):
+            # `run` releases the lock for others. Unsaved progress is found out again, as after a crash.
+            raise error
+        if steps.over is None and (over := self._hopeless(error, waited)):
+            steps.over = over
+        else:
+            await admission.before_wait(error, waited)
+            await self._wait(error, waited)
+
+    async def _gives_up_saving(self, error: EtcdmaintError, waited: float) -> bool:
+        """Return whether `error` is a failed write of the record that is not worth another attempt."""
+        write_failed = self._record.unsaved and isinstance(error, KubeError)
+        if not write_failed or self._record.state.in_flight:
+            return False
+        # An uninstall deletes the operator's rights while it stops, and they do not come back.
+        if self._deps.stop.is_set() and error.reason == "Forbidden":
+            return True
+        return waited >= self._deps.timing.settle_limit or await self._lock.blocks_rescue()
 
     def _hopeless(self, error: EtcdmaintError, waited: float) -> RunOver | None:
         """Why the run does not wait any longer for what has deferred it, or None."""
