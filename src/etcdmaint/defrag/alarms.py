@@ -7,7 +7,7 @@ its quota by its own fresh word. CORRUPT is never disarmed.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple
@@ -158,69 +158,127 @@ async def _find_cut_off(
 
 
 async def _settle(lock: RunLock) -> bool:
-    view, record, timeout = lock.view, lock.record, lock.deps.timing.rpc_timeout
+    """Disarm NOSPACE unless something forbids it. Return whether it is, or may be, still armed."""
+    view = lock.view
     await view.reach_somehow()
-    seen = present = await view.observe()
-    if presence := lock.deps.presence:
-        # A member that may soon be back counts with its last size: a full file would arm NOSPACE again.
-        last = {m.id: status for m in seen.down if (status := presence.expected(m.id))}
-        seen = replace(
-            seen,
-            members=(*seen.members, *(m for m in seen.down if m.id in last)),
-            statuses={**seen.statuses, **last},
-            down=tuple(m for m in seen.down if m.id not in last),
-        )
-    done = {row.member_id for row in record.state.with_outcome(Outcome.DEFRAGMENTED)}
-    runs = {m.id: is_running(seen, m.id) for m in seen.down if m.started and m.id not in done}
-    for member in (each for each in seen.down if each.id in runs):
-        record.note(
-            f"Member {member} cannot be reached and was left out: it may still run. "
-            "Defragment it when it answers"
-            if runs[member.id]
-            else f"Member {member} is down and was left out: its file was not defragmented, and may raise "
-            "NOSPACE again when it is back. Defragment it then",
-            "MemberUnreachable" if runs[member.id] else "MemberDown",
-        )
-    client = view.client(prefer=seen.leader)
+    observed = await view.observe()
+    counted = _with_returning_members(lock, observed)
+    may_be_running = _report_left_out(lock, counted)
+    client = view.client(prefer=counted.leader)
     alarms: Collection[Alarm]
     try:
-        alarms = await client.alarms(timeout=timeout)
+        alarms = await client.alarms(timeout=lock.deps.timing.rpc_timeout)
     except EtcdError:
         # The alarm RPC is a raft proposal and needs a quorum; Status knows the alarms without one.
-        alarms = seen.alarms
+        alarms = counted.alarms
     armed = {alarm.member_id for alarm in alarms if alarm.kind is AlarmKind.NOSPACE}
     if not armed:
-        await end_hold(lock, client, present)
+        await end_hold(lock, client, observed)
         return False
-    answering = [m.id for m in seen.members if seen.status(m.id) is not None]
-    quotas = {i: member_sizes(view.target, seen, i).quota for i in answering}
-    before = {row.member_id: row.db_size_before or 0 for row in record.state.rows}
-    # The alarm may be that of a removed member, and an earlier run of a rescue may have shrunk the files.
-    full_size = min(before.get(member_id, max(before.values(), default=0)) for member_id in armed)
-    full_size = max(full_size, presence.largest_file if presence else 0)
+    quotas = {
+        member.id: member_sizes(view.target, counted, member.id).quota
+        for member in counted.members
+        if counted.status(member.id) is not None
+    }
     field = view.target.fields.quota
     share = lock.deps.request.disarm_below
-    if kept := list(_obstacles(alarms, seen, quotas, field, full_size, share)):
-        reason = "LearnerFull" if all(each.of_learner for each in kept) else "AlarmKept"
-        record.note(f"NOSPACE stays armed: {kept[0].text}", reason)
-        first = min(kept, key=lambda each: each.cause)
-        record.alarm_left = AlarmLeft(
-            _cause(first, record.state), f"NOSPACE stays armed: {first.text}"
-        )
+    obstacles = list(_obstacles(alarms, counted, quotas, field, _full_size(lock, armed), share))
+    if obstacles:
+        _report_obstacles(lock, obstacles)
         return True
-    if hold := await find_hold(lock, present):
-        record.note(f"NOSPACE stays armed: {hold}", "AlarmKept")
-        record.alarm_left = AlarmLeft(
+    if hold := await find_hold(lock, observed):
+        lock.record.note(f"NOSPACE stays armed: {hold}", "AlarmKept")
+        lock.record.alarm_left = AlarmLeft(
             Kept.HOLD, "NOSPACE stays armed: more writes could harm a member"
         )
         return True
-    await view.compare(present)
+    await view.compare(observed)
+    all_disarmed = await _disarm(lock, client, counted, armed)
+    without_quota = [m.id for m in observed.voters if quotas.get(m.id) == UNKNOWN_QUOTA]
+    # While an alarm remains, a test write shows nothing about the members that were left out.
+    left_out = may_be_running if all_disarmed else set()
+    if not await _stays_disarmed(lock, client, counted, armed, without_quota, left_out):
+        return True
+    lock.record.alarm_left = None  # A disarm whose answer was lost has worked.
+    await end_hold(lock, client, observed)
+    return False
+
+
+def _with_returning_members(lock: RunLock, observation: Observation) -> Observation:
+    """In a rescue: count each down member that may soon be back as present, with its last status.
+
+    If its file is still full, it would arm NOSPACE again.
+    """
+    if not (presence := lock.deps.presence):
+        return observation
+    last_statuses = {m.id: status for m in observation.down if (status := presence.expected(m.id))}
+    return replace(
+        observation,
+        members=(*observation.members, *(m for m in observation.down if m.id in last_statuses)),
+        statuses={**observation.statuses, **last_statuses},
+        down=tuple(m for m in observation.down if m.id not in last_statuses),
+    )
+
+
+def _report_left_out(lock: RunLock, observation: Observation) -> set[int]:
+    """Add a note for each down member that was not defragmented. Return those that may still be running."""
+    defragmented = {row.member_id for row in lock.record.state.with_outcome(Outcome.DEFRAGMENTED)}
+    may_be_running = set()
+    for member in observation.down:
+        if not member.started or member.id in defragmented:
+            continue
+        running = is_running(observation, member.id)
+        if running:
+            lock.record.note(
+                f"Member {member} cannot be reached and was left out: it may still run. "
+                "Defragment it when it answers",
+                "MemberUnreachable",
+            )
+        else:
+            lock.record.note(
+                f"Member {member} is down and was left out: its file was not defragmented, and may raise "
+                "NOSPACE again when it is back. Defragment it then",
+                "MemberDown",
+            )
+        # None means that no voter's metrics show whether it runs.
+        if running is not False:
+            may_be_running.add(member.id)
+    return may_be_running
+
+
+def _full_size(lock: RunLock, armed: set[int]) -> int:
+    """Return the size of the file that raised the alarm, which stands in for an unknown quota."""
+    sizes_before = {row.member_id: row.db_size_before or 0 for row in lock.record.state.rows}
+    # The alarm may be that of a removed member, which has no row.
+    largest = max(sizes_before.values(), default=0)
+    full_size = min(sizes_before.get(member_id, largest) for member_id in armed)
+    # An earlier run of a rescue may have shrunk the files.
+    presence = lock.deps.presence
+    return max(full_size, presence.largest_file if presence else 0)
+
+
+def _report_obstacles(lock: RunLock, obstacles: Sequence[_Obstacle]) -> None:
+    """Record why NOSPACE stays armed: the first obstacle as a note, and the most urgent for the advice."""
+    record = lock.record
+    reason = "LearnerFull" if all(obstacle.of_learner for obstacle in obstacles) else "AlarmKept"
+    record.note(f"NOSPACE stays armed: {obstacles[0].text}", reason)
+    most_urgent = min(obstacles, key=lambda obstacle: obstacle.cause)
+    record.alarm_left = AlarmLeft(
+        _cause(most_urgent, record.state), f"NOSPACE stays armed: {most_urgent.text}"
+    )
+
+
+async def _disarm(
+    lock: RunLock, client: MemberClient, observation: Observation, armed: set[int]
+) -> bool:
+    """Disarm NOSPACE for each member in `armed`, and report it. Return whether every call succeeded."""
+    record = lock.record
     disarmed: list[str] = []
     for member_id in sorted(armed):
-        name = seen.name(member_id)
+        name = observation.name(member_id)
         try:
             await lock.assert_ours(client)
-            await client.disarm(member_id, AlarmKind.NOSPACE, timeout=timeout)
+            await client.disarm(member_id, AlarmKind.NOSPACE, timeout=lock.deps.timing.rpc_timeout)
             disarmed.append(name)
         except EtcdError as error:
             # One that fails does not stop the others.
@@ -230,28 +288,44 @@ async def _settle(lock: RunLock) -> bool:
         names = ", ".join(disarmed)
         record.event(Severity.NORMAL, "AlarmDisarmed", f"NOSPACE disarmed for {names}")
         record.note(f"{DISARMED} for {names}", "AlarmDisarmed")
-    unknown = [m.id for m in present.voters if quotas.get(m.id) == UNKNOWN_QUOTA]
-    if unknown:
+    return len(disarmed) == len(armed)
+
+
+async def _stays_disarmed(
+    lock: RunLock,
+    client: MemberClient,
+    observation: Observation,
+    armed: set[int],
+    without_quota: Sequence[int],
+    left_out: set[int],
+) -> bool:
+    """Return whether NOSPACE is known to be gone after the disarming. If not, record why.
+
+    The sizes prove nothing for voters `without_quota` and for members that were `left_out`. So test writes
+    first make those check their own quota. `armed` has the members that had the alarm before.
+    """
+    record = lock.record
+    timeout = lock.deps.timing.rpc_timeout
+    if without_quota:
+        field = lock.view.target.fields.quota
         record.note(
             f"The quota is not known, so the size of the full file stood in for it: set {field}"
         )
     try:
-        for member_id in unknown:
-            await _check_quota(view.cluster.client(member_id), timeout)
-        may_run = {i for i in runs if runs[i] is not False and len(disarmed) == len(armed)}
-        for member_id in sorted(await _find_cut_off(lock, client, may_run, armed)):
-            record.note(f"Member {seen.name(member_id)} {CUT_OFF}", "MemberCutOff")
-        again = await client.alarms(timeout=timeout)
+        for member_id in without_quota:
+            await _check_quota(lock.view.cluster.client(member_id), timeout)
+        for member_id in sorted(await _find_cut_off(lock, client, left_out, armed)):
+            record.note(f"Member {observation.name(member_id)} {CUT_OFF}", "MemberCutOff")
+        alarms = await client.alarms(timeout=timeout)
     except EtcdError as error:
         record.note(f"whether NOSPACE is gone is not known: {error}", "AlarmArmed")
         record.alarm_left = record.alarm_left or AlarmLeft(
             Kept.NOT_KNOWN, "NOSPACE may still be armed"
         )
-        return True
-    left = [seen.name(alarm.member_id) for alarm in again if alarm.kind is AlarmKind.NOSPACE]
-    if left:
-        _keep(lock, Kept.ARMED_AGAIN, f"NOSPACE is still armed for {', '.join(left)}", "AlarmArmed")
-    else:
-        record.alarm_left = None  # A disarm whose answer was lost has worked.
-        await end_hold(lock, client, present)
-    return bool(left)
+        return False
+    names = [observation.name(a.member_id) for a in alarms if a.kind is AlarmKind.NOSPACE]
+    if names:
+        _keep(
+            lock, Kept.ARMED_AGAIN, f"NOSPACE is still armed for {', '.join(names)}", "AlarmArmed"
+        )
+    return not names
