@@ -27,6 +27,7 @@ from etcdmaint.defrag.scheduling.policy_record import (
     OwnRun,
     Situation,
     exceeds_share,
+    triggered_run_prefix,
     was_before,
 )
 from etcdmaint.errors import SpaceExceeded
@@ -105,8 +106,10 @@ class _Results:
         last_run = self._last_run
         # The status keeps the cause of the last run only.
         cause = last_run.cause if last_run and last_run.name == run.name else None
-        was_empty = cause in SHARES and is_empty(run_status)
-        self._update_streak(run, cause, was_empty=was_empty)
+        thresholds = _triggering_thresholds(self._situation, run, last_run)
+        was_empty = bool(thresholds) and is_empty(run_status)
+        was_futile = any(_was_futile(self._situation, each, run) for each in thresholds)
+        self._update_streak(run, cause, was_empty=was_empty, was_futile=was_futile)
         if run.phase is Phase.COMPLETE:
             now = self._situation.now
             self._unsuccessful_ticks = None
@@ -124,12 +127,14 @@ class _Results:
             completed_at=run_status.completed_at,
         )
 
-    def _update_streak(self, run: OwnRun, cause: Cause | None, *, was_empty: bool) -> None:
+    def _update_streak(
+        self, run: OwnRun, cause: Cause | None, *, was_empty: bool, was_futile: bool
+    ) -> None:
         """Lengthen the streak after an empty, failed or futile run, and end it after a success."""
         if was_empty != self._is_empty_streak:
             self._streak = 0  # Empty runs and failed ones do not lengthen each other's waits.
         self._is_empty_streak = was_empty
-        if was_empty or run.phase is Phase.FAILED or _was_futile(self._situation, cause, run):
+        if was_empty or was_futile or run.phase is Phase.FAILED:
             self._streak += 1
         # `check_alarm` judges a run for NOSPACE. A dry run proves nothing.
         elif cause is not Cause.NO_SPACE and not (cause in (None, Cause.SCHEDULE) and run.dry):
@@ -195,14 +200,34 @@ def _defragmentation_times(run: EtcdDefragStatus) -> dict[int, datetime]:
     }
 
 
-def _was_futile(situation: Situation, cause: Cause | None, run: OwnRun) -> bool:
-    """Return whether a threshold caused the run, and the run defragmented nothing or left a voter above it.
+def _triggering_thresholds(
+    situation: Situation, run: OwnRun, last_run: LastRun | None
+) -> list[Cause]:
+    """Return the thresholds that may have triggered a run. A scheduled run has none."""
+    if last_run is None or last_run.cause is None:
+        return []
+    if last_run.name == run.name:
+        return [last_run.cause] if last_run.cause in SHARES else []
+    # A later run has replaced this one in the status, as `concurrencyPolicy: Allow` permits. The name still
+    # shows that `spec.when` triggered this run, but not by which threshold.
+    when = situation.policy.spec.when
+    if when is None or not run.name.startswith(triggered_run_prefix(situation.policy)):
+        return []
+    thresholds = {
+        Cause.QUOTA_USAGE: when.quota_usage_above,
+        Cause.FRAGMENTATION: when.fragmentation_above,
+    }
+    return [cause for cause, threshold in thresholds.items() if threshold is not None]
+
+
+def _was_futile(situation: Situation, cause: Cause, run: OwnRun) -> bool:
+    """Return whether the run defragmented nothing, or left a voter above the threshold `cause`.
 
     This goes by the sizes that the run recorded, because an idle etcd does not update its size in use.
     A leader that was skipped for its expiring keys does not count: `_skipped_leader.py` times its retry.
     """
     when = situation.policy.spec.when
-    if cause is None or cause not in SHARES or when is None:
+    if when is None:
         return False
     rows = EtcdDefragStatus.of(run.obj).members
     if run.dry or not any(

@@ -43,6 +43,7 @@ from etcdmaint.defrag.scheduling.policy_record import (
     active_condition,
     expired_runs,
     healthy_condition,
+    triggered_run_prefix,
 )
 from etcdmaint.defrag.scheduling.schedule import Schedule, jitter, parse_schedule
 from etcdmaint.errors import InvalidInput
@@ -198,7 +199,7 @@ def _on_condition(it: Situation, status: EtcdDefragPolicyStatus) -> _Step:
     cause = trigger(it, status)
     if not isinstance(cause, Cause):
         return _Step(reason=cause)
-    name = f"{it.policy.metadata.name}-when-{_minutes(it.now)}"
+    name = f"{triggered_run_prefix(it.policy)}{_minutes(it.now)}"
     run = NewRun(name=name, cause=cause, shares=shares_of(it, cause))
     freed = cause is Cause.NO_SPACE and is_space_freed(it, status)
     if not freed and (wait := back_off(it, status)):

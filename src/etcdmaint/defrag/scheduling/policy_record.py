@@ -106,6 +106,11 @@ class Situation:
     """Earlier samples trigger nothing: any run has defragmented the cluster then, or a pause has ended."""
 
 
+def triggered_run_prefix(policy: EtcdDefragPolicy) -> str:
+    """Return how the names of the runs begin that `spec.when` triggers."""
+    return f"{policy.metadata.name}-when-"
+
+
 def active_condition(
     it: Situation, status: EtcdDefragPolicyStatus, told: Attempt | None
 ) -> Condition:

@@ -265,6 +265,29 @@ def test_only_a_run_that_has_helped_ends_the_back_off(finished, cause, failures)
     assert after(finished, cause).failures == failures
 
 
+@pytest.mark.parametrize(
+    ("members", "failures", "reason"),
+    [
+        pytest.param([SHRUNK, row()], 4, "Complete", id="futile"),
+        pytest.param([SHRUNK], None, "Complete", id="successful"),
+        pytest.param([row(reason="BelowThreshold")], 1, "NothingToDo", id="empty"),
+    ],
+)
+@pytest.mark.parametrize("is_overtaken", [False, True])
+def test_a_triggered_run_counts_the_same_if_a_tick_has_created_another_since(
+    members, failures, reason, is_overtaken
+):
+    """P12, P25."""
+    runs = [run("Complete", "nightly-when-1", members=members)]
+    before = last(Cause.QUOTA_USAGE, "Pending", name=runs[0].name)
+    if is_overtaken:
+        runs.append(run("Pending", TICK))
+        before = last(Cause.SCHEDULE, "Pending", name=TICK)
+    before |= {"failures": 3, "active": [{"name": each.name} for each in runs]}
+    status = decided({"concurrencyPolicy": "Allow"}, before, runs=runs, samples=()).status
+    assert (status.failures, status.last_run.reason) == (failures, reason)
+
+
 def test_only_members_that_were_defragmented_lately_are_spared():
     old = [{"memberID": ONE, "defragmentedAt": ago(60 * 24 * 31)}]
     status = after(run("Complete", members=[SHRUNK, row()]), members=old)
