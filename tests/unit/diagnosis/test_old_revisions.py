@@ -125,6 +125,14 @@ def test_a_distant_member_is_sampled_within_a_hundred_round_trips():
     assert result.seconds < 10
 
 
+def test_a_struggling_member_needs_few_requests_to_show_one_busy_key():
+    member = VersionedEtcd()
+    for _ in range(100):
+        member.write(b"/shop/state/cart", bytes(100_000))
+    (row,) = examine(member, seconds=0.3, round_trip=None).rows
+    assert (row.name, row.sampled) == ("/shop/state/cart", False)
+
+
 def test_nobody_is_named_if_the_time_ends_before_the_error_is_known():
     result = examine(member_with(two_writers()), seconds=0.3, round_trip=None)
     assert result.rows == ()

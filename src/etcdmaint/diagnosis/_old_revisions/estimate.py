@@ -35,8 +35,10 @@ _ERRORS_TO_NAME = 2.0
 _ERRORS_TO_END = 3.0
 # An estimate explains the history if it is within this share of its size. Pages are never quite full.
 _TOLERANCE = 0.2
-# In a large etcd, deleted keys are not searched for if live keys leave less than this share unexplained.
-_NEGLIGIBLE_SHARE = 0.1
+# Deleted keys are not searched for if live keys leave less than this share unexplained. The larger share
+# holds where a search is costly: in a large etcd, from afar, or on a member that may be struggling.
+_NEGLIGIBLE_SHARE = 0.03
+_NEGLIGIBLE_IF_COSTLY = 0.15
 
 
 class OldRevisionEstimate:
@@ -75,10 +77,13 @@ class OldRevisionEstimate:
         clock = asyncio.get_running_loop().time
         began = clock()
         updates = UpdateSampler(self._live, self._history)
-        enough_bytes = (1 - _NEGLIGIBLE_SHARE) * self._expected_bytes
-        if self._live.sampled and updates.guessed_bytes > enough_bytes:
+        is_costly = self._live.sampled or not self._link.is_known_near
+        negligible = _NEGLIGIBLE_IF_COSTLY if is_costly else _NEGLIGIBLE_SHARE
+        enough_bytes = (1 - negligible) * self._expected_bytes
+        if updates.guessed_bytes > enough_bytes:
             await self._add_rounds(MIN_ROUNDS, updates, None)
             if self._is_settled() and self.rounds.bytes > enough_bytes:
+                self.is_exact = updates.is_exact
                 self.may_have_missed_keys = False
                 return
             self.rounds = Rounds(self._grouper)
