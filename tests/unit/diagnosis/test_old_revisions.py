@@ -183,7 +183,7 @@ def test_a_few_large_last_writes_are_not_blamed_for_the_history_of_a_queue():
     write_and_delete(member, b"/mill/queue", 2000, bytes(30_000))
     write_and_delete(member, b"/mill/models", 8)
     first = examine(member).rows[0]
-    assert (first.name, first.percent) == ("/mill/queue/*", pytest.approx(83, abs=10))
+    assert (first.name, first.bytes) == ("/mill/queue/*", pytest.approx(2000 * 30_000, rel=0.2))
 
 
 def test_nobody_is_named_if_a_larger_writer_may_have_been_missed():

@@ -25,6 +25,9 @@ from etcdmaint.storage.usage import size_of
 # Folders are looked for at so many revisions. Further ones stay in the ranges between those found.
 _SURVEY_VISITS = 8
 _MAX_FOLDERS = 12
+_MANY_KEYS = 5_000
+# A costly range that has shown only live keys is left out of rounds, but has at least this chance.
+_MIN_CHANCE = 0.2
 _TRIAL_REQUESTS = 16
 # What a search is taken to cost, until one has shown it.
 _SEARCH_REQUESTS = 4
@@ -74,8 +77,8 @@ class _KeyRange:
 
     @property
     def weight(self) -> int:
-        """Its claim to effort, whatever has been found in it."""
-        return 4 if self.is_folder else 1
+        """Its claim to effort, however many bytes have been found in it."""
+        return 4 if self.old_bytes else 1
 
     @property
     def page_keys(self) -> int:
@@ -87,9 +90,13 @@ class _KeyRange:
         """Return the latest lives that a key of this age may have, or a guess if it is older than those."""
         return [life for life in self.lives[-_REMEMBERED_LIVES:] if life >= age] or [2 * age]
 
+    def visit_cost(self, request_seconds: float) -> float:
+        """Return the cost of a count, in requests that take so many seconds."""
+        return max(self.count_seconds // max(request_seconds, _REQUEST_SECONDS), 1)
+
     def plan(self, requests: float, request_seconds: float) -> tuple[int, int]:
         """Return the visits and the searches that cost about so many `requests` of so many seconds."""
-        visit_cost = max(self.count_seconds // max(request_seconds, _REQUEST_SECONDS), 1)
+        visit_cost = self.visit_cost(request_seconds)
         usual_search = self.search_requests / self.searches if self.searches else _SEARCH_REQUESTS
         # The halves that a search counts add up to one whole count.
         search_cost = usual_search + visit_cost - 1
@@ -127,7 +134,15 @@ class DeletionSampler:
         A small trial then shows how long their keys live, which makes the rounds far more precise.
         """
         revisions = [self._kept.oldest, *self._kept.draw(_SURVEY_VISITS, self._history.random)]
-        await self._divide(EVERYTHING, revisions)
+        # Each count of a wider range would pass all keys of a large resource again.
+        large = sorted(each.span for each in self._index.live.sampled if each.values > _MANY_KEYS)
+        for span in large:
+            self._ranges.append(self._new_folder(span))
+        edges = [EVERYTHING[0], *(edge for span in large for edge in span), EVERYTHING[1]]
+        between = [span for span in zip(edges[::2], edges[1::2], strict=True) if span[0] != span[1]]
+        await self._link.each(
+            lambda span: self._divide(span, revisions), between if large else [EVERYTHING]
+        )
         self._ranges.sort(key=lambda each: each.span)
         await self._link.each(self._try_folder, [each for each in self._ranges if each.is_folder])
 
@@ -151,8 +166,9 @@ class DeletionSampler:
             return
         key = found[0][0].key
         start, end = _folder_span(key, span)
-        folder = _KeyRange((start, end), is_folder=True)
-        self._note_sizes(folder, await self._history.reader.key(key, revision))
+        folder = self._new_folder((start, end))
+        if entry := await self._history.reader.key(key, revision):
+            folder.largest_value = max(folder.largest_value, size_of(entry))
         self._ranges.append(folder)
         sides = [(span[0], start)] if start > span[0] else []
         sides += [(end, span[1])] if end != span[1] else []
@@ -160,10 +176,10 @@ class DeletionSampler:
         revisions = [revision for revision, _ in hits]
         await self._link.each(lambda side: self._divide(side, revisions), sides)
 
-    def _note_sizes(self, folder: _KeyRange, entry: KeyValue | None) -> None:
+    def _new_folder(self, span: Span) -> _KeyRange:
         known = self._index.live.known
-        sizes = [known[self._index.keys[at]].size for at in self._index.places(folder.span)]
-        folder.largest_value = max([*sizes, size_of(entry) if entry else 0])
+        sizes = (known[self._index.keys[at]].size for at in self._index.places(span))
+        return _KeyRange(span, is_folder=True, largest_value=max(sizes, default=0))
 
     async def sample(self, requests: int, draws: int) -> Sample:
         """Return one round's estimate, from visits of about so many `requests`, and `draws` followed keys."""
@@ -175,8 +191,16 @@ class DeletionSampler:
             if all_bytes:
                 # Ranges in which little was found yet keep a part of the effort: they may hide a burst.
                 share = (share + key_range.old_bytes / all_bytes) / 2
+            chance = 1.0
+            if key_range.hits and not key_range.old_bytes:
+                # The least that a round costs: a visit, and two searches.
+                least_cost = 5 * key_range.visit_cost(self._history.reader.quickest_seconds)
+                chance = min(max(requests * share / least_cost, _MIN_CHANCE), 1)
+                if self._history.random.random() >= chance:
+                    return []
             candidates = await self._candidates(key_range, requests * share)
-            return await self._follow_some(key_range, candidates, 1 + round(draws * share))
+            sample = await self._follow_some(key_range, candidates, 1 + round(draws * share))
+            return scaled(sample, 1 / chance)
 
         samples = await self._link.each(sample_range, self._ranges)
         return [row for sample in samples for row in sample]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
+from collections.abc import Sequence
 from statistics import fmean, stdev
 from typing import Final
 
@@ -57,7 +58,8 @@ class Rounds:
     def has_clear_leader(self, errors: float, expected_bytes: int, unseen_bytes: int = 0) -> bool:
         """Whether no writer is much larger than the first, even if so many standard `errors` are allowed for.
 
-        A sum that misses the `expected_bytes` shows unlucky draws, and up to doubles that allowance.
+        A sum above the `expected_bytes` shows that the first may have been lucky, and one below them that
+        another was unlucky. That writer's estimate may then be off by twice as many errors.
         `unseen_bytes` may all belong to one other writer.
         """
         if len(self) < MIN_ROUNDS:
@@ -68,13 +70,16 @@ class Rounds:
             return True
         # Few rounds also misjudge their own spread. This is close to Student's t.
         errors *= 1 + 3 / len(self)
-        mismatch = abs(expected_bytes - self.bytes)
+        excess = self.bytes - expected_bytes
+        first = [each[writers[0]] for each in self._bytes_by_writer]
         for rival in writers[1:] or [""]:
-            leads = [
-                each[writers[0]] - _AS_LARGE * (each[rival] + unseen_bytes)
-                for each in self._bytes_by_writer
-            ]
-            allowance = errors * stdev(leads) / math.sqrt(len(self))
-            if fmean(leads) < max(allowance, min(mismatch, 2 * allowance)):
+            other = [_AS_LARGE * (each[rival] + unseen_bytes) for each in self._bytes_by_writer]
+            leads = [ours - theirs for ours, theirs in zip(first, other, strict=True)]
+            by_luck = min(abs(excess), 2 * errors * _standard_error(first if excess > 0 else other))
+            if fmean(leads) < max(errors * _standard_error(leads), by_luck):
                 return False
         return True
+
+
+def _standard_error(values: Sequence[float]) -> float:
+    return stdev(values) / math.sqrt(len(values))
