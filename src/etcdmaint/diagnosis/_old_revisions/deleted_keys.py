@@ -8,42 +8,30 @@ so that a few large values are not lost among many small ones.
 
 from __future__ import annotations
 
-import math
-from dataclasses import dataclass, field
 from functools import partial
 from statistics import fmean, median_low
 from typing import NamedTuple
 
 from etcdmaint.diagnosis._old_revisions.draws import WeightedRows
 from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory, Sample, scaled
+from etcdmaint.diagnosis._old_revisions.key_range import KeyRange
 from etcdmaint.diagnosis._old_revisions.key_search import Found, KeyIndex, KeySearch
 from etcdmaint.diagnosis._old_revisions.live_keys import LiveKeys
 from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.storage.sample import ResourceSample
 from etcdmaint.storage.scan import EVERYTHING, Span
 from etcdmaint.storage.usage import size_of
 
 # Folders are looked for at so many revisions. Further ones stay in the ranges between those found.
 _SURVEY_VISITS = 8
 _MAX_FOLDERS = 12
-_MANY_KEYS = 5_000
-# A costly range that has shown only live keys is left out of rounds, but has at least this chance.
-_MIN_CHANCE = 0.2
+# So many of the largest sampled resources are ranges from the start.
+_LARGE_RESOURCES = 6
 _TRIAL_REQUESTS = 16
-# What a search is taken to cost, until one has shown it.
-_SEARCH_REQUESTS = 4
-# Before 3.7, etcd loads the value of each key that it lists. Pages stay small until sizes are known.
-_CAREFUL_PAGE_KEYS = 8
-_PAGE_KEYS = 64
-_PAGE_BYTES = 8 << 20
-# At least this share of a range's requests goes into visits, and the rest into searches.
-_VISITS_SHARE = 0.35
 # So many keys of a range are followed to their exact end, to see whether they are written just before it.
 _EXACT_LIVES = 3
-_REMEMBERED_LIVES = 24
 # This share of the draws favors young keys, which may belong to a writer with shorter lives than those known.
 _YOUNG_SHARE = 0.15
-# A request counts as taking at least this long, so that chance does not make a quick count look slow.
-_REQUEST_SECONDS = 0.003
 
 
 class _Candidate(NamedTuple):
@@ -54,59 +42,6 @@ class _Candidate(NamedTuple):
     number: float
 
 
-@dataclass(slots=True)
-class _KeyRange:
-    """A range of keys, with what its visits have shown. That only decides how later effort is spent."""
-
-    span: Span
-    is_folder: bool = False
-    largest_value: int = 0
-    old_bytes: float = 0.0
-    lives: list[int] = field(default_factory=list)
-    """How many revisions the followed keys have lived."""
-    has_updates: bool = False
-    first_surplus: int | None = None
-    """The number of its unknown keys at the start of the history."""
-    visits: int = 0
-    hits: int = 0
-    """The visits that have shown unknown keys."""
-    searches: int = 0
-    search_requests: int = 0
-    count_seconds: float = math.inf
-    """The time of its quickest count, which passes all deleted keys too."""
-
-    @property
-    def weight(self) -> int:
-        """Its claim to effort, however many bytes have been found in it."""
-        return 4 if self.old_bytes else 1
-
-    @property
-    def page_keys(self) -> int:
-        if not self.largest_value:
-            return _CAREFUL_PAGE_KEYS
-        return max(min(_PAGE_BYTES // self.largest_value, _PAGE_KEYS), 2)
-
-    def lives_from(self, age: int) -> list[int]:
-        """Return the latest lives that a key of this age may have, or a guess if it is older than those."""
-        return [life for life in self.lives[-_REMEMBERED_LIVES:] if life >= age] or [2 * age]
-
-    def visit_cost(self, request_seconds: float) -> float:
-        """Return the cost of a count, in requests that take so many seconds."""
-        return max(self.count_seconds // max(request_seconds, _REQUEST_SECONDS), 1)
-
-    def plan(self, requests: float, request_seconds: float) -> tuple[int, int]:
-        """Return the visits and the searches that cost about so many `requests` of so many seconds."""
-        visit_cost = self.visit_cost(request_seconds)
-        usual_search = self.search_requests / self.searches if self.searches else _SEARCH_REQUESTS
-        # The halves that a search counts add up to one whole count.
-        search_cost = usual_search + visit_cost - 1
-        # Where few visits show anything, all of those can be searched.
-        visits = requests / (visit_cost + search_cost * self.hits / self.visits)
-        visits = max(visits, _VISITS_SHARE * requests / visit_cost)
-        searches = (1 - _VISITS_SHARE) * requests / search_cost
-        return math.ceil(visits), math.ceil(searches)
-
-
 class DeletionSampler:
     """Call `find_folders` once, and `sample` for each round. Raises EtcdError."""
 
@@ -115,7 +50,7 @@ class DeletionSampler:
         self._history = history
         self._kept = history.kept
         self._link = history.reader.link
-        self._ranges: list[_KeyRange] = []
+        self._ranges: list[KeyRange] = []
         self._folders = 0
 
     @property
@@ -135,25 +70,39 @@ class DeletionSampler:
         """
         revisions = [self._kept.oldest, *self._kept.draw(_SURVEY_VISITS, self._history.random)]
         # Each count of a wider range would pass all keys of a large resource again.
-        large = sorted(each.span for each in self._index.live.sampled if each.values > _MANY_KEYS)
-        for span in large:
-            self._ranges.append(self._new_folder(span))
+        by_keys = sorted(self._index.live.sampled, key=lambda each: -each.values)
+        resources = by_keys[:_LARGE_RESOURCES]
+        self._ranges += await self._link.each(self._range_of_resource, resources)
+        large = sorted(each.span for each in resources)
         edges = [EVERYTHING[0], *(edge for span in large for edge in span), EVERYTHING[1]]
         between = [span for span in zip(edges[::2], edges[1::2], strict=True) if span[0] != span[1]]
         await self._link.each(
             lambda span: self._divide(span, revisions), between if large else [EVERYTHING]
         )
         self._ranges.sort(key=lambda each: each.span)
-        await self._link.each(self._try_folder, [each for each in self._ranges if each.is_folder])
+        await self._link.each(
+            self._try_folder,
+            [each for each in self._ranges if each.is_folder and not each.is_still],
+        )
 
-    async def _try_folder(self, folder: _KeyRange) -> None:
-        folder.first_surplus = await self._visit(folder, self._kept.oldest)
+    async def _range_of_resource(self, resource: ResourceSample) -> KeyRange:
+        oldest = self._kept.oldest
+        folder = self._new_folder(resource.span)
+        folder.first_surplus = await self._visit(folder, oldest)
+        keys_then = folder.first_surplus + self._index.count_at(resource.span, oldest)
+        has_new_keys = any(entry.create_revision > oldest for entry in resource.entries)
+        folder.is_still = keys_then <= resource.values and not has_new_keys
+        return folder
+
+    async def _try_folder(self, folder: KeyRange) -> None:
+        if folder.first_surplus is None:
+            folder.first_surplus = await self._visit(folder, self._kept.oldest)
         candidates = await self._candidates(folder, _TRIAL_REQUESTS)
         await self._follow_some(folder, candidates, _EXACT_LIVES)
 
     async def _divide(self, span: Span, revisions: list[int]) -> None:
         """Cut one folder with unknown keys out of a span, and go on with what lies before and behind it."""
-        whole = _KeyRange(span)
+        whole = KeyRange(span)
         surpluses = await self._link.each(partial(self._visit, whole), revisions)
         hits = [hit for hit in zip(revisions, surpluses, strict=True) if hit[1] > 0]
         found: Found = []
@@ -176,28 +125,24 @@ class DeletionSampler:
         revisions = [revision for revision, _ in hits]
         await self._link.each(lambda side: self._divide(side, revisions), sides)
 
-    def _new_folder(self, span: Span) -> _KeyRange:
+    def _new_folder(self, span: Span) -> KeyRange:
         known = self._index.live.known
         sizes = (known[self._index.keys[at]].size for at in self._index.places(span))
-        return _KeyRange(span, is_folder=True, largest_value=max(sizes, default=0))
+        return KeyRange(span, is_folder=True, largest_value=max(sizes, default=0))
 
     async def sample(self, requests: int, draws: int) -> Sample:
         """Return one round's estimate, from visits of about so many `requests`, and `draws` followed keys."""
         all_bytes = sum(each.old_bytes for each in self._ranges)
         all_weights = sum(each.weight for each in self._ranges)
 
-        async def sample_range(key_range: _KeyRange) -> Sample:
+        async def sample_range(key_range: KeyRange) -> Sample:
             share = key_range.weight / all_weights
             if all_bytes:
                 # Ranges in which little was found yet keep a part of the effort: they may hide a burst.
                 share = (share + key_range.old_bytes / all_bytes) / 2
-            chance = 1.0
-            if key_range.hits and not key_range.old_bytes:
-                # The least that a round costs: a visit, and two searches.
-                least_cost = 5 * key_range.visit_cost(self._history.reader.quickest_seconds)
-                chance = min(max(requests * share / least_cost, _MIN_CHANCE), 1)
-                if self._history.random.random() >= chance:
-                    return []
+            chance = key_range.chance(requests * share, self._history.reader.quickest_seconds)
+            if self._history.random.random() >= chance:
+                return []
             candidates = await self._candidates(key_range, requests * share)
             sample = await self._follow_some(key_range, candidates, 1 + round(draws * share))
             return scaled(sample, 1 / chance)
@@ -205,7 +150,7 @@ class DeletionSampler:
         samples = await self._link.each(sample_range, self._ranges)
         return [row for sample in samples for row in sample]
 
-    async def _candidates(self, key_range: _KeyRange, requests: float) -> list[_Candidate]:
+    async def _candidates(self, key_range: KeyRange, requests: float) -> list[_Candidate]:
         """Sample the unknown keys of a range at drawn revisions, with about so many requests."""
         kept = self._kept
         visits, searches = key_range.plan(requests, self._history.reader.quickest_seconds)
@@ -234,7 +179,7 @@ class DeletionSampler:
         return candidates
 
     async def _follow_some(
-        self, key_range: _KeyRange, candidates: list[_Candidate], draws: int
+        self, key_range: KeyRange, candidates: list[_Candidate], draws: int
     ) -> Sample:
         drawn = self._weighted(key_range, candidates).draw(draws, self._history.random)
         followed = await self._link.each(partial(self._follow, key_range), drawn)
@@ -245,14 +190,14 @@ class DeletionSampler:
             key_range.largest_value = max(key_range.largest_value, largest)
         return sample
 
-    async def _first_keys(self, key_range: _KeyRange) -> Found:
+    async def _first_keys(self, key_range: KeyRange) -> Found:
         oldest = self._kept.oldest
         if key_range.first_surplus is None:
             key_range.first_surplus = await self._visit(key_range, oldest)
         found = await self._search(key_range, oldest, key_range.first_surplus)
         return await self._without_live(found, key_range.page_keys)
 
-    async def _visit(self, key_range: _KeyRange, revision: int) -> int:
+    async def _visit(self, key_range: KeyRange, revision: int) -> int:
         """Count the keys that a range had at a revision, and that are not known."""
         count, seconds = await self._history.reader.count(key_range.span, revision)
         surplus = count - self._index.count_at(key_range.span, revision)
@@ -261,14 +206,13 @@ class DeletionSampler:
         key_range.hits += surplus > 0
         return surplus
 
-    async def _search(self, key_range: _KeyRange, revision: int, surplus: int) -> Found:
+    async def _search(self, key_range: KeyRange, revision: int, surplus: int) -> Found:
         if surplus <= 0:
             return []
         reader = self._history.reader
         search = KeySearch(reader, self._index, revision, key_range.page_keys, self._history.random)
         found = await search.find(key_range.span, surplus)
-        key_range.searches += 1
-        key_range.search_requests += search.requests
+        key_range.count_search(search.requests, search.listed_keys)
         return found
 
     async def _without_live(self, found: Found, page_keys: int) -> Found:
@@ -283,7 +227,7 @@ class DeletionSampler:
         return [row for row in found if (row[0].key, row[0].create_revision) not in live]
 
     def _weighted(
-        self, key_range: _KeyRange, candidates: list[_Candidate]
+        self, key_range: KeyRange, candidates: list[_Candidate]
     ) -> WeightedRows[_Candidate]:
         """Weigh keys by a guess of the revisions that they stand for."""
         usual: list[float] = []
@@ -302,9 +246,13 @@ class DeletionSampler:
         weights = [each + factor * young for each, young in zip(usual, if_dying_now, strict=True)]
         return WeightedRows(candidates, weights)
 
-    async def _follow(self, key_range: _KeyRange, drawn: tuple[_Candidate, float]) -> Sample:
+    async def _follow(self, key_range: KeyRange, drawn: tuple[_Candidate, float]) -> Sample:
         """Return the old revisions of a drawn key, scaled by the inverse of its chance to be met."""
         (entry, revision, number), stands_for = drawn
+        if self._index.live.is_sampled(entry.key):
+            at_head = await self._history.reader.key(entry.key, self._kept.head, keys_only=True)
+            if at_head and at_head.create_revision == entry.create_revision:
+                return []  # The sample of live keys stands for it.
         is_new = entry.create_revision > self._kept.oldest
         born = max(entry.create_revision, self._kept.oldest)
         exactly = key_range.has_updates or len(key_range.lives) < _EXACT_LIVES
@@ -313,8 +261,6 @@ class DeletionSampler:
         if is_new and life.deleted_at:
             key_range.lives.append(life.deleted_at - born)
         key_range.has_updates |= life.last.version > 1
-        if life.deleted_at is None and self._index.live.is_sampled(entry.key):
-            return []  # The sample of live keys stands for it.
         sample = await self._history.replaced_by_updates(life.last)
         sample += await self._history.replaced_by_deletion(life)
         if is_new:

@@ -21,8 +21,9 @@ from etcdmaint.storage.latest_changes import MOST_BYTES
 _LIVE_DRAWS = 24
 _SEARCH_REQUESTS = 120
 _DELETED_DRAWS = 8
-# If finding the folders takes this long, as from afar or on a busy machine, rounds get half that effort.
-_SLOW_SECONDS = 1.0
+# If finding the folders takes longer than this, as from afar or on a busy machine, rounds get less effort.
+_SLOW_SECONDS = 0.8
+_MIN_EFFORT = 0.3
 _LISTING_SECONDS = 1.0
 # No round begins after the usual time, unless a slow machine has finished too few for an answer.
 _USUAL_SECONDS = 3.0
@@ -60,7 +61,7 @@ class OldRevisionEstimate:
         self._grouper = grouper
         self._expected_bytes = expected_bytes
         self._link = history.reader.link
-        self._is_slow = False
+        self._effort = 1.0
 
     @property
     def has_clear_leader(self) -> bool:
@@ -97,7 +98,7 @@ class OldRevisionEstimate:
         deletions = DeletionSampler(self._live, self._history)
         listed = clock()
         await deletions.find_folders()
-        self._is_slow = clock() - listed > _SLOW_SECONDS
+        self._effort = max(_SLOW_SECONDS / max(clock() - listed, _SLOW_SECONDS), _MIN_EFFORT)
         await self._add_rounds(MIN_ROUNDS, updates, deletions)
         while not self._is_settled() and self._may_go_on(clock() - began):
             if deletions.has_covered_history and self.has_clear_leader:
@@ -125,7 +126,7 @@ class OldRevisionEstimate:
     async def _add_rounds(
         self, count: int, updates: UpdateSampler, deletions: DeletionSampler | None
     ) -> None:
-        effort = 0.5 if self._is_slow else 1
+        effort = self._effort
         # Each of the two samples gets effort by the share that it probably has to explain.
         live_share = min(updates.guessed_bytes / self._expected_bytes, 1)
         live_effort = effort * min(0.25 + live_share, 1)

@@ -62,6 +62,7 @@ class KeySearch:
     page_keys: int
     random: Random
     requests: int = 0
+    listed_keys: int = 0
 
     async def find(self, span: Span, surplus: int) -> Found:
         """Sample the `surplus` keys of a span."""
@@ -83,6 +84,7 @@ class KeySearch:
         """List the first keys of a span. No known key divides the rest, so it is halved at guessed names."""
         self.requests += 1
         page = await self.reader.page(span, self.revision, self.page_keys)
+        self.listed_keys += len(page.kvs)
         found = [(entry, 1.0) for entry in page.kvs if not self.index.has(entry)]
         if not page.more:
             return found
