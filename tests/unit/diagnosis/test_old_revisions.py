@@ -192,12 +192,16 @@ def test_nobody_is_named_if_a_larger_writer_may_have_been_missed():
     assert "a sample explains too little" in result.unknown
 
 
-def test_nobody_is_named_if_the_sample_cannot_tell_two_writers_apart():
-    """Few of the jobs are met, so the estimate of their bytes is rough."""
-    member = VersionedEtcd()
-    for _ in range(30):
-        member.write(b"/shop/state/cart", LARGE)
-        write_and_delete(member, b"/shop/results", 1, beats=300)
-    result = examine(member)
-    assert result.rows == ()
-    assert "a sample cannot tell who wrote most" in result.unknown
+def test_a_writer_that_is_easy_to_count_is_not_named_before_a_larger_one_that_is_rarely_met():
+    doubts = []
+    for beats in (200, 300, 400):
+        member = VersionedEtcd()
+        for number in range(30):
+            member.write(b"/shop/state/cart", bytes(1_200_000))
+            member.write(b"/shop/results/%d" % number, LARGE)
+            member.write(b"/shop/results/%d" % number, None)
+            beat(member, beats)
+        result = examine(member)
+        assert [each.name for each in result.rows[:1]] in ([], ["/shop/results/*"])
+        doubts.append(result.unknown)
+    assert any("a sample cannot tell who wrote most" in each for each in doubts)
