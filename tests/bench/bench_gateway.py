@@ -7,64 +7,59 @@ creates and patches 0.9 times as many a second, uncached GETs 0.7 times.
 
 Last, the memory for 600 connections: wanted is 200 MiB.
 
-`--quick`: fewer turns. `--large`: in their place, how long an API server takes to be ready with 1 GB of
-compressed objects, and without a gateway with the same ones uncompressed: wanted is 1.5 times, and 200 MiB for
-the gateway.
+`--quick`: fewer turns. `--large`: in their place, how long an API server takes until its watch cache has listed
+1 GB of compressed objects, and without a gateway the same ones uncompressed: wanted is 1.5 times, and 200 MiB
+for the gateway. With `--quick`, it has a tenth of the objects.
+
+`bench_gateway_lists` measures large lists.
 """
 
 from __future__ import annotations
 
-import asyncio
-import hashlib
 import json
-import os
 import random
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack
+from functools import partial
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
 from etcdmaint.compression.frame import encode
-from etcdmaint.etcd.access import Access
-from etcdmaint.etcd.client import MemberClient
-from etcdmaint.etcd.endpoint import Endpoint
-from tests.controlplane import build
 from tests.controlplane.apiserver import ControlPlane
 from tests.controlplane.etcd import EtcdCluster
 from tests.controlplane.gosource import go_program
+from tests.controlplane.kubeapi import ApiError
 from tests.controlplane.ports import Ports
-from tests.controlplane.processes import Server
 from tests.controlplane.programs import MODULES
 from tests.controlplane.tls import ClusterTls
-from tests.etcd.dialling import tls_of
-from tests.etcd.gateways import GatewayProcess, policy, proxy_flags, publish
+from tests.etcd.gateways import GatewayProcess, policy, publish
 
 from .bench_audit import resident
+from .bench_operator import cpu_seconds
+from .gateway_peers import DIRECT, GATEWAY, PROXY, conditions, grpc_proxy, object_text, store
 from .page import table
 
 LOAD = Path(__file__).with_name("etcdload.go")
 CALLS = ("txn_p50_ms", "range_p50_ms", "txn_per_s", "range_per_s", "watch_p50_ms", "watch_p99_ms")
-OBJECT = "".join(
-    f'{{"type":"Ready{n}","status":"True","id":"{hashlib.md5(b"%d" % n).hexdigest()}"}},'
-    for n in range(186)
-)
-"""14 KB that deflate three times."""
+OBJECT = object_text(14_000)
 OBJECTS = 72_000
-DIRECT, PROXY, GATEWAY = "direct", "grpc-proxy", "gateway"
 
 
 def main() -> None:
     """Print the tables."""
     quick = "--quick" in sys.argv
-    print(f"load when it began: {os.getloadavg()[0]:.1f} on {os.cpu_count()} CPUs\n")
+    print(f"{conditions()}\n")
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         if "--large" in sys.argv:
-            print(starts(folder))
+            print(starts(folder, OBJECTS // 10 if quick else OBJECTS))
+            print(f"\n{conditions()}")
             return
         # grpc-proxy refuses a client certificate with a name.
         tls = ClusterTls(folder / "tls", client_name="")
@@ -73,16 +68,20 @@ def main() -> None:
             with GatewayProcess(folder, cluster) as gateway, Ports() as ports:
                 gateway.follow(revision)
                 port = ports.take()
-                with grpc_proxy(cluster, tls, port, folder):
+                with grpc_proxy(cluster, port, folder) as proxy:
                     addresses = {
                         DIRECT: cluster.client_urls[0],
                         PROXY: f"https://127.0.0.1:{port}",
                         GATEWAY: gateway.urls[0],
                     }
+                    pids = {PROXY: proxy.pid, GATEWAY: gateway.server.pid}
                     # First: `calls` leaves values that are no ConfigMaps, and would break a watch cache.
                     print(f"{through_api_servers(cluster, addresses, folder, quick)}\n")
+                    print(f"{conditions()}\n")
                     for size in (2000, 14000):
-                        print(f"values of {size} bytes\n\n{calls(tls, addresses, size, quick)}\n")
+                        print(f"values of {size} bytes\n")
+                        print(f"{calls(tls, addresses, pids, size, quick)}\n")
+                        print(f"{conditions()}\n")
             print(connections(cluster, tls, folder))
 
 
@@ -107,19 +106,10 @@ def connections(cluster, tls, folder):
     return table(["idle, MiB", "peak with 600 connections, MiB", "CPU seconds to open them"], [row])
 
 
-def grpc_proxy(cluster: EtcdCluster, tls: ClusterTls, port: int, folder: Path) -> Server:
-    """etcd's own proxy."""
-    arguments = [
-        str(build.program("etcd")),
-        *("grpc-proxy", "start", f"--endpoints={cluster.client_urls[0]}"),
-        f"--listen-addr=127.0.0.1:{port}",
-        *proxy_flags(tls),
-    ]
-    return Server("grpc-proxy", arguments, folder / "proxy.log")
-
-
-def calls(tls: ClusterTls, addresses: dict[str, str], size: int, quick: bool) -> str:
-    """etcd's client at each address in turns."""
+def calls(
+    tls: ClusterTls, addresses: dict[str, str], pids: dict[str, int], size: int, quick: bool
+) -> str:
+    """Run etcd's client at each address in turns. `pids` are those of the proxy and the gateway."""
     turns = ["-repeat=3", "-span=0.3s"] if quick else ["-repeat=5", "-span=1s"]
     command = [
         str(go_program(LOAD, MODULES / "etcd37")),
@@ -128,9 +118,17 @@ def calls(tls: ClusterTls, addresses: dict[str, str], size: int, quick: bool) ->
         *tls.etcdctl_arguments(),
         *(f"{name}={url}" for name, url in addresses.items()),
     ]
+    cpu_before = {name: cpu_seconds(pid) for name, pid in pids.items()}
     found = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
-    rows = [[name, *(f"{found[name][call]:.4g}" for call in CALLS)] for name in addresses]
-    return table(["", *(call.replace("_", " ") for call in CALLS)], rows)
+    cpu_per_call = {
+        name: f"{1000 * (cpu_seconds(pid) - cpu_before[name]) / found[name]['calls']:.2f}"
+        for name, pid in pids.items()
+    }
+    rows = [
+        [name, *(f"{found[name][call]:.4g}" for call in CALLS), cpu_per_call.get(name, "")]
+        for name in addresses
+    ]
+    return table(["", *(call.replace("_", " ") for call in CALLS), "CPU ms per call"], rows)
 
 
 def through_api_servers(
@@ -173,12 +171,19 @@ def through_api_servers(
     return table(["", "", "p50 ms", "requests/s", "relative to direct"], rows)
 
 
-def starts(folder: Path) -> str:
-    """Seconds until an API server is ready that finds a GB of ConfigMaps, in turns."""
+def starts(folder: Path, count: int) -> str:
+    """Start API servers that find so many ConfigMaps, with and without a gateway, in turns.
+
+    /readyz does not wait for the watch cache, so the end of its first list is timed separately.
+    """
     quota = 8 << 30
     with (
         EtcdCluster(
-            folder / "etcd", size=1, tls=ClusterTls(folder / "tls"), quota_backend_bytes=quota
+            folder / "etcd",
+            size=1,
+            tls=ClusterTls(folder / "tls"),
+            quota_backend_bytes=quota,
+            election_ms=5000,
         ) as cluster,
         GatewayProcess(folder, cluster) as gateway,
     ):
@@ -190,38 +195,49 @@ def starts(folder: Path) -> str:
             data = {"metadata": {"name": "m-00000"}, "data": {"a": OBJECT}}
             plane.api.request("POST", "/api/v1/namespaces/default/configmaps", data)
         model = cluster.leader().gateway.get_value(b"/registry/configmaps/default/m-00000")
-        asyncio.run(fill(cluster, model or b""))
-        found: dict[str, list[float]] = {name: [] for name in options}
+        store(cluster, copies(model, count))
+        rows = []
         for turn in range(3):
             for name in sorted(options, reverse=bool(turn % 2)):
+                cpu_before = cpu_seconds(gateway.server.pid)
                 began = time.perf_counter()
                 with ControlPlane(folder / f"{name}-{turn}", etcd=cluster, **options[name]) as one:
-                    found[name].append(time.perf_counter() - began)
-                    count = one.api.request("GET", "/api/v1/configmaps?limit=1&resourceVersion=")
-                    assert count["metadata"]["remainingItemCount"] >= OBJECTS - 1
-        middle = {name: sorted(seconds)[1] for name, seconds in found.items()}
-        rows = [[name, f"{seconds:.1f}"] for name, seconds in middle.items()]
-        rows.append(["ratio", f"{middle[GATEWAY] / middle[DIRECT]:.2f}"])
-        rows.append(["the gateway's peak, MiB", f"{resident(gateway.server.pid, 'VmHWM'):.0f}"])
-        return table(["ready with 1 GB of objects", "s"], rows)
+                    ready = time.perf_counter() - began
+                    is_cached = partial(cache_has, one, f"m-{count - 1:05}")
+                    one.server.wait_until(is_cached, "with a full watch cache", 600, pause=0.1)
+                    figures = [ready, time.perf_counter() - began, cpu_seconds(one.server.pid)]
+                    gateway_cpu = cpu_seconds(gateway.server.pid) - cpu_before
+                rows.append([name, *(f"{x:.1f}" for x in figures), f"{gateway_cpu:.1f}"])
+        head = ["", "ready, s", "cache serves, s", "API server's CPU, s", "gateway's CPU, s"]
+        peak = resident(gateway.server.pid, "VmHWM")
+        return f"{table(head, rows)}\n\n{count:,} objects; the gateway's peak: {peak:.0f} MiB"
 
 
-async def fill(cluster: EtcdCluster, model: bytes) -> None:
-    """Write copies of this object: as they are where no gateway leads, and compressed."""
-    async with MemberClient(
-        Endpoint.parse(cluster.client_urls[0]), Access(tls=tls_of(cluster.tls))
-    ) as client:
+def cache_has(plane: ControlPlane, name: str) -> bool:
+    """Return whether the watch cache serves this ConfigMap.
 
-        async def write(first: int) -> None:
-            for number in range(first, OBJECTS, 16):
-                name = b"m-%05d" % number
-                value = model.replace(b"m-00000", name)
-                await client.put(b"/direct/configmaps/default/" + name, value)
-                await client.put(b"/registry/configmaps/default/" + name, encode(value))
+    The API server never passes a list with a selector and version 0 on to etcd. It answers 429 until the cache
+    is complete (`shouldDelegateListOnNotReadyCache` in k8s.io/apiserver).
+    """
+    query = f"resourceVersion=0&fieldSelector=metadata.name={name}"
+    try:
+        found = plane.api.request(
+            "GET", f"/api/v1/namespaces/default/configmaps?{query}", patient=False
+        )
+    except ApiError as error:
+        if error.status != HTTPStatus.TOO_MANY_REQUESTS:
+            raise
+        return False
+    return bool(found["items"])
 
-        async with asyncio.TaskGroup() as group:
-            for first in range(16):
-                group.create_task(write(first))
+
+def copies(model: bytes, count: int) -> Iterator[tuple[bytes, bytes]]:
+    """Yield keys and copies of a stored object: as it is for the direct way, and compressed."""
+    for number in range(count):
+        name = b"m-%05d" % number
+        value = model.replace(b"m-00000", name)
+        yield b"/direct/configmaps/default/" + name, value
+        yield b"/registry/configmaps/default/" + name, encode(value)
 
 
 def requests(plane: ControlPlane, turn: int, count: int) -> dict[str, list[float]]:

@@ -40,6 +40,9 @@ const (
 
 type result map[string][]float64
 
+// sent counts the calls to all addresses. Each of them takes one deadline.
+var sent atomic.Int64
+
 func value(n int) string {
 	// Text that deflates about three times, as objects do.
 	var b strings.Builder
@@ -59,6 +62,7 @@ func value(n int) string {
 
 // deadline is that of a request to kube-apiserver. Each call then has another grpc-timeout header.
 func deadline() (context.Context, context.CancelFunc) {
+	sent.Add(1)
 	return context.WithTimeout(context.Background(), time.Minute-rand.N(5*time.Millisecond))
 }
 
@@ -130,16 +134,18 @@ func main() {
 		}
 		names, open[name], results[name] = append(names, name), c, result{}
 	}
+	sentTo := map[string]int64{}
 	for turn := range *repeat {
 		for at := range names {
 			// Each goes first in its turn.
 			name := names[(at+turn)%len(names)]
 			one(open[name], results[name])
+			sentTo[name] += sent.Swap(0)
 		}
 	}
 	told := map[string]map[string]float64{}
 	for name, measured := range results {
-		told[name] = map[string]float64{}
+		told[name] = map[string]float64{"calls": float64(sentTo[name])}
 		for what, values := range measured {
 			told[name][what] = percentile(values, 0.5)
 		}
