@@ -11,7 +11,7 @@ from contextlib import aclosing, suppress
 from dataclasses import replace
 from random import Random
 
-from etcdmaint._purge.undeletable import Picks
+from etcdmaint._purge.picks import Picks
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.diagnosis._model.deletions import Deletions

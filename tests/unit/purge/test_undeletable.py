@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-from etcdmaint._purge.undeletable import Picks, Undeletable
+from etcdmaint._purge.picks import Picks
+from etcdmaint._purge.undeletable import Undeletable, orphaned_keys
 from etcdmaint.compression.resources import Keyspace
 from tests.unit.storage.fake_etcd import FakeEtcd
 
@@ -26,7 +27,7 @@ async def verdict(services, definitions=()):
     for name in definitions:
         key = f"/registry/apiextensions.k8s.io/customresourcedefinitions/{name}"
         etcd.write(key.encode(), b"{}")
-    return await picks.orphaned(etcd, "reports.example.com")
+    return await orphaned_keys(picks, etcd, "reports.example.com")
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,193 @@
+"""Keeps about a hundred of the values that `diagnose` reads, and finds out from them what a purge would take.
+
+A *pick* is a kept value. Values are picked at even steps of bytes, so a large value is picked more often
+than a small one. `diagnose` fills `Picks` while it reads a member or a file. It then asks what the objects
+of the largest resource have in common, such as an owner.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from functools import partial
+from statistics import harmonic_mean
+from typing import TYPE_CHECKING, NamedTuple
+
+from etcdmaint._purge.definitions import CustomResources
+from etcdmaint._purge.kin import Kin, Traits, kin_of, taken
+from etcdmaint._purge.outline import is_custom, outline_of
+from etcdmaint._purge.selection import Selection
+from etcdmaint._purge.submitters import Runs, runs_behind
+from etcdmaint.compression.resources import Keyspace, Location
+from etcdmaint.compression.stored_value import Decrypt, examine
+from etcdmaint.etcd.types import KeyValue, prefix_end
+from etcdmaint.storage.groups import By, Grouper
+
+if TYPE_CHECKING:
+    from etcdmaint.etcd.client import MemberClient
+
+_PICKS = 100
+
+
+class Pick(NamedTuple):
+    """A kept value. Its `weight` is the number of steps of bytes that it represents."""
+
+    entry: KeyValue
+    weight: int
+    location: Location
+
+
+class Picks:
+    """A sample of the values in a store that has `in_use` bytes: one for each hundredth of them."""
+
+    def __init__(
+        self, in_use: int, keyspace: Keyspace, decrypt_for: Callable[[str, str], Decrypt | None]
+    ) -> None:
+        self.are_neighbors = False
+        """Set by the reader if it has read only a few ranges of keys, in which names are alike."""
+        self.keyspace = keyspace
+        self._decrypt_for = decrypt_for
+        self._step_bytes = max(in_use // _PICKS, 1)
+        self._bytes_since_pick = 0
+        self._weighted_entries: list[tuple[KeyValue, int]] = []
+        # Objects whose controller is a custom resource that has not finished.
+        self._with_running_controller = set[Location]()
+
+    def add(self, entries: Iterable[KeyValue], values: int = 1) -> None:
+        """Keep each entry that completes a step of bytes. An entry represents so many `values` of its size."""
+        passed = self._bytes_since_pick
+        step = self._step_bytes
+        for entry in entries:
+            if (passed := passed + values * len(entry[1])) >= step:
+                self._weighted_entries.append((entry, passed // step))
+                passed %= step
+        self._bytes_since_pick = passed
+
+    def of_resource(self, resource: str, namespace: str = "") -> list[Pick]:
+        """Return the picks of a resource, in one namespace or in all."""
+        grouper = Grouper(self.keyspace, By.RESOURCE, self._decrypt_for)
+        return [
+            Pick(entry, weight, location)
+            for entry, weight in self._weighted_entries
+            if (location := self.keyspace.owner(entry.key).locate(entry.key))
+            and grouper.group(entry).resource == resource
+            and namespace in ("", location.namespace)
+        ]
+
+    def plaintext(self, pick: Pick) -> bytes | None:
+        """Return the decrypted and decompressed value, or None if it cannot be read. Raises KmsUnavailable."""
+        # The keys for decryption are those of one cluster, and an etcd may store several.
+        is_our_cluster = self.keyspace.owner(pick.entry.key) is self.keyspace
+        location = pick.location
+        decrypt = self._decrypt_for(location.group, location.resource) if is_our_cluster else None
+        return examine(pick.entry.value, pick.entry.key, decrypt)[1]
+
+    def kin(self, resource: str, namespace: str, writer: str = "") -> Kin | None:
+        """Return the subgroup with most bytes of a resource, in a namespace or in all. Raises KmsUnavailable.
+
+        The `writer` narrows only Events and custom resources. Other objects are written by several parts of
+        Kubernetes, one after another.
+        """
+        traits = self._traits(resource, namespace)
+        resources = ((each.at.group, each.at.resource) for each in traits)
+        has_one_writer = all(each == ("", "events") or is_custom(*each) for each in resources)
+        return kin_of(traits, writer=writer if has_one_writer else "")
+
+    def runs(self, resource: str, namespace: str) -> Runs | None:
+        """Return the workflow runs that most bytes of a resource are, or belong to. Raises KmsUnavailable."""
+        return runs_behind(self._traits(resource, namespace))
+
+    def selected(self, resource: str, namespace: str, selection: Selection) -> list[Traits]:
+        """Return the picks that a purge with this selection would consider. Raises KmsUnavailable."""
+        return taken(self._traits(resource, namespace), selection)
+
+    def cluster_of(self, resource: str) -> tuple[Keyspace, Callable[[str, str], Decrypt | None]]:
+        """Return the keyspace of the cluster that has a picked resource, and what decrypts its values."""
+        keyspace = self.keyspace.owner(self.of_resource(resource)[0].entry.key)
+        return keyspace, self._decrypt_for if keyspace is self.keyspace else lambda *_: None
+
+    def may_have_finalizers(self, resource: str, kin: Kin | None) -> bool:
+        """Return whether over a tenth of the subgroup's bytes have a finalizer, or cannot be read.
+
+        Without a subgroup, all of the resource counts. Raises KmsUnavailable.
+        """
+        traits = self._traits(resource, "")
+        traits = taken(traits, kin.selection) if kin else traits
+        blocked = (each.weight for each in traits if not each.outline or each.outline.finalizers)
+        return 10 * sum(blocked) > sum(each.weight for each in traits)
+
+    async def with_controllers(self, member: MemberClient, resource: str) -> None:
+        """Look up in etcd which finished picks have a custom controller that has not finished.
+
+        `storage purge --finished` leaves those objects, so later answers of this class do not count them as
+        finished. Raises EtcdError and KmsUnavailable.
+        """
+        outlines = ((each.at, each.outline) for each in self._traits(resource, ""))
+        if finished := [(at, outline) for at, outline in outlines if outline and outline.ending]:
+            custom_resources = CustomResources(
+                partial(member.range, serializable=True), *self.cluster_of(resource)
+            )
+            self._with_running_controller |= await custom_resources.at_work(finished)
+
+    async def counted(
+        self, member: MemberClient, kin: Kin, resource: str, namespace: str
+    ) -> Kin | None:
+        """Correct a subgroup's share by etcd's count of the keys with its name prefix.
+
+        Picks from a few ranges of keys can share a prefix by chance. If the subgroup does not keep over half,
+        return that of the finished objects, or None. Raises EtcdError and KmsUnavailable.
+        """
+        picks = self.of_resource(resource, namespace)
+        with_prefix = [
+            pick
+            for pick in picks
+            if pick.location.name.startswith(kin.prefix)
+            and kin.namespace in ("", pick.location.namespace)
+        ]
+        if kin.prefix and with_prefix:
+            total_weight = sum(pick.weight for pick in picks)
+            prefix_weight = sum(pick.weight for pick in with_prefix)
+            # Example: the subgroup has 72 % of the picks, and its prefix 90 %. So 80 % of the keys with that
+            # prefix belong to it. If those are 70 % of all keys, the subgroup has 56 %.
+            percent_of_prefix = min(kin.percent * total_weight / prefix_weight, 100)
+            prefix_share = await self._share_of_keys(member, kin, with_prefix, total_weight)
+            if (percent := int(percent_of_prefix * prefix_share)) > 50:
+                return replace(kin, percent=percent)
+        finished = kin_of(self._traits(resource, namespace), by_name=False)
+        return finished and replace(finished, namespace="")
+
+    async def _share_of_keys(
+        self, member: MemberClient, kin: Kin, with_prefix: Sequence[Pick], total_weight: int
+    ) -> float:
+        """Return the share of a resource that has the subgroup's name prefix, by counts of keys."""
+        # A count needs one range of keys, so the namespace with most picks represents the others.
+        namespace = Counter(pick.location.namespace for pick in with_prefix).most_common(1)[0][0]
+        entries = [pick.entry for pick in with_prefix if pick.location.namespace == namespace]
+        folder = entries[0].key.rpartition(b"/")[0] + b"/"
+        prefix_keys = await _count_keys(member, folder + kin.prefix.encode())
+        if kin.namespace:
+            # Compare with the bytes of all picks, in values of the subgroup's size. Picks favor large values,
+            # which the harmonic mean undoes.
+            mean_size = harmonic_mean([len(entry.value) for entry in entries])
+            all_keys = self._step_bytes * total_weight / mean_size
+        else:
+            all_keys = await _count_keys(member, folder)
+        return min(prefix_keys / max(all_keys, 1), 1)
+
+    def _traits(self, resource: str, namespace: str) -> list[Traits]:
+        """Decode the picks of a resource."""
+        return [
+            Traits(
+                pick.location,
+                pick.weight,
+                outline_of(pick.location, self.plaintext(pick)),
+                pick.location in self._with_running_controller,
+            )
+            for pick in self.of_resource(resource, namespace)
+        ]
+
+
+async def _count_keys(member: MemberClient, prefix: bytes) -> int:
+    answer = await member.range(prefix, prefix_end(prefix), count_only=True, serializable=True)
+    return answer.count
