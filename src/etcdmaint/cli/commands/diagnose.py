@@ -7,7 +7,7 @@ import os
 import shlex
 import time
 from contextlib import AsyncExitStack, suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -37,7 +37,7 @@ from etcdmaint.moved import moved_names
 if TYPE_CHECKING:
     from etcdmaint.api.connection import EtcdConnectionStatus
     from etcdmaint.cli.reports.conclusions import Diagnosis
-    from etcdmaint.diagnosis.findings import Facts, State
+    from etcdmaint.diagnosis.findings import Facts, Finding, State
     from etcdmaint.kube.client import Json
 
 __getattr__ = moved_names(__name__)
@@ -108,109 +108,170 @@ def diagnose(
         from etcdmaint.cli.reports.html_report import check_destination
 
         check_destination(report)
-    began, target = time.monotonic(), connection.target
-    connection.target = replace(
-        target,
-        quota_bytes=quota or target.quota_bytes,
-        metrics_port=metrics_port or target.metrics_port,
-        max_turn=max_turn or target.max_turn,
-    )
+    command = _DiagnoseCommand(connection, scope, style, report, quota, metrics_port)
+    return run(command.run(deep=deep, max_turn=max_turn))
 
-    def show(diagnosis: Diagnosis, facts: Facts) -> None:
-        if report != _STANDARD_OUTPUT:
-            console.show(diagnosis, style)
-        if report:
+
+@dataclass(slots=True)
+class _DiagnoseCommand:
+    """The steps of one `etcdmaint diagnose`, with the values of its flags. `run` has their order."""
+
+    connection: ConnectionOptions
+    scope: Scope
+    style: str
+    report: Path | None
+    quota: int | None
+    metrics_port: int | None
+    _began: float = field(default_factory=time.monotonic)
+
+    async def run(self, *, deep: bool, max_turn: float | None) -> int:
+        """Gather the facts, draw the conclusions, and print them. Return the exit code.
+
+        If no member can be asked, it prints what is known, and then raises.
+        """
+        from etcdmaint.cli.reports.conclusions import conclude
+        from etcdmaint.cli.source._member_file import does_not_stay_up
+        from etcdmaint.diagnosis.file_findings import cannot_start
+
+        exited = set[int]()
+        try:
+            facts = await self._examine(exited, deep=deep, max_turn=max_turn)
+        except (EtcdError, ClusterNotHealthy) as error:
+            await self._show_failure(error)
+            raise
+        facts = self._with_options(facts)
+        diagnosis = conclude(facts, self._seconds())
+        if not facts.file and does_not_stay_up(self.connection, facts, has_exited=bool(exited)):
+            why = "members come and go" if exited else "too few members answer"
+            await self._show_with_file(diagnosis, facts, why)
+        else:
+            self._show(diagnosis, facts)
+        return ExitCode.CORRUPT if any(cannot_start(facts)) else ExitCode.DONE
+
+    async def _examine(self, exited: set[int], *, deep: bool, max_turn: float | None) -> Facts:
+        """Return the facts of the file or the cluster. Adds the members that exit meanwhile to `exited`."""
+        connection = self.connection
+        given = connection.target
+        connection.target = replace(
+            given,
+            quota_bytes=self.quota or given.quota_bytes,
+            metrics_port=self.metrics_port or given.metrics_port,
+            max_turn=max_turn or given.max_turn,
+        )
+        if connection.file is not None:
+            by_namespace = bool(self.report)
+            return await examine_file(connection, self.scope, self.quota, by_namespace=by_namespace)
+        from etcdmaint.cli._advice_checks import with_obstacles
+
+        with working("checking the members, what they store, and who writes"):
+            facts = await examine_cluster(connection, self.scope, deep=deep, exited=exited)
+            # --max-turn is for --deep. No advised command has it, so their dry runs must not have it either.
+            connection.target = replace(connection.target, max_turn=given.max_turn)
+            return await with_obstacles(connection, facts)
+
+    async def _show_failure(self, error: EtcdError | ClusterNotHealthy) -> None:
+        """Print what is known although no member could be asked.
+
+        Raises ClickException if it has found a better explanation than the error's own.
+        """
+        from etcdmaint.cli.source._member_file import none_answers
+        from etcdmaint.diagnosis.findings import Facts
+
+        diagnosis = await self._diagnose_error(error)
+        no_facts = Facts(members=())
+        if finding := await self._find_crash_loop(error):
+            self._show(replace(diagnosis, state=finding.state, findings=(finding,)), no_facts)
+            raise click.ClickException("no member could be asked") from error
+        if not none_answers(error):
+            self._show(diagnosis, no_facts)
+            return
+        state = await self._show_with_file(diagnosis, no_facts, "no member answers")
+        if state is not diagnosis.state:
+            # The file has shown the cause. The error's own advice is about the network, and would mislead.
+            raise click.ClickException("no member could be asked") from error
+
+    async def _diagnose_error(self, error: EtcdError | ClusterNotHealthy) -> Diagnosis:
+        """Return the diagnosis that follows from the error of the connection."""
+        from etcdmaint.cli.reports.conclusions import without_connection
+        from etcdmaint.diagnosis._meaning.no_etcd import none_found
+        from etcdmaint.diagnosis.majority import has_no_leader
+
+        connection = self.connection
+        access = connection.target.access
+        port = connection.target.metrics_port
+        leaderless = isinstance(error, EtcdError) and await has_no_leader(error, access, port)
+        diagnosis = without_connection(
+            error,
+            self._seconds(),
+            leaderless=leaderless,
+            login=bool(access.login),
+            way=connection.way,
+        )
+        # Only the default address was tried, so there may be no etcd here at all.
+        if connection.unnamed and nothing_listens(error):
+            flags = [each for each in shlex.split(connection.flags) if each.startswith(_OF_API)]
+            return replace(diagnosis, findings=(none_found(f"{error}.", flags),))
+        return diagnosis
+
+    async def _find_crash_loop(self, error: EtcdError | ClusterNotHealthy) -> Finding | None:
+        """With --statefulset, return the finding that probes keep stopping its Pods, if they do."""
+        from etcdmaint.diagnosis._meaning.stopped_pods import crash_looping
+
+        connection = self.connection
+        pods = connection.pods if error.reason in OF_RESTARTS else None
+        if not (pods and (stopped := await pods.stopped_by_probes())):
+            return None
+        logs = f"logs --previous {min(stopped)} --container={pods.container}"
+        command = f"{pods.kubectl(connection.kubernetes)} {logs}"
+        return crash_looping(stopped, connection.flags, command)
+
+    async def _show_with_file(self, diagnosis: Diagnosis, facts: Facts, why: str) -> State:
+        """Add what the file of this host's member shows, print the diagnosis, and return its state."""
+        from etcdmaint.cli.reports._with_file import with_file
+
+        try:
+            file_facts = await _examine_own_file(
+                self.connection, self.scope, why, by_namespace=bool(self.report)
+            )
+        except EtcdmaintError as error:
+            fault = error.fault if isinstance(error, InvalidInput) else str(error)
+            console.print_note(f"warning: {fault}")
+            unknown = (*diagnosis.unknown, f"Whether etcd is full: {fault}.")
+            diagnosis = replace(diagnosis, unknown=unknown)
+        else:
+            if file_facts is not None:
+                diagnosis, facts = with_file(diagnosis, facts, self._with_options(file_facts))
+        self._show(replace(diagnosis, seconds=self._seconds()), facts)
+        return diagnosis.state
+
+    def _show(self, diagnosis: Diagnosis, facts: Facts) -> None:
+        """Print the diagnosis, and write the HTML report if one is wanted."""
+        if self.report != _STANDARD_OUTPUT:
+            console.show(diagnosis, self.style)
+        if self.report:
             from etcdmaint.cli.reports.html_report import render, write_report
 
             page = render(diagnosis, facts, SystemClock().now(), of_file=facts.file is not None)
-            if report == _STANDARD_OUTPUT:
+            if self.report == _STANDARD_OUTPUT:
                 console.print_bytes(f"{page}\n".encode())
             else:
-                write_report(report, page)
-                console.print_note(f"wrote {report}")
+                write_report(self.report, page)
+                console.print_note(f"wrote {self.report}")
 
-    def with_options(facts: Facts) -> Facts:
-        given = {"--quota-backend-bytes": quota, "--metrics-port": metrics_port}
+    def _with_options(self, facts: Facts) -> Facts:
+        """Add the flags and variables of this command that the advised commands depend on."""
+        given = {"--quota-backend-bytes": self.quota, "--metrics-port": self.metrics_port}
         keys = click.get_current_context().meta.get("etcdmaint.encryption_config")
         return replace(
             facts,
             etcdctl_variables=frozenset(name for name in os.environ if name.startswith("ETCDCTL_")),
             key_flags=(f"--encryption-config={keys}",) if keys else (),
-            run_flags=tuple(f"{flag}={n}" for flag, n in given.items() if n),
+            run_flags=tuple(f"{flag}={value}" for flag, value in given.items() if value),
         )
 
-    async def show_with_file(found: Diagnosis, facts: Facts, why: str) -> State:
-        """Show what the members and the file of this host's member tell, and return the worst state."""
-        from etcdmaint.cli.reports._with_file import with_file
-
-        try:
-            of_file = await _examine_own_file(connection, scope, why, by_namespace=bool(report))
-        except EtcdmaintError as error:
-            fault = error.fault if isinstance(error, InvalidInput) else str(error)
-            console.print_note(f"warning: {fault}")
-            found = replace(found, unknown=(*found.unknown, f"Whether etcd is full: {fault}."))
-        else:
-            if of_file is not None:
-                found, facts = with_file(found, facts, with_options(of_file))
-        show(replace(found, seconds=round(time.monotonic() - began, 1)), facts)
-        return found.state
-
-    async def work() -> int:
-        from etcdmaint.cli.reports.conclusions import conclude, without_connection
-        from etcdmaint.cli.source._member_file import does_not_stay_up, none_answers
-        from etcdmaint.diagnosis._meaning.no_etcd import none_found
-        from etcdmaint.diagnosis._meaning.stopped_pods import crash_looping
-        from etcdmaint.diagnosis.file_findings import cannot_start
-        from etcdmaint.diagnosis.findings import Facts
-        from etcdmaint.diagnosis.majority import has_no_leader
-
-        exited = set[int]()
-        try:
-            if connection.file is None:
-                from etcdmaint.cli._advice_checks import with_obstacles
-
-                with working("checking the members, what they store, and who writes"):
-                    facts = await examine_cluster(connection, scope, deep=deep, exited=exited)
-                    # --max-turn is for --deep. No advised command has it.
-                    connection.target = replace(connection.target, max_turn=target.max_turn)
-                    facts = await with_obstacles(connection, facts)
-            else:
-                facts = await examine_file(connection, scope, quota, by_namespace=bool(report))
-        except (EtcdError, ClusterNotHealthy) as error:
-            access, port = connection.target.access, connection.target.metrics_port
-            leaderless = isinstance(error, EtcdError) and await has_no_leader(error, access, port)
-            seconds = round(time.monotonic() - began, 1)
-            found = without_connection(
-                error, seconds, leaderless=leaderless, login=bool(access.login), way=connection.way
-            )
-            if connection.unnamed and nothing_listens(error):
-                flags = [each for each in shlex.split(connection.flags) if each.startswith(_OF_API)]
-                found = replace(found, findings=(none_found(f"{error}.", flags),))
-            pods = connection.pods if error.reason in OF_RESTARTS else None
-            if pods and (stopped := await pods.stopped_by_probes()):
-                logs = f"logs --previous {min(stopped)} --container={pods.container}"
-                finding = crash_looping(
-                    stopped, connection.flags, f"{pods.kubectl(connection.kubernetes)} {logs}"
-                )
-                show(replace(found, state=finding.state, findings=(finding,)), Facts(members=()))
-                raise click.ClickException("no member could be asked") from error
-            nothing = Facts(members=())
-            if not none_answers(error):
-                show(found, nothing)
-            elif await show_with_file(found, nothing, "no member answers") is not found.state:
-                # The error's own advice is about the network.
-                raise click.ClickException("no member could be asked") from error
-            raise
-        facts = with_options(facts)
-        found = conclude(facts, round(time.monotonic() - began, 1))
-        if not facts.file and does_not_stay_up(connection, facts, has_exited=bool(exited)):
-            why = "members come and go" if exited else "too few members answer"
-            await show_with_file(found, facts, why)
-        else:
-            show(found, facts)
-        return ExitCode.CORRUPT if any(cannot_start(facts)) else ExitCode.DONE
-
-    return run(work())
+    def _seconds(self) -> float:
+        """Return for how long the command has run."""
+        return round(time.monotonic() - self._began, 1)
 
 
 async def examine_cluster(
