@@ -1,4 +1,13 @@
-"""One step of the leader for the brakes of one etcd: it observes, asks the decision, and carries that out."""
+"""Sets, renews and withdraws the automatic brakes of one etcd, in one pass of the leading operator.
+
+A *flood* is a stream of new objects of one resource that is filling etcd. A *brake* (an EtcdBrake) denies
+new objects in its *scope* for a while: a resource, perhaps narrowed to a namespace, field manager or user.
+Stored objects do not name their user, so the operator guesses the user, and tests the guess with a *test
+brake* of 20 seconds (see `_brake_tests.py`).
+
+`FloodController` in `floods.py` looks for floods, and then runs one `BrakingStep`. The step collects the
+facts, lets `decide` in `protection/_floods/decision.py` choose an action, and carries the action out.
+"""
 
 from __future__ import annotations
 
@@ -6,254 +15,268 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import Final
 
 from etcdmaint.api.brake import BrakeScope
-from etcdmaint.api.objects import part_of
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import EtcdError, KubeError
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
-from etcdmaint.handlers.runtime.controller import Tracked
+from etcdmaint.handlers.clusters._watched_store import WatchedStore
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.room import _FILE_RESERVE
 from etcdmaint.protection._floods.decision import INCIDENT, Action, Decision, Observation, decide
 from etcdmaint.protection._floods.flood import STEP, Flood
-from etcdmaint.protection._floods.flood_watch import FloodWatch, fullest
+from etcdmaint.protection._floods.flood_watch import fullest
 from etcdmaint.protection._floods.late_brake import read_flood_size
-from etcdmaint.protection._floods.trial import Result, Trial, is_trial
 from etcdmaint.protection.protector import Protector
 
-READ_SECONDS, _SEEK_SECONDS = 10.0, 60.0
+READ_SECONDS: Final = 10.0
+"""How often the brakes are read while there is a flood or a brake."""
+_IDLE_READ_SECONDS: Final = 60.0
+"""How often they are read otherwise, once 70 % of the quota is in use."""
 SHORT_SECONDS: Final = 2.0
-"""Between two steps while a brake may be needed soon, and of a step for finding users."""
-# An incident also ends when its resource has not flooded for this long.
+"""The time between passes while a brake may be needed soon, and the limit of one search for users."""
+# After this long without a flood of a resource, the operator forgets that a person has lifted its brake, or
+# that one was withdrawn.
 _CALM_SECONDS: Final = 3600.0
-# The age of a sample of live data that may renew a brake.
-_RECENT_SECONDS: Final = 300.0
-# For each byte of a flood, the file was measured to grow by up to so many more.
-_MOST_STRANDED: Final = 0.26
-
-
-@dataclass(slots=True, eq=False, kw_only=True)
-class WatchedStore(Tracked):
-    """An object with quota protection. `note` says what the operator does about its flood."""
-
-    watch: FloodWatch
-    brakes: AutomaticBrakes
-    began_at: float
-    note: str = ""
-    reason: str = ""
-    read_at: float = -math.inf
-    flooded_at: dict[str, float] = field(default_factory=dict)
-    """When each resource was last seen flooding, or braked."""
-    told_at: dict[str, float] = field(default_factory=dict)
-    braked: dict[BrakeScope, float] = field(default_factory=dict)
-    """The automatic brakes in force, each with the rate of its flood, or 0 if another replica has set it."""
-    flooding_since: float = math.inf
-    """An earlier release offered it. The operator does not use it."""
-    retry_at: float = -math.inf
-    trials: dict[BrakeScope, Trial] = field(default_factory=dict)
-    ending: dict[BrakeScope, int] = field(default_factory=dict)
-    """The brakes that may be renewed now, with the bytes that their scope holds."""
-
-    @property
-    def has_records(self) -> bool:
-        """Whether this process or the status remembers a brake."""
-        return bool(self.brakes.records or part_of(self.obj, "status").get("brakes"))
-
-    @property
-    def is_trying(self) -> bool:
-        """Whether a brake on a user is being tested."""
-        running = any(each.result is Result.RUNNING for each in self.trials.values())
-        return running or any(map(is_trial, self.brakes.brakes))
+# Renewing a brake depends on a sample of the live data. An older sample than this is taken again.
+_MAX_SAMPLE_AGE_SECONDS: Final = 300.0
+# As measured, 100 MB of a flood grow the file by up to 26 MB more, in free pages that the flood cannot use.
+_MAX_FRAGMENTED_RATIO: Final = 0.26
 
 
 @dataclass(slots=True)
 class BrakingStep:
-    """It reads at the fullest member. `tell` reports the floods, which must come before their brake."""
+    """Makes one pass over the floods and brakes of one etcd. It reads from the member nearest its quota."""
 
     deps: Dependencies
-    it: WatchedStore
+    store: WatchedStore
     cluster: ClusterClient
     keyspace: Keyspace
     protector: Protector
     is_wanted: Callable[[], Awaitable[bool]]
-    tell: Callable[[], None]
+    """Returns whether the object still exists, is not paused, and has the same spec."""
+    report_floods: Callable[[], None]
+    """Posts the Events about the floods. A flood's Event must come before that of its brake."""
     member_id: int = 0
     quota: int = 0
 
     async def run(self) -> None:
-        """Look after each resource that floods or is braked. Raises EtcdmaintError and TimeoutError."""
-        it, watch, now = self.it, self.it.watch, self.deps.clock.monotonic()
+        """Decide and act for each resource that floods or is braked.
+
+        Raises EtcdmaintError and TimeoutError.
+        """
+        store = self.store
+        now = self.deps.clock.monotonic()
         self.member_id, in_use, self.quota = fullest(self.protector.sampler.sizes)
         if not self.quota:
             return
+        is_nearly_full = in_use >= INCIDENT * self.quota
         if not self.protector.sampler.alarms:
-            # A rescue may have set a brake that it could not record.
-            interval = _SEEK_SECONDS if in_use >= INCIDENT * self.quota else math.inf
-            if watch.flood or it.brakes.in_force or it.braked or it.has_records:
-                interval = READ_SECONDS
-            if it.is_trying or (interval < math.inf and now >= it.read_at + interval):
+            if self._is_read_due(now, is_nearly_full=is_nearly_full):
                 await self._read_brakes()
-            await self._follow_trials()
-        may_brake = bool(it.brakes.policy and it.brakes.policy.automatic)
-        watch.is_close = may_brake and in_use >= INCIDENT * self.quota
-        resources = dict.fromkeys([*watch.floods, *(each.resource for each in it.braked)], now)
-        it.flooded_at |= resources
+            await store.tests.update(
+                store.watch, store.brakes, store.braked, self.deps.clock.monotonic()
+            )
+        may_brake = bool(store.brakes.policy and store.brakes.policy.automatic)
+        # From 70 % of the quota on, a brake may be needed soon: passes come faster, and read fresh sizes.
+        store.watch.is_close = may_brake and is_nearly_full
+        braked_resources = (scope.resource for scope in store.braked)
+        resources = dict.fromkeys([*store.watch.floods, *braked_resources], now)
+        store.flooded_at |= resources
         for resource in resources:
-            is_told = watch.flood is not None and watch.flood.source.resource == resource
-            if is_told and now < it.retry_at:
-                continue
-            try:
-                note = await self._settle(resource)
-            except KubeError as error:
-                if resource not in watch.floods:
-                    raise
-                note = f"The operator cannot set a brake: {error}."
-                it.retry_at = now + READ_SECONDS if is_told else it.retry_at
-            it.note = note if is_told else it.note
+            await self._handle_resource(resource, now)
+
+    async def _handle_resource(self, resource: str, now: float) -> None:
+        """Decide and act for one resource, and update the note for the condition Protected."""
+        store = self.store
+        # The condition describes only the fastest flood, so only that one has a note.
+        fastest = store.watch.flood
+        is_fastest = fastest is not None and fastest.source.resource == resource
+        if is_fastest and now < store.retry_at:
+            return
+        try:
+            note = await self._act(resource, await self._decide(resource))
+        except KubeError as error:
+            if resource not in store.watch.floods:
+                raise
+            note = f"The operator cannot set a brake: {error}."
+            if is_fastest:
+                store.retry_at = now + READ_SECONDS
+        if is_fastest:
+            store.note = note
+
+    # Observe
+
+    def _is_read_due(self, now: float, *, is_nearly_full: bool) -> bool:
+        """Return whether this pass must read the brakes."""
+        store = self.store
+        if store.is_testing:
+            return True
+        if store.watch.flood or store.brakes.in_force or store.braked or store.has_records:
+            return now >= store.read_at + READ_SECONDS
+        # Look for brakes even if none is known: a rescue may have set one that it could not record.
+        return is_nearly_full and now >= store.read_at + _IDLE_READ_SECONDS
 
     async def _read_brakes(self) -> None:
-        """Read the brakes, and what their renewal depends on. Bring the records up to date."""
-        it, brakes, now = self.it, self.it.brakes, self.deps.clock.monotonic()
-        it.read_at, it.ending = now, {}
-        await brakes.read(
-            self.cluster.client(self.member_id), self.keyspace, recorded=it.has_records
-        )
+        """Read the brakes, update their records in the status, and find those that may be renewed."""
+        store = self.store
+        brakes = store.brakes
+        now = self.deps.clock.monotonic()
+        store.read_at = now
+        store.renewable = {}
+        member = self.cluster.client(self.member_id)
+        await brakes.read(member, self.keyspace, recorded=store.has_records)
         scopes = [brake.scope for brake in brakes.in_force if brake.automatic]
-        for scope in scopes - it.braked.keys():
-            it.watch.forget(scope.resource)
-        it.braked = {scope: it.braked.get(scope, 0.0) for scope in scopes}
+        for scope in scopes - store.braked.keys():
+            # A brake that is new to this process has changed the writes. The flood must be proven anew.
+            store.watch.forget(scope.resource)
+        store.braked = {scope: store.braked.get(scope, 0.0) for scope in scopes}
         if scopes and not await self.is_wanted():
             return
         if brakes.records or scopes:
-            # An etcd that is too busy to be sampled is no reason to let the flood in.
+            # If etcd is too busy to be sampled, go on: the brake must not expire for that reason.
             with suppress(EtcdError, TimeoutError):
-                await it.watch.measure(self.cluster, self.keyspace, within=_RECENT_SECONDS)
-        resources = (record.resource for record in brakes.records)
-        calm = [r for r in resources if it.flooded_at.get(r, it.began_at) < now - _CALM_SECONDS]
+                await store.watch.measure(
+                    self.cluster, self.keyspace, within=_MAX_SAMPLE_AGE_SECONDS
+                )
+        calm = [
+            record.resource
+            for record in brakes.records
+            if store.flooded_at.get(record.resource, store.began_at) < now - _CALM_SECONDS
+        ]
         for brake in await brakes.tidy(needed=self._observe("").taken >= INCIDENT, calm=calm):
             size = await read_flood_size(self.cluster, self.member_id, self.keyspace, brake.scope)
-            it.ending[brake.scope] = size.bytes
-
-    async def _follow_trials(self) -> None:
-        """Show each trial what was stored. Every automatic brake on a user has one while its scope floods."""
-        it, watch, now = self.it, self.it.watch, self.deps.clock.monotonic()
-        held = {b.scope: b for b in it.brakes.in_force if b.automatic and b.scope.user}
-        for scope in dict.fromkeys([*it.trials, *held]):
-            flood, trial = watch.floods.get(scope.resource), it.trials.pop(scope, None)
-            gained, brake = watch.gained(scope), held.get(scope)
-            if trial is None and flood and scope.namespace in ("", flood.source.namespace):
-                # A smaller flood beside the braked one says nothing against its user.
-                rate = max(flood.rate, it.braked.get(scope, 0))
-                trial = Trial(replace(flood, rate=rate), now, gained)
-            if trial is None or now > trial.at + _CALM_SECONDS:
-                continue
-            enforced = brake and trial.has_grown(now, gained) and await it.brakes.is_enforced(brake)
-            trial.look(now, gained, braked=bool(brake), enforced=bool(enforced))
-            is_untried = brake and not is_trial(brake) and trial.is_first
-            if is_untried and trial.result is Result.STOPPED:
-                watch.forget(scope.resource)
-            elif brake or trial.result is not Result.RUNNING:
-                it.trials[scope] = trial
-
-    def _stranded(self, flood: Flood | None) -> int:
-        """Return the free bytes that count as taken."""
-        it, sizes = self.it, self.protector.sampler.sizes.get(self.member_id)
-        unchanged = self.deps.clock.monotonic() - it.watch.file_grew_at - SHORT_SECONDS
-        if flood and unchanged * flood.rate > STEP * self.quota and not it.ending:
-            return 0  # the flood uses them
-        # Of an earlier leader's brake, only what is stored is known.
-        unseen = sum(size for scope, size in it.ending.items() if not it.braked.get(scope))
-        free = sizes.db_size - sizes.db_size_in_use if sizes else 0
-        return max(self.protector.stranded, min(free, round(_MOST_STRANDED * unseen)))
+            store.renewable[brake.scope] = size.bytes
 
     def _observe(self, resource: str) -> Observation:
-        it, is_full = self.it, bool(self.protector.sampler.alarms)
+        """Collect the inputs of `decide` for one resource, or with "" only the sizes of the whole etcd."""
+        store = self.store
+        is_full = bool(self.protector.sampler.alarms)
         # Under NOSPACE only a rescue can set a brake.
-        flood = None if is_full else it.watch.floods.get(resource)
+        flood = None if is_full else store.watch.floods.get(resource)
         return Observation(
             self.quota,
-            it.watch.live,
-            self._stranded(flood),
+            store.watch.live,
+            self._fragmented_bytes(flood),
             flood,
-            is_growing=it.watch.grows(resource),
+            is_growing=store.watch.grows(resource),
             is_full=is_full,
-            obstacle=it.brakes.obstacle(flood.source) if flood else "",
-            brakes=[each for each in it.brakes.in_force if each.scope.resource == resource],
-            ending={s: size for s, size in it.ending.items() if s.resource == resource},
-            trials={s: trial.result for s, trial in it.trials.items() if s.resource == resource},
+            obstacle=store.brakes.obstacle(flood.source) if flood else "",
+            brakes=[brake for brake in store.brakes.in_force if brake.scope.resource == resource],
+            ending={s: size for s, size in store.renewable.items() if s.resource == resource},
+            trials=store.tests.results(resource),
             takeover=self.deps.lease_timing.duration + self.deps.lease_timing.retry_period,
         )
 
-    async def _gained(self, scope: BrakeScope) -> int:
-        watch, sizes = self.it.watch, self.protector.sampler.sizes
-        await watch.step(self.cluster, self.keyspace, sizes, at_once=True)
+    def _fragmented_bytes(self, flood: Flood | None) -> int:
+        """Return the bytes of free pages that count as used, because the flood's objects do not fit them."""
+        store = self.store
+        sizes = self.protector.sampler.sizes.get(self.member_id)
+        since_growth = self.deps.clock.monotonic() - store.watch.file_grew_at - SHORT_SECONDS
+        if flood and since_growth * flood.rate > STEP * self.quota and not store.renewable:
+            # At its rate, the flood has added 1 % of the quota since the file last grew. So it fits the
+            # free pages.
+            return 0
+        # The flood behind an earlier leader's brake was not seen here. Estimate from the bytes stored.
+        inherited_bytes = sum(
+            size for scope, size in store.renewable.items() if not store.braked.get(scope)
+        )
+        free_bytes = sizes.db_size - sizes.db_size_in_use if sizes else 0
+        estimate = min(free_bytes, round(_MAX_FRAGMENTED_RATIO * inherited_bytes))
+        return max(self.protector.stranded, estimate)
+
+    async def _read_gained(self, scope: BrakeScope) -> int:
+        """Read the latest writes, and return the bytes that the scope has been seen to gain in total."""
+        watch = self.store.watch
+        await watch.step(self.cluster, self.keyspace, self.protector.sampler.sizes, at_once=True)
         return watch.gained(scope)
 
     async def _find_users(self, scope: BrakeScope) -> tuple[str, ...]:
-        before = await self._gained(anywhere := BrakeScope(scope.resource))
+        """Return the users who may be creating the scope's objects, the likeliest first."""
+        whole_resource = BrakeScope(scope.resource)
+        gained_before = await self._read_gained(whole_resource)
 
         async def has_stored() -> bool:
-            return await self._gained(anywhere) > before
+            return await self._read_gained(whole_resource) > gained_before
 
-        return await self.it.brakes.users(scope, SHORT_SECONDS, has_stored)
+        return await self.store.brakes.users(scope, SHORT_SECONDS, has_stored)
+
+    # Decide
 
     async def _decide(self, resource: str) -> Decision:
-        """What is costly to know is read only if the decision depends on it."""
-        seen, brakes = self._observe(resource), self.it.brakes
-        if (decision := decide(seen)).action is Action.FIND_USER and decision.scope:
-            seen = replace(seen, users=await self._find_users(decision.scope))
-            decision = decide(seen)
-        if not (decision.action in (Action.SET, Action.TRY) and decision.scope and seen.flood):
-            return decision
-        # A sample loads etcd, so none is taken for a brake that would be refused.
-        await brakes.check(decision.scope)
-        with suppress(EtcdError, TimeoutError):
-            async with asyncio.timeout(_FILE_RESERVE / 2 * self.quota / seen.flood.rate):
-                await self.it.watch.confirm(self.cluster, self.keyspace, self.member_id)
-        # A person may have lifted a brake since the last reading. The flood has not paused meanwhile.
-        await self._read_brakes()
-        return decide(replace(self._observe(resource), users=seen.users, is_growing=True))
+        """Return the action for one resource.
 
-    async def _settle(self, resource: str) -> str:
-        """Return what the operator does about the flood of a resource."""
-        it, decision = self.it, await self._decide(resource)
-        if (scope := decision.scope) is None or decision.action is Action.FIND_USER:
+        `decide` is asked up to three times, so that costly facts are read only if they matter: first with
+        what is known, then with the users, and before a new brake with fresh counts.
+        """
+        facts = self._observe(resource)
+        decision = decide(facts)
+        if decision.action is Action.FIND_USER and decision.scope:
+            facts = replace(facts, users=await self._find_users(decision.scope))
+            decision = decide(facts)
+        if not (decision.action in (Action.SET, Action.TRY) and decision.scope and facts.flood):
+            return decision
+        # Dry-run the brake first: a sample loads etcd, and is wasted if the API server refuses the brake.
+        await self.store.brakes.check(decision.scope)
+        with suppress(EtcdError, TimeoutError):
+            # Wait only while the flood takes 2.5 % of the quota: 5 s for 10 MiB/s and a quota of 2 GiB.
+            async with asyncio.timeout(_FILE_RESERVE / 2 * self.quota / facts.flood.rate):
+                await self.store.watch.confirm(self.cluster, self.keyspace, self.member_id)
+        # A person may have lifted a brake since the last read. The flood still counts as growing, however
+        # long these reads took.
+        await self._read_brakes()
+        return decide(replace(self._observe(resource), users=facts.users, is_growing=True))
+
+    # Act
+
+    async def _act(self, resource: str, decision: Decision) -> str:
+        """Carry out a decision, and return the note for the condition Protected."""
+        store = self.store
+        scope = decision.scope
+        if scope is None or decision.action is Action.FIND_USER:
             return decision.reason
         if not await self.is_wanted():
-            return it.note
+            return store.note
         self.deps.leadership.assert_held()
         if decision.action is Action.RENEW:
-            del it.ending[scope]
-            await it.brakes.renew(scope)
-        elif decision.action is Action.WITHDRAW:
-            trial = it.trials.pop(scope, None)
-            if self.protector.sampler.alarms:
-                it.watch.forget(resource)
-            elif trial and trial.is_first:
-                it.brakes.ruled_out.append(scope)
-            await it.brakes.withdraw(scope, decision.reason)
-            it.read_at = -math.inf
-        else:
-            await self._set(scope, trial=decision.action is Action.TRY)
-            return decision.reason
-        return it.note
+            del store.renewable[scope]
+            await store.brakes.renew(scope)
+            return store.note
+        if decision.action is Action.WITHDRAW:
+            await self._withdraw_brake(resource, scope, decision.reason)
+            return store.note
+        await self._set_brake(scope, is_test=decision.action is Action.TRY)
+        return decision.reason
 
-    async def _set(self, scope: BrakeScope, *, trial: bool) -> None:
-        it, watch, flood = self.it, self.it.watch, self.it.watch.floods[scope.resource]
-        self.tell()
-        await it.brakes.set(scope, trial=trial)
-        if not trial:
-            it.told_at.pop(scope.resource, None)  # the next flood is news
-        # The pause of a trial has lowered the rate.
-        tried = it.trials.pop(scope, None)
-        it.braked[scope] = tried.flood.rate if tried else flood.rate
-        # What was written before the brake is no proof that the flood goes on.
-        gained = await self._gained(scope)
-        if scope.user and not tried:
-            it.trials[scope] = Trial(flood, self.deps.clock.monotonic(), gained, is_first=True)
+    async def _withdraw_brake(self, resource: str, scope: BrakeScope, reason: str) -> None:
+        """Give up a brake on a user, because the flood goes on or etcd has filled up under it."""
+        store = self.store
+        test = store.tests.end(scope)
+        if self.protector.sampler.alarms:
+            store.watch.forget(resource)
+        elif test and test.is_first:
+            # The flood went on under this user's first brake, so rule the user out.
+            store.brakes.ruled_out.append(scope)
+        await store.brakes.withdraw(scope, reason)
+        # The next read deletes the brake, so make it due at once.
+        store.read_at = -math.inf
+
+    async def _set_brake(self, scope: BrakeScope, *, is_test: bool) -> None:
+        """Set a short test brake or one of full length, and begin to watch its effect."""
+        store = self.store
+        flood = store.watch.floods[scope.resource]
+        self.report_floods()
+        await store.brakes.set(scope, trial=is_test)
+        if not is_test:
+            store.report_next_flood(scope.resource)
+        # A test has paused the flood and lowered its measured rate, so keep the rate from before.
+        earlier_test = store.tests.end(scope)
+        store.braked[scope] = earlier_test.flood.rate if earlier_test else flood.rate
+        # Take the baseline now: what was written before the brake is no proof that the flood goes on.
+        gained = await self._read_gained(scope)
+        if scope.user and not earlier_test:
+            store.tests.begin(scope, flood, self.deps.clock.monotonic(), gained)
         else:
-            watch.forget(scope.resource)
+            store.watch.forget(scope.resource)

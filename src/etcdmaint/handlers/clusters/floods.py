@@ -19,12 +19,8 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.errors import RPCTimeout
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.handlers.clusters._braking_step import (
-    READ_SECONDS,
-    SHORT_SECONDS,
-    BrakingStep,
-    WatchedStore,
-)
+from etcdmaint.handlers.clusters._braking_step import READ_SECONDS, SHORT_SECONDS, BrakingStep
+from etcdmaint.handlers.clusters._watched_store import WatchedStore
 from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.clusters.protection import ProtectedCluster, ProtectionController
 from etcdmaint.handlers.runtime.controller import Controller
@@ -38,7 +34,6 @@ from etcdmaint.protection._floods.flood_watch import FLOODED, FloodWatch
 
 # A look at the latest revisions can hold 10 MiB.
 _AT_ONCE: Final = 4
-_RETELL_SECONDS: Final = 1800.0
 
 
 class FloodController(Controller[WatchedStore]):
@@ -93,7 +88,7 @@ class FloodController(Controller[WatchedStore]):
         protected = self._protection.protected(it.ref.uid)
         if protected is None or protected.etcd.client is None or protected.etcd.target is None:
             it.watch.forget()
-            self._note_reason(it)
+            self._notify_if_changed(it)
             is_new = self._deps.clock.monotonic() < it.began_at + READ_SECONDS
             return SHORT_SECONDS if is_new else READ_SECONDS
         keyspace = Keyspace(protected.etcd.target.kubernetes_prefix.encode())
@@ -102,10 +97,10 @@ class FloodController(Controller[WatchedStore]):
         except TimeoutError:
             raise RPCTimeout("etcd took too long to show what fills it") from None
         finally:
-            self._tell(it)
+            self._report_floods(it)
         pause = READ_SECONDS if it.has_records else math.inf
         pause = min(pause, it.watch.pause, protected.protector.pause)
-        return min(pause, SHORT_SECONDS) if it.watch.is_close or it.is_trying else pause
+        return min(pause, SHORT_SECONDS) if it.watch.is_close or it.is_testing else pause
 
     async def _step(
         self,
@@ -122,28 +117,26 @@ class FloodController(Controller[WatchedStore]):
                 cluster,
                 keyspace,
                 protector.sampler.sizes,
-                at_once=it.is_trying or bool(it.trials and watch.flood),
+                at_once=it.is_testing or bool(it.tests and watch.flood),
             )
-        is_wanted, tell = partial(self._is_wanted, it.ref.uid), partial(self._tell, it)
-        await BrakingStep(self._deps, it, cluster, keyspace, protector, is_wanted, tell).run()
+        is_wanted = partial(self._is_wanted, it.ref.uid)
+        report = partial(self._report_floods, it)
+        await BrakingStep(self._deps, it, cluster, keyspace, protector, is_wanted, report).run()
 
-    def _tell(self, it: WatchedStore) -> None:
-        now = self._deps.clock.monotonic()
-        for resource, flood in it.watch.floods.items():
-            if now - it.told_at.get(resource, -math.inf) >= _RETELL_SECONDS:
-                it.told_at[resource] = now
-                message = f"{flood.describe()} {it.note if flood is it.watch.flood else ''}"
-                self._deps.events.post(it.ref, Severity.WARNING, FLOODED, message.rstrip())
-        self._note_reason(it)
+    def _report_floods(self, store: WatchedStore) -> None:
+        """Post an Event for each flood that is due for one, and have a changed condition written."""
+        for flood in store.take_floods_to_report(self._deps.clock.monotonic()):
+            message = f"{flood.describe()} {store.note if flood is store.watch.flood else ''}"
+            self._deps.events.post(store.ref, Severity.WARNING, FLOODED, message.rstrip())
+        self._notify_if_changed(store)
 
-    def _note_reason(self, it: WatchedStore) -> None:
-        """Have the status written at once if more than the figures have changed."""
-        condition = self.condition_of(it.ref.uid)
-        reason = f"{condition.reason} {it.note}" if it.watch.flood and condition else ""
-        reason += "".join(sorted(str(brake.scope) for brake in it.brakes.in_force))
-        if reason != it.reason:
-            it.reason = reason
-            self.on_condition(it.ref.uid)
+    def _notify_if_changed(self, store: WatchedStore) -> None:
+        """Have the status written at once if more than the figures of the condition have changed."""
+        condition = self.condition_of(store.ref.uid)
+        fingerprint = f"{condition.reason} {store.note}" if store.watch.flood and condition else ""
+        fingerprint += "".join(sorted(str(brake.scope) for brake in store.brakes.in_force))
+        if store.update_fingerprint(fingerprint):
+            self.on_condition(store.ref.uid)
 
     def show_metrics(self) -> None:
         """Each flood, and each brake that is in force."""
