@@ -76,7 +76,7 @@ async def test_after_a_restore_no_earlier_scrape_or_size_counts():
         asked, connection.raft_index = connection.metrics_asked, 4
         await world.clock.advance(30)
         assert connection.metrics_asked > asked
-        assert not it.etcd._survey.earlier.members
+        assert not it.etcd._surveyor._survey.earlier.members
         assert len(it.obj["status"]["sizes"]) == 1
 
 
