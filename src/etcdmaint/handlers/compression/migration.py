@@ -86,76 +86,48 @@ class Migration:
     selected: Selected | None = None
 
     async def act(self, action: Action, seen: Observation, status: MigrationStatus) -> Observation:
-        """Carry out one action, and add its result to the observation. Raises EtcdmaintError."""
+        """Carry out one action, and return the observation `seen` with its result. Raises EtcdmaintError."""
+        # The next resource to rewrite, and the name of its StorageVersionMigration. Once no resource is
+        # pending, `name` is that of the final EtcdDefrag.
         resource = status.pending[0] if status.pending else ""
         name = child_name(self.obj, status, resource)
         match action:
-            case Action.DELETE_STALE_MIGRATIONS:
-                await self.withdraw(status)
+            # These actions read, and add a result to the observation.
             case Action.CONFIRM:
                 return replace(seen, confirmed=await self.confirm())
             case Action.PLAN:
-                revision = await self._read_revision()
-                plan = tuple(row for row in await self._scan(since=revision) if row.name != EVENTS)
-                served = await self._find_served(row.name for row in plan)
-                # The room only decides the order here.
-                with suppress(ClusterNotHealthy):
-                    seen = replace(seen, usage=await self._measure_room() if plan[1:] else None)
-                return replace(seen, revision=revision, plan=plan, served=served)
+                return await self._plan(seen)
             case Action.READ_PROGRESS if resource:
-                served = await self._find_served([resource])
-                seen = replace(seen, served=served, migrations=await self._list_migrations())
-                seen = replace(seen, size=self.sizes.get(name), risk=self.risks.get(name))
-                return replace(seen, revision=await self._read_revision())
+                return await self._read_resource_progress(seen, resource, name)
             case Action.READ_PROGRESS:
-                with suppress(NotFound):
-                    run = await self.deps.api.get(ETCD_DEFRAGS, seen.ref.namespace, name)
-                    return replace(seen, defrag=read_state(run))
+                return await self._read_defrag_progress(seen, name)
             case Action.SCAN_RESOURCE:
-                size = next(iter(await self._scan(resource, status.revision)), None)
-                if size:
-                    self.sizes[name] = size
-                return replace(seen, size=size, usage=None, revision=await self._read_revision())
+                return await self._measure_resource(seen, status, resource, name)
             case Action.MEASURE_ROOM:
                 return replace(seen, usage=await self._measure_room())
             case Action.FIND_RISK:
-                if risk := await self._find_risk(resource):
-                    self.risks[name] = risk
-                return replace(seen, risk=risk)
+                return await self._check_risk(seen, resource, name)
             case Action.FIND_COMPANIONS:
-                # A fault of another resource is reported when that is next.
-                with suppress(EtcdmaintError):
-                    seen = replace(seen, candidates=await self._find_candidates(status))
-                return replace(seen, usage=None)
-            case Action.START_MIGRATION:
-                others = companions(seen.size, seen.candidates, seen.usage) if seen.size else ()
-                for each in (resource, *others):
-                    self.deps.leadership.assert_held()
-                    wanted = migration(child_name(self.obj, status, each), *group_and_plural(each))
-                    await self.deps.api.create(MIGRATIONS, "", wanted)
-            case Action.STOP_COMPANIONS:
-                await self._delete_all_but(status, [resource])
+                return await self._find_companions(seen, status)
             case Action.COUNT_WRITTEN:
                 written = await self._count_written(resource, status.revision or 0)
                 return replace(seen, written=written, now=self.deps.clock.now())
             case Action.FIND_SKIPPED:
                 return replace(seen, skipped=await self._has_stale_frame(resource, name))
+            case Action.CHECK_COMPACTED:
+                return replace(seen, compacted=await self._is_compacted(status))
+            # These create or delete objects.
+            case Action.START_MIGRATION:
+                await self._start_migrations(seen, status, resource)
             case Action.STOP_MIGRATION:
                 self.deps.leadership.assert_held()
                 await delete_migration(self.deps.api, name)
-            case Action.CHECK_COMPACTED:
-                return replace(seen, compacted=await self._is_compacted(status))
+            case Action.STOP_COMPANIONS:
+                await self._delete_all_but(status, [resource])
+            case Action.DELETE_STALE_MIGRATIONS:
+                await self.withdraw(status)
             case Action.START_DEFRAG:
-                self.deps.leadership.assert_held()
-                for each in (*status.migrated, *status.incomplete) if self.allowed else ():
-                    await delete_migration(self.deps.api, child_name(self.obj, status, each))
-                reference = self.obj["spec"]["clusterRef"]
-                if seen.etcd.by_fallback:
-                    # The run is for this etcd, also if EtcdCluster is installed before it begins.
-                    reference = {**reference, "kind": ClusterKind.ETCD_CONNECTION.value}
-                wanted = defragmentation({"name": name}, reference)
-                run = await self.deps.api.create(ETCD_DEFRAGS, seen.ref.namespace, wanted)
-                return replace(seen, defrag=read_state(run))
+                return await self._start_defrag(seen, status, name)
             case _:
                 raise AssertionError(f"{action} is no action of a migration")
         return seen
@@ -189,6 +161,86 @@ class Migration:
         """Delete our StorageVersionMigrations that this status does not wait for."""
         awaited = [*status.pending[:1], *(r for r in status.pending if r not in status.deferred)]
         await self._delete_all_but(status, () if pause_of(self.obj, self.target) else awaited)
+
+    async def _plan(self, seen: Observation) -> Observation:
+        """Scan etcd, and add the resources that must be rewritten. Events are left to expire."""
+        revision = await self._read_revision()
+        plan = tuple(row for row in await self._scan(since=revision) if row.name != EVENTS)
+        served = await self._find_served(row.name for row in plan)
+        # Here the free quota only decides the order of the resources, so the plan can do without it.
+        with suppress(ClusterNotHealthy):
+            seen = replace(seen, usage=await self._measure_room() if len(plan) > 1 else None)
+        return replace(seen, revision=revision, plan=plan, served=served)
+
+    async def _read_resource_progress(
+        self, seen: Observation, resource: str, name: str
+    ) -> Observation:
+        """Add the StorageVersionMigrations, and what earlier reconciles have found out about `resource`."""
+        return replace(
+            seen,
+            served=await self._find_served([resource]),
+            migrations=await self._list_migrations(),
+            size=self.sizes.get(name),
+            risk=self.risks.get(name),
+            revision=await self._read_revision(),
+        )
+
+    async def _read_defrag_progress(self, seen: Observation, name: str) -> Observation:
+        """Add the state of the final EtcdDefrag, if it exists."""
+        try:
+            run = await self.deps.api.get(ETCD_DEFRAGS, seen.ref.namespace, name)
+        except NotFound:
+            return seen
+        return replace(seen, defrag=read_state(run))
+
+    async def _measure_resource(
+        self, seen: Observation, status: MigrationStatus, resource: str, name: str
+    ) -> Observation:
+        """Scan one resource, and add what is left to rewrite. The result is also kept in `sizes`."""
+        size = next(iter(await self._scan(resource, status.revision)), None)
+        if size:
+            self.sizes[name] = size
+        return replace(seen, size=size, usage=None, revision=await self._read_revision())
+
+    async def _check_risk(self, seen: Observation, resource: str, name: str) -> Observation:
+        """Add why a StorageVersionMigration could change the objects. The result is also kept in `risks`."""
+        risk = await self._find_risk(resource)
+        if risk:
+            self.risks[name] = risk
+        return replace(seen, risk=risk)
+
+    async def _find_companions(self, seen: Observation, status: MigrationStatus) -> Observation:
+        """Add the small resources that could be migrated together with the next one."""
+        # A fault of another resource is reported when that resource is next.
+        with suppress(EtcdmaintError):
+            seen = replace(seen, candidates=await self._find_candidates(status))
+        return replace(seen, usage=None)
+
+    async def _start_migrations(
+        self, seen: Observation, status: MigrationStatus, resource: str
+    ) -> None:
+        """Create a StorageVersionMigration for the next resource, and for each companion that fits."""
+        others = companions(seen.size, seen.candidates, seen.usage) if seen.size else ()
+        for each in (resource, *others):
+            self.deps.leadership.assert_held()
+            manifest = migration(child_name(self.obj, status, each), *group_and_plural(each))
+            await self.deps.api.create(MIGRATIONS, "", manifest)
+
+    async def _start_defrag(
+        self, seen: Observation, status: MigrationStatus, name: str
+    ) -> Observation:
+        """Delete the finished StorageVersionMigrations, create the final EtcdDefrag, and add its state."""
+        self.deps.leadership.assert_held()
+        if self.allowed:
+            for resource in (*status.migrated, *status.incomplete):
+                await delete_migration(self.deps.api, child_name(self.obj, status, resource))
+        reference = self.obj["spec"]["clusterRef"]
+        if seen.etcd.by_fallback:
+            # Name the kind, so that the run gets this etcd even if EtcdCluster is installed before it begins.
+            reference = {**reference, "kind": ClusterKind.ETCD_CONNECTION.value}
+        manifest = defragmentation({"name": name}, reference)
+        run = await self.deps.api.create(ETCD_DEFRAGS, seen.ref.namespace, manifest)
+        return replace(seen, defrag=read_state(run))
 
     async def _delete_all_but(self, status: MigrationStatus, awaited: Iterable[str]) -> None:
         wanted = [child_name(self.obj, status, each) for each in awaited]
