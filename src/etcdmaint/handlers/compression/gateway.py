@@ -7,10 +7,10 @@ etcd. So from then on a missing proof is only reported, and compression stops on
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdmaint.api.compression import GatewayRow, GatewaysStatus, StorageCompressionSpec
 from etcdmaint.api.conditions import Condition
@@ -51,6 +51,19 @@ _LOOK_EVERY: Final = 0.1
 _SEARCH_BYTES: Final = 4 << 20
 
 
+class _Choice(NamedTuple):
+    """What one call of `converge` has chosen for the resources of the spec."""
+
+    named: list[str]
+    """All that the spec selects by name."""
+    encrypted: list[str]
+    """Those of which etcd has an encrypted value."""
+    compress: list[str]
+    """Those that gateways are to compress."""
+    paused: tuple[str, ...]
+    """Those that gateways have stopped compressing because of a bypass, by their names in etcd."""
+
+
 class GatewayPublisher:
     """The policy of one object, for the API servers that store below `prefix`.
 
@@ -63,7 +76,7 @@ class GatewayPublisher:
         self._clock = clock
         self.prefix = prefix
         self._checker = RouteChecker(api, clock, prefix, check_every)
-        self._wanted = frozenset[str]()
+        self._requested = frozenset[str]()
         self._searches: dict[str, ValueSearch] = {}
         self._largest = 0
 
@@ -80,78 +93,96 @@ class GatewayPublisher:
         What has begun is known from the policy in etcd: whoever removes it there has asked to stop. A spec that
         was just `edited` asks to go on with every resource that it names. Raises EtcdError and KubeError.
         """
-        assert spec.gateway is not None
-        selected = list(_compressed(spec))
-        names = [name for name in selected if "*" not in name]
-        wanted = frozenset(spec.gateway.compress)
-        if not wanted <= self._wanted:
-            # An older proof is good enough to go on, and not to begin.
+        keys = await self._refresh_checks(cluster, spec)
+        choice = await self._choose(cluster, keys, spec, edited=edited)
+        revision = await self._write_policy(cluster, keys, spec, choice)
+        if isinstance(revision, Condition):
+            return revision, GatewaysStatus()
+        status = await self._read_status(cluster, choice, revision)
+        if choice.named and not status.gateways and (fault := await reporting_fault(cluster)):
+            return Condition(False, "NoGateway", fault), status
+        route_faults = faults_of(self._checker.routes.values())
+        return _judge(spec, choice, status, route_faults), status
+
+    async def _refresh_checks(
+        self, cluster: ClusterClient, spec: StorageCompressionSpec
+    ) -> GatewayKeys:
+        """Repeat the checks of the API servers and of etcd if they are due. Return the gateways' keys."""
+        requested = _requested(spec)
+        if not requested <= self._requested:
+            # An older proof is good enough to go on compressing, but not to begin with another resource.
             self._checker.checked_at = None
         keys = await read_keys(cluster, self.prefix)
-        if await self._checker.refresh(cluster, names, keys.policy.compress):
+        if await self._checker.refresh(cluster, _named(spec), keys.policy.compress):
             self._largest = 0
         self._largest = self._largest or await _largest_value(cluster)
-        self._wanted = wanted
-        encrypted = [name for name in names if await self._is_encrypted(cluster, keys, name)]
-        usable = [name for name in names if name not in encrypted]
+        self._requested = requested
+        return keys
+
+    async def _choose(
+        self,
+        cluster: ClusterClient,
+        keys: GatewayKeys,
+        spec: StorageCompressionSpec,
+        *,
+        edited: bool,
+    ) -> _Choice:
+        """Choose the resources that gateways may compress."""
+        named = _named(spec)
+        encrypted = [name for name in named if await self._is_encrypted(cluster, keys, name)]
         begun = {*keys.policy.compress, *keys.policy.paused, *(keys.marked if edited else ())}
-        # Gateways pass encrypted values on, and another API server may not encrypt yet.
-        allowed = [n for n in names if n in wanted and (n in usable or stored_name(n) in begun)]
-        compress, paused = await self._choose(cluster, keys, allowed, begun)
-        owner, stored = await self._owner(), tuple(map(stored_name, compress))
-        policy = GatewayPolicy(_file(spec, names), stored, owner, self._largest, paused=paused)
+        # Keep an encrypted resource whose compression has begun. Gateways pass encrypted values on, and
+        # another API server may not encrypt yet.
+        requested = _requested(spec)
+        candidates = [
+            name
+            for name in named
+            if name in requested and (name not in encrypted or stored_name(name) in begun)
+        ]
+        compress, paused = await self._sort_by_route(cluster, keys, candidates, begun)
+        return _Choice(named, encrypted, compress, paused)
+
+    async def _write_policy(
+        self,
+        cluster: ClusterClient,
+        keys: GatewayKeys,
+        spec: StorageCompressionSpec,
+        choice: _Choice,
+    ) -> int | Condition:
+        """Write the policy for this choice. Return its revision, or why it was not written."""
+        owner = await self._owner()
+        compress = tuple(map(stored_name, choice.compress))
+        file = _file(spec, choice.named)
+        policy = GatewayPolicy(file, compress, owner, self._largest, paused=choice.paused)
         # Raises InvalidInput for a policy that gateways could not apply.
         GatewayPolicy.parse(policy.render())
-        written = await self._replace(cluster, keys, owner, policy)
-        if isinstance(written, Condition):
-            return written, GatewaysStatus()
-        routes = self._checker.routes.values()
-        proven = tuple(name for name in usable if not self._checker.routes[name].fault)
-        status = GatewaysStatus(
-            policy_revision=written,
-            verified=tuple(names),
-            compressed=tuple(compress),
-            proven=proven,
-            api_servers=max((each.api_servers for each in routes), default=None),
+        return await self._replace(cluster, keys, owner, policy)
+
+    async def _read_status(
+        self, cluster: ClusterClient, choice: _Choice, revision: int
+    ) -> GatewaysStatus:
+        """Wait briefly for the gateways to apply the policy of `revision`, and return `status.gateways`."""
+        routes = self._checker.routes
+        unencrypted = (name for name in choice.named if name not in choice.encrypted)
+        return GatewaysStatus(
+            policy_revision=revision,
+            verified=tuple(choice.named),
+            compressed=tuple(choice.compress),
+            proven=tuple(name for name in unencrypted if not routes[name].fault),
+            api_servers=max((route.api_servers for route in routes.values()), default=None),
             through_gateways=min(
-                (each.through_gateways for each in routes if each.served), default=None
+                (route.through_gateways for route in routes.values() if route.served), default=None
             ),
             checked_at=self._checker.checked_at,
             gateways=tuple(
                 GatewayRow(
-                    name=each.name, version=each.version, policy_revision=each.policy_revision
+                    name=record.name, version=record.version, policy_revision=record.policy_revision
                 )
-                for each in await self._followers(cluster, written)
+                for record in await self._followers(cluster, revision)
             ),
         )
-        if names and not status.gateways and (fault := await reporting_fault(cluster)):
-            return Condition(False, "NoGateway", fault), status
-        faults = faults_of(routes)
-        if unproven := [name for name in compress if name in usable and name not in proven]:
-            faults.append(f"gateways go on compressing {format_list(unproven)}")
-        if paused:
-            faults.append(
-                f"gateways have stopped compressing {format_list(paused)}, so etcd may grow"
-            )
-        if growing := [name for name in compress if name in encrypted]:
-            faults.append(f"etcd grows with each update of {format_list(growing)}")
-        if encrypted:
-            # No gateway and no flag changes this.
-            message = f"the API server encrypts {', '.join(encrypted)}, and encrypted values do not compress"
-            return Condition(
-                False, "Encrypted", "; ".join(dict.fromkeys([message, *faults]))
-            ), status
-        if selected and not names:
-            faults.append(
-                f"gateways ignore wildcards, and the policy has only {format_list(selected)}"
-            )
-        if unknown := sorted(wanted - set(names)):
-            faults.append(
-                f"spec.gateway.compress names {unknown[0]}, which no entry selects by name"
-            )
-        return _converged(status, faults), status
 
-    async def _choose(
+    async def _sort_by_route(
         self, cluster: ClusterClient, keys: GatewayKeys, wanted: list[str], begun: set[str]
     ) -> tuple[list[str], tuple[str, ...]]:
         """Return the resources to compress, and those that are paused because of a bypass."""
@@ -217,6 +248,40 @@ class GatewayPublisher:
         return (await ask_any(cluster, partial(search.finds, most_bytes=_SEARCH_BYTES)))[1]
 
 
+def _judge(
+    spec: StorageCompressionSpec, choice: _Choice, status: GatewaysStatus, route_faults: list[str]
+) -> Condition:
+    """Return the condition Converged. `route_faults` say which API servers do not read through gateways."""
+    faults = [*route_faults, *_consequences(choice, status)]
+    if choice.encrypted:
+        # This reason comes first, because no gateway and no flag changes it.
+        names = ", ".join(choice.encrypted)
+        message = f"the API server encrypts {names}, and encrypted values do not compress"
+        return Condition(False, "Encrypted", "; ".join(dict.fromkeys([message, *faults])))
+    return _converged(status, [*faults, *_spec_faults(spec)])
+
+
+def _consequences(choice: _Choice, status: GatewaysStatus) -> Iterator[str]:
+    """Yield what gateways do about resources that are unproven, bypassed or encrypted."""
+    unencrypted = (name for name in choice.compress if name not in choice.encrypted)
+    if unproven := [name for name in unencrypted if name not in status.proven]:
+        yield f"gateways go on compressing {format_list(unproven)}"
+    if choice.paused:
+        yield f"gateways have stopped compressing {format_list(choice.paused)}, so etcd may grow"
+    if growing := [name for name in choice.compress if name in choice.encrypted]:
+        yield f"etcd grows with each update of {format_list(growing)}"
+
+
+def _spec_faults(spec: StorageCompressionSpec) -> Iterator[str]:
+    """Yield what the spec asks for that gateways cannot do."""
+    selected = list(_compressed(spec))
+    named = _named(spec)
+    if selected and not named:
+        yield f"gateways ignore wildcards, and the policy has only {format_list(selected)}"
+    if unknown := sorted(_requested(spec) - set(named)):
+        yield f"spec.gateway.compress names {unknown[0]}, which no entry selects by name"
+
+
 def _converged(status: GatewaysStatus, faults: list[str]) -> Condition:
     """The condition Converged; `faults` say which API servers do not read through gateways."""
     if not status.verified and not faults:
@@ -274,6 +339,17 @@ def _compressed(spec: StorageCompressionSpec) -> Iterable[str]:
     for entry in spec.resources:
         if entry.algorithm != CompressionAlgorithm.NONE:
             yield from entry.resources
+
+
+def _named(spec: StorageCompressionSpec) -> list[str]:
+    """Return the resources that the spec selects by name. Gateways ignore wildcards."""
+    return [name for name in _compressed(spec) if "*" not in name]
+
+
+def _requested(spec: StorageCompressionSpec) -> frozenset[str]:
+    """Return the resources in `spec.gateway.compress`."""
+    assert spec.gateway is not None
+    return frozenset(spec.gateway.compress)
 
 
 def _file(spec: StorageCompressionSpec, allowed: list[str]) -> bytes:
