@@ -175,6 +175,9 @@ NAMES = {
         "etcdmaint.diagnosis.time_left": "HISTORY_SECONDS SOON_SECONDS",
         "etcdmaint.health.quota": "NEARLY_FULL",
     },
+    "etcdmaint.diagnosis.evidence": {
+        "etcdmaint.diagnosis._groups": "may_be_deleted sample_to_judge with_disposal"
+    },
     "etcdmaint.handlers.compression": {
         "etcdmaint.handlers.compression.controller": "CompressionController CompressionIntervals",
         "etcdmaint.handlers.compression.earlier_names": "ConfigurationState",

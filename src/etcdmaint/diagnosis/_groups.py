@@ -5,6 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdmaint._purge.disposable import ROWS, Resource, Row
+from etcdmaint._purge.disposal import Disposal
+from etcdmaint._purge.kin import Traits
+from etcdmaint._purge.picks import Picks
 from etcdmaint._purge.selection import Selection
 from etcdmaint.compression.resources import BUILT_IN
 from etcdmaint.diagnosis.findings import Evidence, Facts
@@ -44,6 +47,29 @@ def selection_of(most: Evidence) -> Selection:
         # Their controller wrote all of them last.
         return replace(selection, writer="", creator=most.disposal.creator if most.disposal else "")
     return selection
+
+
+def may_be_deleted(facts: Facts, most: Evidence) -> bool:
+    """Whether these are the largest objects, or may be their Pods or their owners."""
+    row = table_row(most)
+    return most is facts.largest[0] or bool(row and (row.runs or row.parts))
+
+
+def sample_to_judge(most: Evidence, picks: Picks) -> list[Traits]:
+    """Return the sample of a group whose kind can be disposable. Raises KmsUnavailable."""
+    if table_row(most) is None:
+        return []
+    sample = picks.selected(most.resource, namespace_of(most), selection_of(most))
+    # Helm's step asks for the key of encrypted revisions.
+    return [each for each in sample if each.outline or not most.is_of_helm]
+
+
+def with_disposal(most: Evidence, disposal: Disposal) -> Evidence:
+    """Add it. Objects whose finalizers keep them anyway do not decide how the others are deleted."""
+    row = table_row(most)
+    if disposal.percent and row and not row.finalizers:
+        most = replace(most, may_have_finalizers=False)
+    return replace(most, disposal=disposal)
 
 
 def groups_of(facts: Facts, most: Evidence) -> tuple[Evidence, ...]:

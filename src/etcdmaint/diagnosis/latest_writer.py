@@ -10,7 +10,7 @@ from etcdmaint.api.protection import IncidentCause
 from etcdmaint.clock import SystemClock
 from etcdmaint.compaction.manual import read_history
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis.evidence import of_writes
+from etcdmaint.diagnosis._model.top_writers import top_by_bytes
 from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.storage.activity import Activity
@@ -43,7 +43,7 @@ async def latest_writer(member: MemberClient, prefix: str) -> IncidentCause | No
                     found.add(entry for entry in changes if entry.version)
     if found is None or _bytes(found) <= enough:
         return None
-    first = of_writes(found, bytes_of_all=0)[0]
+    first = top_by_bytes(found)[0]
     return IncidentCause(
         resource=first.resource[:_LONGEST_NAME],
         namespace=first.namespace[:_LONGEST_NAME] or None,
