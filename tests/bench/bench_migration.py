@@ -3,7 +3,7 @@
 Three members with fsync, encryption at rest, kube-controller-manager, and the operator with its own intervals.
 `StaticPod` stands in for the kubelet, and kube-apiserver compacts every 10 s, which shortens each wait.
 A third of the bytes are Secrets of 440 kB, which are not compressed.
-A quota below 2 GiB scales etcd's compaction.
+A quota below 2 GiB scales etcd's compaction. bench_migration_size.py measures time and memory at real size.
 """
 
 from __future__ import annotations
@@ -53,8 +53,16 @@ def fill(it, size):
             it.request("POST", SECRETS, {"metadata": {"name": f"s{first}"}, "data": data})
 
 
+def digest(obj):
+    """Return a digest of an object without resourceVersion. A list leaves out the type of built-in objects."""
+    metadata = obj["metadata"] | {"resourceVersion": ""}
+    return hash(
+        json.dumps(obj | {"apiVersion": "", "kind": "", "metadata": metadata}, sort_keys=True)
+    )
+
+
 def digests(it):
-    """Return a digest of each object as the API server has it, without resourceVersion."""
+    """Return the digest of each object as the API server has it, by its path."""
     found = {}
     for path in (*PATHS.values(), SECRETS):
         token = ""
@@ -62,8 +70,7 @@ def digests(it):
             page = it.request("GET", f"{path}?limit=100&continue={token}")
             token = page["metadata"].get("continue") or None
             for obj in page["items"]:
-                del obj["metadata"]["resourceVersion"]
-                found[obj["metadata"]["uid"]] = hash(json.dumps(obj, sort_keys=True))
+                found[f"{path}/{obj['metadata']['name']}"] = digest(obj)
     return found
 
 
