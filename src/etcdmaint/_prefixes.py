@@ -21,7 +21,7 @@ _DEEPEST = 4
 _KEYS_A_FOLDER = 8
 """So many subfolders of a top-level folder are tried before it is taken to be another application's."""
 # etcd counts every key that a request could return, and writes nothing meanwhile.
-MOST_REQUESTS, MOST_COUNTED = 500, 3_000_000
+MAX_REQUESTS, MAX_COUNTED_KEYS = 500, 3_000_000
 _ENOUGH_OF_A_FILE = 5_000
 _API_VERSION = re.compile(rb'"apiVersion": ?"(?:([^"/]+)/)?v\d')
 _OF_EVERY_CLUSTER = (b"masterleases/", b"namespaces/", b"leases/")
@@ -59,7 +59,7 @@ async def detect(client: MemberClient, expected: Keyspace) -> Keyspace:
     requests = counted = misses = 0
     top = b""
     for position, end in ((b"/", expected.root), (prefix_end(expected.root), prefix_end(b"/"))):
-        while position < end and requests < MOST_REQUESTS and counted < MOST_COUNTED:
+        while position < end and requests < MAX_REQUESTS and counted < MAX_COUNTED_KEYS:
             answer = await client.range(position, end, limit=1, serializable=True)
             requests, counted = requests + 1, counted + answer.count
             if not answer.kvs:

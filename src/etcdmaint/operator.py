@@ -52,7 +52,7 @@ from etcdmaint.handlers.compression.controller import (
 from etcdmaint.handlers.compression.frames import FrameController
 from etcdmaint.handlers.defrag import DefragController
 from etcdmaint.handlers.policy import PolicyController
-from etcdmaint.handlers.runtime._failing import show_failing
+from etcdmaint.handlers.runtime._failing import export_failures
 from etcdmaint.handlers.runtime._kopf_loop import keep_kopf_running
 from etcdmaint.handlers.runtime._memory import limit_buffers, release_free_memory
 from etcdmaint.handlers.runtime._watch_guard import WatchGuard
@@ -278,7 +278,7 @@ class Operator:
 
     def _note_lag(self, seconds: float) -> None:
         metrics.EVENT_LOOP_LAG.observe(seconds)
-        self._deps.precedence.note_beat(seconds)
+        self._deps.precedence.record_heartbeat(seconds)
 
     def _controllers(self) -> tuple[Controller[Any], ...]:
         leading = self._term.controllers if self._term.begun else ()
@@ -289,7 +289,7 @@ class Operator:
         for controller in (*self._protections, *standing_by, *self._term.controllers):
             controller.show_metrics()
         show_compactors(self._compactors)
-        show_failing((each.failing, len(tuple(each))) for each in self._controllers())
+        export_failures((each.failing, len(tuple(each))) for each in self._controllers())
 
     def _unreachable(self) -> str | None:
         # Leader and standby ask for the Lease all the time, and for nothing else whatever happens.

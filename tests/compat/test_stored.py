@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcdmaint._chart.model import RECORD, AppliedValues
+from etcdmaint._chart.model import RECORD_ANNOTATION, AppliedValues
 from etcdmaint.api._flood import FloodSource
 from etcdmaint.api.brake import Brake
 from etcdmaint.api.compression import StorageCompressionStatus
@@ -197,7 +197,7 @@ async def test_the_key_of_an_unfinished_rewrite_is_still_found(release, etcd_clu
 @pytest.mark.parametrize("mode", ["observe", "protect", "off"])
 def test_the_record_of_applied_values_loses_nothing(release, mode):
     for each in surface.stored(release)["applied"][mode]:
-        record, stored = AppliedValues.of(each), each["metadata"]["annotations"][RECORD]
+        record, stored = AppliedValues.of(each), each["metadata"]["annotations"][RECORD_ANNOTATION]
         assert record.mode == mode
         assert surface.leaves(json.loads(stored)) <= surface.leaves(record.model_dump(mode="json"))
 

@@ -6,7 +6,7 @@ from etcdmaint.diagnosis._measuring.compactor import with_roles
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.etcd.access import Access, Login, Tls
 from etcdmaint.etcd.cluster import voters_of
-from etcdmaint.health._compacted import CompactionWitness, told_by
+from etcdmaint.health._compacted import CompactionObserver, compacted_revision_in
 from tests.controlplane.tls import ClusterTls
 from tests.etcd.compacting import KEY, connect, rpcs
 
@@ -23,15 +23,15 @@ async def test_reads_see_a_compaction_by_one_refusal_and_metrics_keep_it_over_a_
     (member,) = cluster.members
     for _ in range(9):
         member.gateway.put(b"key", b"x")
-    witness = CompactionWitness()
+    witness = CompactionObserver()
     async with await connect(cluster) as client:
         ((member_id, voter),) = voters_of(client).items()
-        assert told_by([await client.metrics(member_id)]) == 0
-        await witness.look(voter, KEY, 10, 0.0)
+        assert compacted_revision_in([await client.metrics(member_id)]) == 0
+        await witness.poll(voter, KEY, 10, 0.0)
         assert (witness.seen.revision, rpcs(member, "Range", "OutOfRange")) == (0, 0)
         await voter.compact(7, physical=True)
         for now in (1.0, 2.0, 9000.0):
-            await witness.look(voter, KEY, 10, now)
+            await witness.poll(voter, KEY, 10, now)
         assert (witness.seen.advanced, witness.seen.kept) == (True, 10)
         assert rpcs(member, "Range", "OutOfRange") == 1
     member.stop()
@@ -39,7 +39,7 @@ async def test_reads_see_a_compaction_by_one_refusal_and_metrics_keep_it_over_a_
     cluster.wait_healthy()
     async with await connect(cluster) as client:
         page = await client.metrics(member_id)
-        assert (told_by([page]), page.last_compaction) == (7, None)
+        assert (compacted_revision_in([page]), page.last_compaction) == (7, None)
 
 
 @releases

@@ -8,7 +8,7 @@ import pytest
 from etcdmaint.cli.runs import _stepping
 from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
-from etcdmaint.compaction._steps import uncompacted
+from etcdmaint.compaction._steps import read_voter_history
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.etcd.types import PutOp
 from etcdmaint.health.room import QuotaUsage
@@ -34,7 +34,7 @@ async def compact(cluster):
     """Return the history afterwards."""
     await compact_until_now(ConnectionOptions(Target(seeds=tuple(seeds(cluster))), 20, 20), 0.01)
     async with await connect(cluster) as client:
-        return await uncompacted(client)
+        return await read_voter_history(client)
 
 
 @pytest.fixture

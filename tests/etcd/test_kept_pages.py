@@ -4,8 +4,8 @@ import contextlib
 
 import pytest
 
-from etcdmaint.etcd import _kept_pages
-from etcdmaint.etcd._kept_pages import KeptPages
+from etcdmaint.etcd import _metrics_connections
+from etcdmaint.etcd._metrics_connections import MetricsConnections
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.metrics_finder import MetricsFinder
 from tests.controlplane.tls import ClusterTls
@@ -19,14 +19,14 @@ pytestmark = pytest.mark.etcd
 async def test_a_kept_connection_hides_no_change_of_its_member(
     etcd_cluster_factory, tmp_path, monkeypatch, version
 ):
-    monkeypatch.setattr(_kept_pages, "KEPT", 600)
+    monkeypatch.setattr(_metrics_connections, "KEPT", 600)
     tls = ClusterTls(tmp_path)
     # Without fsync, etcd 3.4 has lost its log at a restart.
     (member,) = etcd_cluster_factory(
         size=1, tls=tls, version=version, unsafe_no_fsync=False
     ).members
     member_id = member.id
-    with contextlib.closing(KeptPages()) as pages:
+    with contextlib.closing(MetricsConnections()) as pages:
         access = Access(tls=tls_of(tls), kept_pages=pages)
         finder = MetricsFinder(access, None)
 

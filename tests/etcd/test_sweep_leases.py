@@ -114,7 +114,7 @@ async def test_a_lease_with_too_many_keys_to_list_still_counts(etcd_cluster_fact
     only.members[0].gateway.post("/v3/maintenance/defragment", {})
     found = await sampled(only)
     assert found.growth == pytest.approx(40 * len(VALUE), rel=0.1)
-    assert "too many keys to list" in found.cost(QUOTA, QUOTA)
+    assert "too many keys to list" in found.describe_cost(QUOTA, QUOTA)
     async with MemberClient(sweeping.target(only).seeds[0], Access()) as client:
         _, _, keys = await client.lease_time(lease, keys=True)
     assert len(keys) == 40

@@ -18,14 +18,14 @@ from etcdmaint._chart.model import (
 from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.kube.resources import FIELD_MANAGER
 
-PROTECTION = ("quotaProtection.earlyCompaction", "quotaProtection.rescue")
-ACTIONS = ("compaction.interval", *PROTECTION)
+PROTECTION_FIELDS = ("quotaProtection.earlyCompaction", "quotaProtection.rescue")
+ACTION_FIELDS = ("compaction.interval", *PROTECTION_FIELDS)
 """The fields of a connection that make the operator change etcd."""
-STOPS = ("dryRun", "suspend")
+POLICY_STOP_FIELDS = ("dryRun", "suspend")
 """The fields of a policy that keep it from changing etcd."""
-OFF: Fields = {**dict.fromkeys(ACTIONS), "suspend": True}
+OFF_VALUES: Fields = {**dict.fromkeys(ACTION_FIELDS), "suspend": True}
 """What `off` sets in a connection and in a policy; None for unset."""
-ACCESS = ("endpoints", "tls", "kubernetesStorage")
+ACCESS_FIELDS = ("endpoints", "tls", "kubernetesStorage")
 """The fields that say how etcd is reached."""
 
 
@@ -53,23 +53,23 @@ class WantedObject:
 
 @dataclass(frozen=True, slots=True)
 class ObjectChange:
-    """The Job takes the fields in `taken` from their owners, and applies `applied`. That gives `result`."""
+    """The Job takes the fields in `taken_over` from their owners, and applies `applied` to get `result`."""
 
     wanted: WantedObject
     record: AppliedValues
-    taken: dict[str, set[str]]
+    taken_over: dict[str, set[str]]
     applied: Fields
     result: Fields
     conflicts: list[str]
-    returned: dict[str, list[Owner]] = field(default_factory=dict)
+    restored_owners: dict[str, list[Owner]] = field(default_factory=dict)
     """The owners that applied fields get afterwards."""
-    interim: AppliedValues | None = None
-    """The record to write with `taken`, so that an interrupted change does not forget their owners."""
-    kept: dict[str, str] = field(default_factory=dict)
+    interim_record: AppliedValues | None = None
+    """The record to write with `taken_over`, so that an interrupted change does not forget their owners."""
+    kept_patches: dict[str, str] = field(default_factory=dict)
     """The later patches that stay against the values, with a sentence for each."""
 
 
-def acts(value: object) -> bool:
+def is_action_on(value: object) -> bool:
     """Whether a field of ACTIONS is on."""
     return bool(value) and value not in ("0", "0s")
 

@@ -12,14 +12,14 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 from etcdmaint._chart.change import (
-    ACCESS,
-    ACTIONS,
-    OFF,
-    PROTECTION,
-    STOPS,
+    ACCESS_FIELDS,
+    ACTION_FIELDS,
+    OFF_VALUES,
+    POLICY_STOP_FIELDS,
+    PROTECTION_FIELDS,
     ObjectChange,
     WantedObject,
-    acts,
+    is_action_on,
 )
 from etcdmaint._chart.fields import (
     Fields,
@@ -34,7 +34,7 @@ from etcdmaint._chart.model import (
     OverriddenField,
 )
 from etcdmaint._chart.other_owners import (
-    disagreement,
+    describe_conflict,
     displaced_by_rule,
     other_owners,
     overrides,
@@ -105,19 +105,19 @@ def decide(it: WantedObject, values: ChartValues, last: AppliedValues) -> Object
     return ObjectChange(
         wanted=it,
         record=_record(given, wanted, undone, inherited, overridden),
-        taken=_taken(given, inherited, contested),
+        taken_over=_taken(given, inherited, contested),
         applied=_applied(given, wanted, asked, inherited),
         result={path: value for path, value in (it.live | wanted).items() if value is not None},
         conflicts=_conflicts(given, contested, overridden),
-        returned=returned,
-        kept={p: disagreement(it, given.others[p], p, v) for p, v in kept.items()},
+        restored_owners=returned,
+        kept_patches={p: describe_conflict(it, given.others[p], p, v) for p, v in kept.items()},
     )
 
 
 def _base(given: _Inputs) -> Fields:
     """What holds without the mode and the values; None for unset."""
     it, last = given.it, given.last
-    kept = ACTIONS + STOPS if given.keeps_mode else ()
+    kept = ACTION_FIELDS + POLICY_STOP_FIELDS if given.keeps_mode else ()
     base = {path: value for path, value in it.live.items() if owners(it.before, path)}
     base |= {path: value for path, value in last.replaced.items() if path not in kept}
     base |= it.preset if it.is_policy and not it.before else _from_host(it, last)
@@ -130,7 +130,7 @@ def _from_host(it: WantedObject, last: AppliedValues) -> Fields:
         return it.found or {}
     changed: Fields = {p: None for p in last.found.keys() - it.found.keys() if is_below(p, "tls")}
     for path, value in it.found.items():
-        if is_below(path, *ACCESS):
+        if is_below(path, *ACCESS_FIELDS):
             if path == "endpoints" or last.found.get(path) != value:
                 changed[path] = value
         elif path not in (*last.found, *it.live, *_ONLY_NEW):
@@ -141,15 +141,17 @@ def _from_host(it: WantedObject, last: AppliedValues) -> Fields:
 def _protected(it: WantedObject, base: Fields) -> Fields:
     """The setup of `connect --policy`, which keeps an existing schedule, rule and interval."""
     if it.is_policy:
-        return base | dict.fromkeys(STOPS)
-    return base | {path: value for path, value in it.preset.items() if not acts(base.get(path))}
+        return base | dict.fromkeys(POLICY_STOP_FIELDS)
+    return base | {
+        path: value for path, value in it.preset.items() if not is_action_on(base.get(path))
+    }
 
 
 def _required(given: _Inputs, base: Fields) -> Fields:
     """The fields that protection, the flags and the values ask for; None for one that must be unset."""
     it = given.it
     required: Fields = (
-        dict.fromkeys(PROTECTION, True) if given.protects and not it.is_policy else {}
+        dict.fromkeys(PROTECTION_FIELDS, True) if given.protects and not it.is_policy else {}
     )
     required |= given.new_flags
     removed = [path for path, value in it.values.items() if value == ""]
@@ -169,8 +171,12 @@ def _with_mode(given: _Inputs, required: Fields) -> Fields:
         return required | given.without_others({"suspend": True} if unwanted else {})
     if it.is_policy:
         return required | {"dryRun" if mode is ConnectMode.OBSERVE else "suspend": True}
-    off_already = [path for path in ACTIONS if path in given.others and not acts(it.live[path])]
-    return {p: v for p, v in (required | dict.fromkeys(ACTIONS)).items() if p not in off_already}
+    off_already = [
+        path for path in ACTION_FIELDS if path in given.others and not is_action_on(it.live[path])
+    ]
+    return {
+        p: v for p, v in (required | dict.fromkeys(ACTION_FIELDS)).items() if p not in off_already
+    }
 
 
 def _yielding(given: _Inputs, base: Fields, asked: Fields) -> Fields:
@@ -200,7 +206,7 @@ def _overridden(
         return {}, {}
     returned, overridden = restorable(given.last, given.others, required)
     if given.values.mode is ConnectMode.OFF:
-        overridden |= overrides(given.it, contested.keys() & OFF.keys())
+        overridden |= overrides(given.it, contested.keys() & OFF_VALUES.keys())
     return returned, overridden
 
 
@@ -219,7 +225,7 @@ def _wanted(given: _Inputs, base: Fields, required: Fields) -> Fields:
 def _conflicts(given: _Inputs, contested: Fields, overridden: Collection[str]) -> list[str]:
     """One sentence for each field of another owner that the Job may not replace."""
     return [
-        disagreement(given.it, given.others[path], path, value)
+        describe_conflict(given.it, given.others[path], path, value)
         for path, value in contested.items()
         if not (given.values.force_conflicts or path in overridden)
     ]
@@ -233,7 +239,7 @@ def _inherited(given: _Inputs, wanted: Fields, required: Fields) -> Fields:
         for path, value in given.last.inherited.items()
         if it.live.get(path) == wanted.get(path) == value
         if owners(it.before, path) == {FIELD_MANAGER}
-        if path not in required and not is_below(path, *ACCESS)
+        if path not in required and not is_below(path, *ACCESS_FIELDS)
     }
 
 
@@ -256,7 +262,9 @@ def _applied(given: _Inputs, wanted: Fields, asked: Fields, inherited: Fields) -
     return applied | {
         path: live[path]
         for path in given.others
-        if given.found.get(path) == live[path] and is_below(path, *ACCESS) and path not in asked
+        if given.found.get(path) == live[path]
+        and is_below(path, *ACCESS_FIELDS)
+        and path not in asked
     }
 
 
@@ -266,7 +274,9 @@ def _undone(given: _Inputs, required: Fields, contested: Fields, restored: Field
     undone |= {path: None if path in required else value for path, value in restored.items()}
     if given.turns_on:
         # connect.policy asks only once, so the next Job would take the protection for a removed value.
-        undone |= {p: required.get(p) for p in PROTECTION if p in given.others or p in restored}
+        undone |= {
+            p: required.get(p) for p in PROTECTION_FIELDS if p in given.others or p in restored
+        }
     return undone
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from etcdmaint._chart.change import (
-    ACTIONS,
+    ACTION_FIELDS,
     ObjectChange,
     WantedObject,
     last_applied,
@@ -18,8 +18,14 @@ from etcdmaint._chart.model import (
     ConnectMode,
 )
 from etcdmaint._chart.other_objects import active_objects
-from etcdmaint._chart.report import SUMMARIES, JobLog, differences, later_patches, title
-from etcdmaint._chart.revision import is_present
+from etcdmaint._chart.report import (
+    SUMMARIES,
+    JobLog,
+    describe_differences,
+    describe_kept_patches,
+    title,
+)
+from etcdmaint._chart.revision import is_release_at_job_revision
 from etcdmaint._chart.writes import (
     header_of,
     print_change,
@@ -73,7 +79,7 @@ async def _attempt(
                 log.print_note(f"warning: connect.mode=off does not stop {text}")
         notes.append(SUMMARIES[values.mode])
     # The release can have changed while the Job waited for etcd.
-    if not await is_present(api, log, values):
+    if not await is_release_at_job_revision(api, log, values):
         return []
     outcome = "no setting is changed"
     if values.mode is ConnectMode.OFF:
@@ -91,8 +97,8 @@ async def _attempt(
     for change in (*rest, first):
         before, after = change.wanted.before, await write(api, change)
         print_change(log, change, after)
-        notes += [f"{title(after)}: {text}" for text in differences(change, values, after)]
-        notes += later_patches(change)
+        notes += [f"{title(after)}: {text}" for text in describe_differences(change, values, after)]
+        notes += describe_kept_patches(change)
         written.append((before, after))
     for note in notes:
         log.print_note(note)
@@ -148,11 +154,13 @@ async def _plan(
 
 async def _connection(api: KubeApi, etcd: EtcdObjects, values: Fields) -> WantedObject:
     made = flatten(etcd.connection["spec"])
-    found = {path: value for path, value in made.items() if path not in (*ACTIONS, *etcd.flags)}
+    found = {
+        path: value for path, value in made.items() if path not in (*ACTION_FIELDS, *etcd.flags)
+    }
     return WantedObject(
         header_of(etcd.connection),
         await stored(api, etcd.connection),
-        {path: made[path] for path in ACTIONS},
+        {path: made[path] for path in ACTION_FIELDS},
         values,
         found if etcd.cluster_id else None,
         etcd.flags,

@@ -15,7 +15,7 @@ from etcdmaint.api.schema import parse
 from etcdmaint.errors import InvalidInput
 
 CHART_MANAGER = "etcdmaint-chart"
-RECORD = "etcdmaint.io/applied-values"
+RECORD_ANNOTATION = "etcdmaint.io/applied-values"
 
 _Map = Annotated[Json, Field(default_factory=dict)]
 
@@ -108,7 +108,9 @@ class AppliedValues(BaseModel):
     def of(cls, obj: Json) -> Self | None:
         """Read an object's record. One that is damaged counts as none, which keeps every setting."""
         try:
-            return cls.model_validate_json(part_of(obj, "metadata", "annotations").get(RECORD, ""))
+            return cls.model_validate_json(
+                part_of(obj, "metadata", "annotations").get(RECORD_ANNOTATION, "")
+            )
         except ValidationError:
             return None
 

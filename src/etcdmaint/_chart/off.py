@@ -9,11 +9,11 @@ from collections.abc import Sequence
 from functools import partial
 
 from etcdmaint._chart.change import (
-    ACTIONS,
-    OFF,
+    ACTION_FIELDS,
+    OFF_VALUES,
     ObjectChange,
     WantedObject,
-    acts,
+    is_action_on,
     last_applied,
 )
 from etcdmaint._chart.fields import Fields, owners
@@ -56,9 +56,11 @@ async def turn_off(api: KubeApi, log: JobLog, values: ChartValues, objects: Sequ
 def _switched_off(it: WantedObject, last: AppliedValues) -> ObjectChange | None:
     """The change of only the fields that are on, if there are any."""
     live = it.live
-    switched: Fields = {path: OFF[path] for path in ACTIONS if acts(live.get(path))}
+    switched: Fields = {
+        path: OFF_VALUES[path] for path in ACTION_FIELDS if is_action_on(live.get(path))
+    }
     if it.is_policy and not live.get("suspend"):
-        switched["suspend"] = OFF["suspend"]
+        switched["suspend"] = OFF_VALUES["suspend"]
     if not switched:
         return None
     overridden = overrides(it, switched.keys() & other_owners(it, last).keys())
@@ -75,4 +77,4 @@ def _switched_off(it: WantedObject, last: AppliedValues) -> ObjectChange | None:
     own = {path for path in live if CHART_MANAGER in owners(it.before, path)} | switched.keys()
     applied = {path: value for path, value in result.items() if path in own}
     taken = {path: owners(it.before, path) for path in switched if path in live}
-    return ObjectChange(it, record, taken, applied, result, [], interim=record)
+    return ObjectChange(it, record, taken, applied, result, [], interim_record=record)

@@ -6,7 +6,7 @@ import math
 from collections.abc import Collection, Sequence
 
 from etcdmaint._chart.change import ObjectChange
-from etcdmaint._chart.report import JobLog, actions_of, defragments, title
+from etcdmaint._chart.report import JobLog, actions_of, makes_real_runs, title
 from etcdmaint.api.compression import COMPRESSIONS
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.names import Resource
@@ -39,7 +39,7 @@ async def active_objects(
             found += [f"{title(each)}: {path} is on for this etcd" for path in actions_of(each)]
     resolver = ClusterResolver(api)
     for each in await others(DEFRAG_POLICIES):
-        if defragments(each) and await resolver.resolve(each, max_age=math.inf) in clusters:
+        if makes_real_runs(each) and await resolver.resolve(each, max_age=math.inf) in clusters:
             found.append(f"{title(each)}: it defragments this etcd, as spec.dryRun is not true")
     for each in await others(COMPRESSIONS):
         has_etcd = "clusterRef" in each["spec"]

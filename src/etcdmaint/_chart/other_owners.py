@@ -42,7 +42,7 @@ def _other_owners(path: str, value: object, held: set[str], last: AppliedValues)
     return held - {FIELD_MANAGER, CHART_MANAGER}
 
 
-def disagreement(it: WantedObject, managers: set[str], path: str, value: object) -> str:
+def describe_conflict(it: WantedObject, managers: set[str], path: str, value: object) -> str:
     """Say who has set a field, and what the values ask for instead."""
     who = " and ".join(sorted(managers))
     asked = "remove it" if value is None else f"ask for {json.dumps(value)}"

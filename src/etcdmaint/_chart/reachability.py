@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from etcdmaint._chart.model import ChartRevision, ChartValues, ConnectMode
 from etcdmaint._chart.report import JobLog, title
-from etcdmaint._chart.revision import is_present
+from etcdmaint._chart.revision import is_release_at_job_revision
 from etcdmaint._chart.writes import stored
 from etcdmaint.api.conditions import find_condition
 from etcdmaint.api.connection import ConnectionCondition, EtcdConnectionStatus
@@ -66,7 +66,7 @@ async def wait_for_operator(
             )
             if connection is not connections[0]:
                 log.print_note(f"warning: {fault}")
-            elif await is_present(api, log, values):
+            elif await is_release_at_job_revision(api, log, values):
                 raise ClusterNotReady("EtcdUnreachable", f"the values are applied, but {fault}")
 
 

@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator
 from typing import Protocol
 
-from etcdmaint._chart.change import ACTIONS, STOPS, ObjectChange, acts
+from etcdmaint._chart.change import ACTION_FIELDS, POLICY_STOP_FIELDS, ObjectChange, is_action_on
 from etcdmaint._chart.fields import Json, flatten, is_below
 from etcdmaint._chart.model import ChartValues, ConnectMode
 from etcdmaint.api.metadata import is_dry_run, is_paused
@@ -35,22 +35,22 @@ def title(obj: Json) -> str:
     return f"{obj['kind']} {obj['metadata']['namespace']}/{obj['metadata']['name']}"
 
 
-def defragments(policy: Json) -> bool:
+def makes_real_runs(policy: Json) -> bool:
     """Whether a policy makes real runs."""
     annotations = part_of(policy, "metadata", "annotations")
     stopped = is_dry_run(annotations) or is_paused(annotations)
-    return not (stopped or any(policy["spec"].get(name) for name in STOPS))
+    return not (stopped or any(policy["spec"].get(name) for name in POLICY_STOP_FIELDS))
 
 
 def actions_of(connection: Json) -> list[str]:
     """The fields with which a connection changes etcd."""
     fields = flatten(connection["spec"])
-    return [f"spec.{path}" for path in ACTIONS if acts(fields.get(path))]
+    return [f"spec.{path}" for path in ACTION_FIELDS if is_action_on(fields.get(path))]
 
 
-def overridden(change: ObjectChange) -> Iterator[str]:
+def describe_overridden_fields(change: ObjectChange) -> Iterator[str]:
     """One sentence for each field that this change takes from other owners for `off`, and what follows."""
-    taken = {p: each for p, each in change.record.overridden.items() if p in change.taken}
+    taken = {p: each for p, each in change.record.overridden.items() if p in change.taken_over}
     for path, earlier in taken.items():
         who = " and ".join(sorted({manager for manager, _ in earlier.owners}))
         yield f"{who} had set spec.{path} to {json.dumps(earlier.value)}; connect.mode=off overrides that"
@@ -58,9 +58,9 @@ def overridden(change: ObjectChange) -> Iterator[str]:
         yield "a GitOps tool can put its fields back, which turns them on again. Change them in Git too"
 
 
-def later_patches(change: ObjectChange) -> Iterator[str]:
+def describe_kept_patches(change: ObjectChange) -> Iterator[str]:
     """One warning for each patch that stays against the values."""
-    for text in change.kept.values():
+    for text in change.kept_patches.values():
         yield (
             f"warning: {title(change.wanted.header)}: {text}. That setting stays, because it was made "
             "after the value was applied. Put it into the values, or set connect.forceConflicts=true "
@@ -68,10 +68,10 @@ def later_patches(change: ObjectChange) -> Iterator[str]:
         )
 
 
-def differences(change: ObjectChange, values: ChartValues, after: Json) -> Iterator[str]:
+def describe_differences(change: ObjectChange, values: ChartValues, after: Json) -> Iterator[str]:
     """One sentence for each setting that a reader of the values would not expect."""
     it, now = change.wanted, flatten(after["spec"])
-    stated = [*it.values, *change.kept, *(["rule"] if it.values.get("rule.all") else [])]
+    stated = [*it.values, *change.kept_patches, *(["rule"] if it.values.get("rule.all") else [])]
 
     def differing(expected: Json, source: str) -> Iterator[str]:
         for path, value in expected.items():
@@ -84,12 +84,14 @@ def differences(change: ObjectChange, values: ChartValues, after: Json) -> Itera
     if values.mode.is_passive:
         return
     if values.mode or values.policy:
-        running = dict.fromkeys(STOPS, False) if it.is_policy else {}
+        running = dict.fromkeys(POLICY_STOP_FIELDS, False) if it.is_policy else {}
         yield from differing(it.preset | running, "a new installation has")
-        protected = any(acts(now.get(path)) for path in ACTIONS[1:])
+        protected = any(is_action_on(now.get(path)) for path in ACTION_FIELDS[1:])
         if not (it.is_policy or protected or values.mode):
             yield "quota protection stays off. To turn it on, set connect.mode=protect"
-    elif on := (["defragmentation"] * defragments(after) if it.is_policy else actions_of(after)):
+    elif on := (
+        ["defragmentation"] * makes_real_runs(after) if it.is_policy else actions_of(after)
+    ):
         yield (
             f"connect.policy=false removes nothing, so this stays on: {', '.join(on)}. "
             "To turn it off, set connect.mode=off"

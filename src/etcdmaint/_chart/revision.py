@@ -16,7 +16,7 @@ _WHO_AM_I = Resource(
 )
 
 
-async def is_present(api: KubeApi, log: JobLog, values: ChartValues) -> bool:
+async def is_release_at_job_revision(api: KubeApi, log: JobLog, values: ChartValues) -> bool:
     """Whether the release is at the Job's revision. Raises ClusterNotReady while it is there only in part.
 
     A tool that fails to update the Deployment creates the new Job all the same, and may not prune the

@@ -8,8 +8,8 @@ from typing import TypeVar
 
 from etcdmaint._chart.change import ObjectChange, WantedObject
 from etcdmaint._chart.fields import flatten, handed_back, handed_over, nest, owners
-from etcdmaint._chart.model import CHART_MANAGER, RECORD
-from etcdmaint._chart.report import JobLog, overridden, title
+from etcdmaint._chart.model import CHART_MANAGER, RECORD_ANNOTATION
+from etcdmaint._chart.report import JobLog, describe_overridden_fields, title
 from etcdmaint.api.connection import ETCD_CONNECTIONS
 from etcdmaint.api.policy import DEFRAG_POLICIES
 from etcdmaint.kube.client import Conflict, Json, KubeApi, NotFound
@@ -52,17 +52,19 @@ def ref_of(it: WantedObject) -> ObjectRef:
 async def write(api: KubeApi, change: ObjectChange) -> Json:
     """Raises Conflict if the object is no longer the one that the change was decided for."""
     it, ref, current = change.wanted, ref_of(change.wanted), change.wanted.before
-    annotations = {RECORD: change.record.model_dump_json(exclude_defaults=True)}
-    if change.taken:
-        taking: Json = {"managedFields": handed_over(current, CHART_MANAGER, change.taken)}
-        if change.interim:
-            taking["annotations"] = {RECORD: change.interim.model_dump_json(exclude_defaults=True)}
+    annotations = {RECORD_ANNOTATION: change.record.model_dump_json(exclude_defaults=True)}
+    if change.taken_over:
+        taking: Json = {"managedFields": handed_over(current, CHART_MANAGER, change.taken_over)}
+        if change.interim_record:
+            taking["annotations"] = {
+                RECORD_ANNOTATION: change.interim_record.model_dump_json(exclude_defaults=True)
+            }
         current = await api.merge(ref, {"metadata": taking | _version(current)})
     metadata = {**it.header["metadata"], "annotations": annotations, **_version(current)}
     spec = {"spec": nest(change.applied)} if change.applied else {}
     body = {**it.header, "metadata": metadata, **spec}
     after = await api.apply(ref.resource, ref.namespace, body, manager=CHART_MANAGER)
-    if change.returned:
+    if change.restored_owners:
         await retry_on_conflict(lambda: _hand_back(api, change))
     return after
 
@@ -73,7 +75,7 @@ def print_change(log: JobLog, change: ObjectChange, after: Json) -> None:
     changed = ", ".join(path for path in sorted(old | new) if old.get(path) != new.get(path))
     outcome = f"changed: {changed}" if changed else "unchanged"
     log.print_line(f"{title(after)} {outcome if change.wanted.before else 'created'}")
-    for text in overridden(change):
+    for text in describe_overridden_fields(change):
         log.print_note(f"warning: {title(after)}: {text}")
 
 
@@ -82,7 +84,7 @@ async def _hand_back(api: KubeApi, change: ObjectChange) -> None:
     if current := await stored(api, change.wanted.header):
         returned = {
             path: earlier
-            for path, earlier in change.returned.items()
+            for path, earlier in change.restored_owners.items()
             if CHART_MANAGER in owners(current, path)
         }
         managers = handed_back(current, CHART_MANAGER, returned)

@@ -82,14 +82,14 @@ class Ancestor(NamedTuple):
     revision: int = 0
 
 
-class Missing(Enum):
+class MissingOwner(Enum):
     """Why there is no `Ancestor`."""
 
     GONE = auto()
     UNKNOWN = auto()
 
 
-FindOwner = Callable[[str, Owner], Ancestor | Missing]
+FindOwner = Callable[[str, Owner], Ancestor | MissingOwner]
 """Looks up an owner of an object in a namespace."""
 
 
@@ -133,7 +133,7 @@ def _when_renewed(at: Location, outline: Outline, find: FindOwner) -> Reason | N
     owner = outline.controller
     if owner and (owner.group, owner.kind) == CERTIFICATE:
         certificate = find(at.namespace, owner)
-        if certificate is Missing.GONE and len(outline.owners) == 1:
+        if certificate is MissingOwner.GONE and len(outline.owners) == 1:
             return _when_finished(at, outline, find)
         if isinstance(certificate, Ancestor) and 0 < outline.revision < certificate.revision:
             return None
@@ -147,7 +147,7 @@ def _when_of_kyverno(_at: Location, outline: Outline, _find: FindOwner) -> Reaso
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Row:
+class DisposableKinds:
     """Kinds whose objects can be disposable. `why` is the reason, and `source` is where it was read."""
 
     group: str
@@ -167,7 +167,7 @@ class Row:
 _TASK_RESULTS: Final = ("argoproj.io", "workflowtaskresults")
 
 TABLE: Final = (
-    Row(
+    DisposableKinds(
         group="",
         kinds="Event",
         goes=_always,
@@ -175,7 +175,7 @@ TABLE: Final = (
         why="Kubernetes lets each expire after an hour.",
         source="kubernetes v1.37.3, pkg/registry/core/event/storage/storage.go",
     ),
-    Row(
+    DisposableKinds(
         group="",
         kinds="Pod",
         goes=_when_finished,
@@ -185,7 +185,7 @@ TABLE: Final = (
         why="Kubernetes itself deletes finished Pods once there are 12,500.",
         source="kubernetes v1.37.3, pkg/controller/podgc/gc_controller.go",
     ),
-    Row(
+    DisposableKinds(
         group="batch",
         kinds="Job",
         goes=_when_finished,
@@ -193,7 +193,7 @@ TABLE: Final = (
         why="Kubernetes itself deletes a finished Job after its ttlSecondsAfterFinished.",
         source="kubernetes v1.37.3, pkg/controller/ttlafterfinished",
     ),
-    Row(
+    DisposableKinds(
         group="argoproj.io",
         kinds="Workflow",
         goes=_when_archived,
@@ -206,7 +206,7 @@ TABLE: Final = (
         why="Argo's own ttlStrategy deletes them. Its finalizer would delete their artifacts.",
         source="argo-workflows f016ad89, IsDone in workflow/common/util.go",
     ),
-    Row(
+    DisposableKinds(
         group="tekton.dev",
         kinds="PipelineRun TaskRun CustomRun",
         goes=_when_finished,
@@ -223,7 +223,7 @@ TABLE: Final = (
         why="Tekton does nothing at their deletion. Chains only signs a run first, and Results stores it.",
         source="pkg/reconciler in tektoncd/pipeline 3ee1745a and chains e44b60fe; results b2abcb69",
     ),
-    Row(
+    DisposableKinds(
         group="",
         kinds="Secret",
         goes=_when_helm_has_superseded,
@@ -231,7 +231,7 @@ TABLE: Final = (
         why="Helm needs a superseded revision only for a rollback, or while none is deployed.",
         source="helm v4.2.4, pkg/action/upgrade.go and rollback.go",
     ),
-    Row(
+    DisposableKinds(
         group="cert-manager.io",
         kinds="CertificateRequest",
         goes=_when_renewed,
@@ -241,7 +241,7 @@ TABLE: Final = (
         "reads none of a deleted one.",
         source="cert-manager v1.21.1, internal/controller/certificates/policies/gatherer.go",
     ),
-    Row(
+    DisposableKinds(
         group="kyverno.io",
         kinds="AdmissionReport ClusterAdmissionReport BackgroundScanReport ClusterBackgroundScanReport",
         goes=_always,
@@ -250,7 +250,7 @@ TABLE: Final = (
         why="They only feed the policy reports. Kyverno's chart deletes admission reports that pile up.",
         source="kyverno v1.12.5, charts/kyverno/templates/cleanup",
     ),
-    Row(
+    DisposableKinds(
         group="reports.kyverno.io",
         kinds="EphemeralReport ClusterEphemeralReport",
         goes=_always,
@@ -259,7 +259,7 @@ TABLE: Final = (
         why="Kyverno merges each into a policy report, and deletes it.",
         source="kyverno v1.19.0, pkg/controllers/report/aggregate/controller.go",
     ),
-    Row(
+    DisposableKinds(
         group="wgpolicyk8s.io",
         kinds="PolicyReport ClusterPolicyReport",
         goes=_when_of_kyverno,
@@ -268,7 +268,7 @@ TABLE: Final = (
         why="Kyverno writes each result again at its next scan, or when it next admits that object.",
         source="kyverno v1.19.0, pkg/controllers/report/background/controller.go",
     ),
-    Row(
+    DisposableKinds(
         group="openreports.io",
         kinds="Report ClusterReport",
         goes=_when_of_kyverno,
@@ -277,7 +277,7 @@ TABLE: Final = (
         why="Kyverno can write its policy reports as these.",
         source="kyverno v1.19.0, pkg/utils/report/new.go",
     ),
-    Row(
+    DisposableKinds(
         group="aquasecurity.github.io",
         # A ClusterComplianceReport is configuration.
         kinds="VulnerabilityReport ClusterVulnerabilityReport SbomReport ClusterSbomReport "
@@ -312,7 +312,7 @@ _BY_KIND: Final = {(row.group, kind): row for row in TABLE for kind in row.kinds
 KINDS: Final[Mapping[Resource, str]] = {
     (group, f"{kind.lower()}s"): kind for group, kind in _BY_KIND
 }
-ROWS: Final[Mapping[Resource, Row]] = {
+ROWS: Final[Mapping[Resource, DisposableKinds]] = {
     resource: _BY_KIND[resource[0], kind] for resource, kind in KINDS.items()
 }
 
@@ -348,9 +348,9 @@ def _by_owners(at: Location, outline: Outline, find: FindOwner) -> Objection | N
         if (owner.group, owner.kind) in SCHEDULES:
             continue
         found = find(at.namespace, owner)
-        if found is Missing.GONE:
+        if found is MissingOwner.GONE:
             continue
-        if found is Missing.UNKNOWN:
+        if found is MissingOwner.UNKNOWN:
             return Objection(Reason.OWNER_UNREADABLE, owner.kind)
         if owner.is_custom and not (_is_run(owner) and found.has_finished):
             return Objection(Reason.CONTROLLED, owner.kind)
@@ -375,7 +375,9 @@ def may_go_with_its_owner(at: Location, outline: Outline, *, creator: str) -> bo
     rows = (_BY_KIND.get((owner.group, owner.kind)) for owner in outline.owners)
     if all(row and (at.group, at.resource) in row.parts for row in rows):
         return not outline.finalizers
-    return not why_it_stays(at, outline, lambda *_: Missing.GONE, creator=creator, in_etcd=False)
+    return not why_it_stays(
+        at, outline, lambda *_: MissingOwner.GONE, creator=creator, in_etcd=False
+    )
 
 
 def why_its_dependents_keep_it(

@@ -19,12 +19,12 @@ from etcdmaint._purge.disposable import (
     CERTIFICATE,
     KINDS,
     Ancestor,
-    Missing,
+    MissingOwner,
     Objection,
     Reason,
     why_it_stays,
 )
-from etcdmaint._purge.kin import Traits
+from etcdmaint._purge.kin import SampledObject
 from etcdmaint._purge.outline import Outline, Owner
 from etcdmaint._purge.relatives import Relatives
 from etcdmaint.compression.resources import Keyspace, Location
@@ -53,7 +53,7 @@ class Disposal:
     certificates: tuple[str, ...] = field(default=(), compare=False)
 
 
-def certificates_of(sample: Sequence[Traits]) -> set[Location]:
+def certificates_of(sample: Sequence[SampledObject]) -> set[Location]:
     """Return the Certificates that `disposal_by_references` needs for these objects, and their definition."""
     controllers = ((each.at, each.outline.controller) for each in sample if each.outline)
     found = {
@@ -69,22 +69,22 @@ def _certificate(namespace: str, owner: Owner) -> Location:
 
 
 def disposal_by_references(
-    sample: Sequence[Traits], certificates: Mapping[Location, Outline | None] | None = None
+    sample: Sequence[SampledObject], certificates: Mapping[Location, Outline | None] | None = None
 ) -> Disposal:
     """Estimate it where lookups are slow. Each owner is taken to exist, and to have finished.
 
     `certificates` has those of `certificates_of` that may exist, with None for one that cannot be read.
     """
 
-    def find(namespace: str, owner: Owner) -> Ancestor | Missing:
+    def find(namespace: str, owner: Owner) -> Ancestor | MissingOwner:
         if certificates is None or (owner.group, owner.kind) != CERTIFICATE:
             return Ancestor(has_finished=True)
         if certificates.get(_DEFINITION) is None:
-            return Missing.UNKNOWN  # As for a purge: another etcd may have them.
+            return MissingOwner.UNKNOWN  # As for a purge: another etcd may have them.
         if (at := _certificate(namespace, owner)) not in certificates:
-            return Missing.GONE
+            return MissingOwner.GONE
         outline = certificates[at]
-        return Ancestor(False, revision=outline.revision) if outline else Missing.UNKNOWN
+        return Ancestor(False, revision=outline.revision) if outline else MissingOwner.UNKNOWN
 
     creator = _creator_of_most(sample)
     objections = [
@@ -97,7 +97,7 @@ async def disposal_in(
     member: MemberClient,
     keyspace: Keyspace,
     decrypt_for: Callable[[str, str], Decrypt | None],
-    sample: Sequence[Traits],
+    sample: Sequence[SampledObject],
     seconds: float,
 ) -> Disposal:
     """Look up the owners of a sample, and its dependents for `seconds`. Raises EtcdError and KmsUnavailable."""
@@ -151,12 +151,12 @@ async def _read_dependents(
         await read(*span)
 
 
-def _creator_of_most(sample: Sequence[Traits]) -> str:
+def _creator_of_most(sample: Sequence[SampledObject]) -> str:
     """The client that has created over half of the bytes, if those objects need it named; else ""."""
     weights = Counter[str]()
     for each in sample:
         found = why_it_stays(
-            each.at, each.outline, lambda *_: Missing.GONE, creator="", in_etcd=False
+            each.at, each.outline, lambda *_: MissingOwner.GONE, creator="", in_etcd=False
         )
         if found and found.reason is Reason.OTHER_CREATOR:
             weights[found.about] += round(each.weight)
@@ -165,7 +165,7 @@ def _creator_of_most(sample: Sequence[Traits]) -> str:
 
 
 def _summed(
-    sample: Sequence[Traits], objections: Sequence[Objection | None], creator: str
+    sample: Sequence[SampledObject], objections: Sequence[Objection | None], creator: str
 ) -> Disposal:
     going = 0.0
     staying = Counter[Objection]()

@@ -12,7 +12,12 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
 
-from etcdmaint.compaction._step_size import IDLE_WALK, PLANNING_SECONDS, STEP_SHARE, first_reserve
+from etcdmaint.compaction._step_size import (
+    IDLE_SECONDS_PER_REVISION,
+    PLANNING_SECONDS,
+    STEP_SHARE,
+    first_reserve,
+)
 from etcdmaint.health.room import (
     PurgeRound,
     QuotaUsage,
@@ -29,7 +34,7 @@ _READ_A_SECOND: Final = 20 << 20
 
 
 @dataclass(frozen=True, slots=True)
-class HeldBack:
+class DeletionsNeedingRoom:
     """The objects whose deletion needs room, and the bytes of the file that all of them add and free."""
 
     number: int
@@ -76,10 +81,12 @@ class _Compactions:
         if step in (0, wanted):
             return waiting
         left = self.values.count * usage.in_use / max(self.values.bytes, usage.in_use, 1)
-        return waiting + wanted / step * (PLANNING_SECONDS + left * IDLE_WALK)
+        return waiting + wanted / step * (PLANNING_SECONDS + left * IDLE_SECONDS_PER_REVISION)
 
 
-def compaction_time(usage: QuotaUsage, objects: HeldBack, history: float) -> CompactionTime:
+def compaction_time(
+    usage: QuotaUsage, objects: DeletionsNeedingRoom, history: float
+) -> CompactionTime:
     """Estimate it, if each compaction waits for `history` seconds. `usage` needs its `values`."""
     if not objects.number or has_room(usage, objects.written, objects.number):
         return CompactionTime()
@@ -102,7 +109,7 @@ def compaction_time(usage: QuotaUsage, objects: HeldBack, history: float) -> Com
 
 def _seconds(
     usage: QuotaUsage,
-    objects: HeldBack,
+    objects: DeletionsNeedingRoom,
     compactions: _Compactions,
     beside: float,
     *,
@@ -141,12 +148,14 @@ def _seconds(
         before = deleted
 
 
-def _after_writing(usage: QuotaUsage, objects: HeldBack, deleted: int) -> QuotaUsage:
+def _after_writing(usage: QuotaUsage, objects: DeletionsNeedingRoom, deleted: int) -> QuotaUsage:
     in_use = usage.in_use + objects.written * deleted // objects.number
     return replace(usage, in_use=in_use, spare=min(usage.spare, usage.quota - in_use))
 
 
-def _overflows(purging: PurgeRound, objects: HeldBack, beside: float, deleted: int) -> bool:
+def _overflows(
+    purging: PurgeRound, objects: DeletionsNeedingRoom, beside: float, deleted: int
+) -> bool:
     usage = _after_writing(purging.start, objects, deleted)
     room = purging.room_after(usage, 0, deleted, beside * deleted)
     return room < 0 or not purging.leaves_room(usage, 0)

@@ -17,7 +17,7 @@ _MOST_VALUES: Final = 1000
 _SHOWN: Final = 3
 
 
-class Division(NamedTuple):
+class LabelBreakdown(NamedTuple):
     """A label with its commonest `values`. So many objects have `others`, and so many are `without` it."""
 
     name: str
@@ -44,12 +44,12 @@ class LabelCounts:
                 if len(values) > _MOST_VALUES:
                     self._values[name] = None
 
-    def dividing(self) -> list[Division]:
+    def dividing(self) -> list[LabelBreakdown]:
         """Return the labels whose values name the most objects."""
         found = sorted(self._divisions(), key=lambda each: (each.others + each.without, each.name))
         return found[:_SHOWN]
 
-    def _divisions(self) -> Iterable[Division]:
+    def _divisions(self) -> Iterable[LabelBreakdown]:
         for name, values in self._values.items():
             if not (values and is_label_name(name)):
                 continue
@@ -61,4 +61,4 @@ class LabelCounts:
             shown = [each for each in ranked if is_label_value(each[0])][:_SHOWN]
             if shown and not (is_shared_by_all or is_an_identity):
                 others = values.total() - sum(number for _, number in shown)
-                yield Division(name, tuple(shown), others, without)
+                yield LabelBreakdown(name, tuple(shown), others, without)

@@ -1,8 +1,8 @@
 """Keeps about a hundred of the values that `diagnose` reads, and finds out from them what a purge would take.
 
-A *pick* is a kept value. Values are picked at even steps of bytes, so a large value is picked more often
-than a small one. `diagnose` fills `Picks` while it reads a member or a file. It then asks what the objects
-of the largest resource have in common, such as an owner.
+A *pick* is a kept value. Values are picked at even steps of bytes, so a large value is picked more often than a
+small one. `diagnose` fills `ValueSample` while it reads a member or a file. It then asks what the objects of
+the largest resource have in common, such as an owner.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from statistics import harmonic_mean
 from typing import TYPE_CHECKING, NamedTuple
 
 from etcdmaint._purge.definitions import CustomResources
-from etcdmaint._purge.kin import Kin, Traits, kin_of, taken
+from etcdmaint._purge.kin import Kin, SampledObject, filter_by_selection, kin_of
 from etcdmaint._purge.outline import is_custom, outline_of
 from etcdmaint._purge.selection import Selection
-from etcdmaint._purge.submitters import Runs, runs_behind
+from etcdmaint._purge.submitters import WorkflowRuns, runs_behind
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Decrypt, examine
 from etcdmaint.etcd.types import KeyValue, prefix_end
@@ -38,7 +38,7 @@ class Pick(NamedTuple):
     location: Location
 
 
-class Picks:
+class ValueSample:
     """A sample of the values in a store that has `in_use` bytes: one for each hundredth of them."""
 
     def __init__(
@@ -94,13 +94,13 @@ class Picks:
         has_one_writer = all(each == ("", "events") or is_custom(*each) for each in resources)
         return kin_of(traits, writer=writer if has_one_writer else "")
 
-    def runs(self, resource: str, namespace: str) -> Runs | None:
+    def runs(self, resource: str, namespace: str) -> WorkflowRuns | None:
         """Return the workflow runs that most bytes of a resource are, or belong to. Raises KmsUnavailable."""
         return runs_behind(self._traits(resource, namespace))
 
-    def selected(self, resource: str, namespace: str, selection: Selection) -> list[Traits]:
+    def selected(self, resource: str, namespace: str, selection: Selection) -> list[SampledObject]:
         """Return the picks that a purge with this selection would consider. Raises KmsUnavailable."""
-        return taken(self._traits(resource, namespace), selection)
+        return filter_by_selection(self._traits(resource, namespace), selection)
 
     def cluster_of(self, resource: str) -> tuple[Keyspace, Callable[[str, str], Decrypt | None]]:
         """Return the keyspace of the cluster that has a picked resource, and what decrypts its values."""
@@ -113,7 +113,7 @@ class Picks:
         Without a subgroup, all of the resource counts. Raises KmsUnavailable.
         """
         traits = self._traits(resource, "")
-        traits = taken(traits, kin.selection) if kin else traits
+        traits = filter_by_selection(traits, kin.selection) if kin else traits
         blocked = (each.weight for each in traits if not each.outline or each.outline.finalizers)
         return 10 * sum(blocked) > sum(each.weight for each in traits)
 
@@ -175,10 +175,10 @@ class Picks:
             all_keys = await _count_keys(member, folder)
         return min(prefix_keys / max(all_keys, 1), 1)
 
-    def _traits(self, resource: str, namespace: str) -> list[Traits]:
+    def _traits(self, resource: str, namespace: str) -> list[SampledObject]:
         """Decode the picks of a resource."""
         return [
-            Traits(
+            SampledObject(
                 pick.location,
                 pick.weight,
                 outline_of(pick.location, self.plaintext(pick)),

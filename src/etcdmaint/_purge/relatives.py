@@ -11,7 +11,7 @@ from typing import Final
 from etcdmaint._purge import disposable
 from etcdmaint._purge.definitions import DEFINITIONS, CustomResources, ReadRange
 from etcdmaint._purge.dependents import Dependent, Dependents
-from etcdmaint._purge.disposable import Ancestor, Missing, Objection, Resource
+from etcdmaint._purge.disposable import Ancestor, MissingOwner, Objection, Resource
 from etcdmaint._purge.outline import Outline, Owner
 from etcdmaint.compression.resources import Keyspace, Location
 from etcdmaint.compression.stored_value import Decrypt
@@ -49,7 +49,7 @@ class Relatives(Dependents):
         self._stored = CustomResources(read, keyspace, decrypt_for)
         self._needed = set[bytes]()
         self._unreadable: defaultdict[str, Counter[Resource]] = defaultdict(Counter)
-        self._owners: dict[str, Ancestor | Missing] = {}
+        self._owners: dict[str, Ancestor | MissingOwner] = {}
         self._unread_owners = set[tuple[str, Owner]]()
         self._uids_below = set[str]()
         # Millions of objects can have owners of other kinds, and few of those are below one of ours.
@@ -149,7 +149,7 @@ class Relatives(Dependents):
         return disposable.why_its_dependents_keep_it(needed, self._unreadable.get(at.namespace, ()))
 
     @property
-    def matter(self) -> bool:
+    def may_have_dependents(self) -> bool:
         """Whether any object has a dependent, or may have one."""
         return bool(self._by_name or self._unreadable)
 
@@ -157,7 +157,7 @@ class Relatives(Dependents):
         """Count the dependents of these objects, and the unreadable objects that may be among them."""
         keys = set[bytes]()
         namespaces = set[str]()
-        for at in objects if self.matter else ():
+        for at in objects if self.may_have_dependents else ():
             keys.update(each.key for each in self.below(at))
             namespaces.add(at.namespace)
         unreadable = Counter[Resource]()
@@ -165,17 +165,17 @@ class Relatives(Dependents):
             unreadable.update(self._unreadable.get(namespace))
         return Counter(filter(None, map(self._keyspace.resource, keys))), unreadable
 
-    def _find(self, namespace: str, owner: Owner) -> Ancestor | Missing:
+    def _find(self, namespace: str, owner: Owner) -> Ancestor | MissingOwner:
         name = _name(namespace, owner.group, owner.kind, owner.name)
         if name not in self._owners:
             self._unread_owners.add((namespace, owner))
-        return self._owners.get(name, Missing.UNKNOWN)
+        return self._owners.get(name, MissingOwner.UNKNOWN)
 
     async def _read_owners(self) -> None:
         while self._unread_owners:
             namespace, owner = self._unread_owners.pop()
             may_exist, outline = await self._stored.owner(namespace, owner)
-            missing = Missing.UNKNOWN if may_exist else Missing.GONE
+            missing = MissingOwner.UNKNOWN if may_exist else MissingOwner.GONE
             name = _name(namespace, owner.group, owner.kind, owner.name)
             self._owners[name] = _ancestor(outline) if outline else missing
 

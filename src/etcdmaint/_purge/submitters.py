@@ -19,14 +19,14 @@ from typing import Final, NamedTuple
 
 from etcdmaint._purge.deletable import EVENTS
 from etcdmaint._purge.disposable import KINDS, ROWS, SCHEDULES, Resource
-from etcdmaint._purge.kin import Traits
+from etcdmaint._purge.kin import SampledObject
 from etcdmaint._purge.outline import Outline
 from etcdmaint.compression.resources import Location, named
 from etcdmaint.objects._finished import PODS
 from etcdmaint.objects._label_syntax import is_label_value
 from etcdmaint.storage.attribution import escaped
 
-DEPTH: Final = 3
+MAX_OWNER_DEPTH: Final = 3
 """How many owners are read above an object: a TaskRun, its PipelineRun, and one that has started that."""
 # Each may cost a read of a large owner.
 _SAMPLE: Final = 31
@@ -36,7 +36,7 @@ _LARGE_SHARE: Final = 5
 _OFTEN: Final = 8
 
 
-class Engine(NamedTuple):
+class WorkflowEngine(NamedTuple):
     """A project that runs workflows, and the field managers of its programs. The controller is the first."""
 
     name: str
@@ -47,8 +47,8 @@ class Engine(NamedTuple):
         return writer in (*self.managers, *_NODE_AGENTS)
 
 
-ARGO: Final = Engine("Argo", ("workflow-controller", "argoexec"))
-TEKTON: Final = Engine("Tekton", ("controller", "resolvers", "watcher"))
+ARGO: Final = WorkflowEngine("Argo", ("workflow-controller", "argoexec"))
+TEKTON: Final = WorkflowEngine("Tekton", ("controller", "resolvers", "watcher"))
 _ENGINES: Final = {"argoproj.io": ARGO, "tekton.dev": TEKTON}
 _RUNS: Final = {
     (resource[0], KINDS[resource]): resource
@@ -92,14 +92,14 @@ class Submitter(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Runs:
+class WorkflowRuns:
     """The runs behind a group of objects. Each of the `sample` stands for an equal share of its bytes.
 
     A Location in it is a run that has to be read first.
     `seen` counts the objects or writes that it was drawn from.
     """
 
-    engine: Engine
+    engine: WorkflowEngine
     sample: tuple[Submitter | Location, ...] = ()
     seen: int = 0
 
@@ -108,7 +108,7 @@ class Runs:
         """The runs that `with_owners` needs."""
         return {each for each in self.sample if isinstance(each, Location)}
 
-    def with_owners(self, owners: Mapping[Location, Outline | None]) -> Runs:
+    def with_owners(self, owners: Mapping[Location, Outline | None]) -> WorkflowRuns:
         """Go up by one owner. Of one that is missing or cannot be read, no submitter is known."""
         sample = (
             _behind(each, owners.get(each)) if isinstance(each, Location) else each
@@ -147,12 +147,12 @@ class Runs:
         )
 
 
-def is_run(group: str, kind: str) -> bool:
+def is_workflow_run(group: str, kind: str) -> bool:
     """Whether an object of this kind is a run of Argo or Tekton."""
     return (group, kind) in _RUNS
 
 
-def runs_behind(objects: Sequence[Traits]) -> Runs | None:
+def runs_behind(objects: Sequence[SampledObject]) -> WorkflowRuns | None:
     """Return None unless over half of the weight is in the runs of one engine, or in what those own."""
     ends = list(accumulate(each.weight for each in objects))
     if not ends or not ends[-1]:
@@ -166,10 +166,10 @@ def runs_behind(objects: Sequence[Traits]) -> Runs | None:
         _behind(each.at, each.outline) if _engine_of(each) is engine else Submitter()
         for each in sample
     )
-    return Runs(engine, tuple(behind), len(objects))
+    return WorkflowRuns(engine, tuple(behind), len(objects))
 
 
-def runs_written_by(objects: Sequence[Traits], writer: str) -> Runs | None:
+def runs_written_by(objects: Sequence[SampledObject], writer: str) -> WorkflowRuns | None:
     """The same for writes. Another client that keeps changing runs is itself the cause."""
     runs = runs_behind(objects)
     if runs is None or runs.engine.has_part_in_runs(writer):
@@ -179,17 +179,17 @@ def runs_written_by(objects: Sequence[Traits], writer: str) -> Runs | None:
     return runs if are_many and writer in creators else None
 
 
-def runs_by_names(resource: Resource, writer: str) -> Runs | None:
+def runs_by_names(resource: Resource, writer: str) -> WorkflowRuns | None:
     """The same without a sample. Tekton's controller has a name that many programs have."""
     if resource in (PODS, EVENTS):
-        return Runs(ARGO) if writer == ARGO.managers[0] else None
+        return WorkflowRuns(ARGO) if writer == ARGO.managers[0] else None
     engine = _ENGINES[resource[0]] if resource in _RUNS.values() else None
     if engine is None or writer not in engine.managers:
         return None
-    return Runs(engine, (Submitter(named(*resource)),))
+    return WorkflowRuns(engine, (Submitter(named(*resource)),))
 
 
-def _engine_of(each: Traits) -> Engine | None:
+def _engine_of(each: SampledObject) -> WorkflowEngine | None:
     if (each.at.group, each.at.resource) in _RUNS.values():
         return _ENGINES[each.at.group]
     run = _run_above(each.at, each.outline) if each.outline else None

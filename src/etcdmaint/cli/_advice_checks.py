@@ -14,8 +14,8 @@ from typing import Any
 
 import click
 
-from etcdmaint.cli._pod_advice import OF_RESTARTS
-from etcdmaint.cli._way_advice import another_user
+from etcdmaint.cli._pod_advice import RESTART_REASONS
+from etcdmaint.cli._source_flag_advice import another_user_advice
 from etcdmaint.cli.exits import missing_package
 from etcdmaint.cli.reports.refusals import BREAK_LOCK, next_step
 from etcdmaint.cli.runs._preconditions import require_served, require_unpaused, state_before_round
@@ -31,7 +31,7 @@ from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.defrag.run import LeaderTransfer, RunRequest
 from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.diagnosis._model.calls import Call, Verb
+from etcdmaint.diagnosis._model.calls import AdvisedCall, Verb
 from etcdmaint.diagnosis.conclusions import findings_of
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.errors import (
@@ -71,13 +71,13 @@ async def _asked(connection: ConnectionOptions, facts: Facts) -> Facts:
     if facts.ticket_held:  # The plan already says to wait for that client.
         calls = {call: None for call in calls if call.verb is not Verb.RESCUE}
     obstacles = dict(facts.obstacles)
-    too_large: set[Call] = set()
+    too_large: set[AdvisedCall] = set()
     unknown: set[str] = set()
 
     async def restarts() -> bool:
         return bool(connection.pods and await connection.pods.restarting())
 
-    async def ask(call: Call) -> None:
+    async def ask(call: AdvisedCall) -> None:
         access = replace(connection.target.access, absences=Absences())
         access.absences.accepted = frozenset(call.accept_down)
         own = copy.copy(connection)
@@ -98,7 +98,7 @@ async def _asked(connection: ConnectionOptions, facts: Facts) -> Facts:
         except (TimeoutError, KubeError) as error:
             unknown.add(f"{doubt}: {str(error) or 'its checks take too long'}.")
         except (RunOver, EtcdmaintError) as error:
-            if call.verb is Verb.RESCUE and error.reason in OF_RESTARTS and await restarts():
+            if call.verb is Verb.RESCUE and error.reason in RESTART_REASONS and await restarts():
                 return  # The rescue waits for such Pods.
             obstacles[call] = _refusal(str(error), _remedy(error.reason))
         except click.ClickException as error:
@@ -116,7 +116,7 @@ async def _asked(connection: ConnectionOptions, facts: Facts) -> Facts:
 def _remedy(reason: str) -> str:
     if reason == LockHeld.reason:
         return f"wait for it. {BREAK_LOCK}"
-    return another_user() if reason == PermissionDenied.reason else next_step(reason)
+    return another_user_advice() if reason == PermissionDenied.reason else next_step(reason)
 
 
 def _refusal(why: str, remedy: str = "") -> str:
@@ -125,7 +125,7 @@ def _refusal(why: str, remedy: str = "") -> str:
     return f"The next command cannot begin now: {why}.{remedy}"
 
 
-def _request(call: Call, **more: Any) -> RunRequest:
+def _request(call: AdvisedCall, **more: Any) -> RunRequest:
     options = RunOptions(
         call.rule or Rule(), {}, frozenset(call.accept_down), break_lock=False, yes=False
     )
@@ -139,7 +139,7 @@ def _request(call: Call, **more: Any) -> RunRequest:
     )
 
 
-async def _defrag(connection: ConnectionOptions, call: Call) -> str:
+async def _defrag(connection: ConnectionOptions, call: AdvisedCall) -> str:
     if call.after_compaction and not (call.rule and call.rule.members):
         call = replace(call, rule=Rule(all=True))
     deps = TerminalRun(connection, {}, quiet=True).dependencies(_request(call, dry_run=True))
@@ -160,7 +160,7 @@ async def _defrag(connection: ConnectionOptions, call: Call) -> str:
     return obstacle
 
 
-async def _rescue(connection: ConnectionOptions, call: Call) -> str:
+async def _rescue(connection: ConnectionOptions, call: AdvisedCall) -> str:
     from etcdmaint.protection._rescue.rescue import Rescue
 
     terminal, timeout = TerminalRun(connection, {}, quiet=True), connection.command_timeout
@@ -173,28 +173,30 @@ async def _rescue(connection: ConnectionOptions, call: Call) -> str:
     async with await connection.open() as cluster:
         _, root = await ask_any(cluster, lambda member: is_root(member, timeout))
     if not root:
-        return f"For the next command, {another_user()}: {NOT_ROOT}."
+        return f"For the next command, {another_user_advice()}: {NOT_ROOT}."
     return await _brake(connection, call)
 
 
-async def _compact(connection: ConnectionOptions, _: Call) -> str:
+async def _compact(connection: ConnectionOptions, _: AdvisedCall) -> str:
     from etcdmaint.cli.runs._disk_warning import disk_warning
-    from etcdmaint.cli.runs._stepping import may_fill, why_steps_cannot_help
+    from etcdmaint.cli.runs._stepping import describe_fill_risk, why_steps_cannot_help
 
     require_unpaused(connection.target)
     timeout = connection.command_timeout
     async with await connection.open() as cluster:
         state = await state_before_round(cluster, timeout)
-        if warning := await disk_warning(cluster, connection.target, timeout, counting=timeout):
+        if warning := await disk_warning(
+            cluster, connection.target, timeout, counting_seconds=timeout
+        ):
             return f"Before the next command: {warning}."
         # The command goes on if it cannot measure, so that is no obstacle.
         with suppress(EtcdError):
             if reason := await why_steps_cannot_help(connection, cluster, state):
-                return f"The next command {may_fill(reason)}."
+                return f"The next command {describe_fill_risk(reason)}."
     return ""
 
 
-async def _brake(connection: ConnectionOptions, call: Call) -> str:
+async def _brake(connection: ConnectionOptions, call: AdvisedCall) -> str:
     if call.brake and (kubernetes := connection.named_kubernetes):
         from etcdmaint.cli.runs.braking import BrakeRequest
 
@@ -204,20 +206,20 @@ async def _brake(connection: ConnectionOptions, call: Call) -> str:
     return ""
 
 
-async def _purge(connection: ConnectionOptions, call: Call) -> str:
+async def _purge(connection: ConnectionOptions, call: AdvisedCall) -> str:
     if call.resource and not call.in_etcd and (kubernetes := connection.named_kubernetes):
         async with kubernetes.api() as api:
             await require_served(api, *resource_named(call.resource))
     return await _scan(connection, call)
 
 
-async def _scan(connection: ConnectionOptions, _: Call) -> str:
+async def _scan(connection: ConnectionOptions, _: AdvisedCall) -> str:
     async with await connection.open() as cluster:
         holder = await ClusterLockObserver(cluster).holder()
     return f"The next command waits while the cluster is held by {holder}." if holder else ""
 
 
-_CHECKS: dict[Verb, Callable[[ConnectionOptions, Call], Awaitable[str]]] = {
+_CHECKS: dict[Verb, Callable[[ConnectionOptions, AdvisedCall], Awaitable[str]]] = {
     Verb.DEFRAG: _defrag,
     Verb.RESCUE: _rescue,
     Verb.COMPACT: _compact,

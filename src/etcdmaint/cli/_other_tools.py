@@ -37,7 +37,7 @@ _OF_DEFRAG = {
 }
 
 
-def refusal(error: click.UsageError) -> str:
+def usage_error_message(error: click.UsageError) -> str:
     """Return the message of a usage error, with the counterpart if it is about another tool's flag."""
     if not isinstance(error, click.NoSuchOption) or (context := error.ctx) is None:
         return error.format_message()

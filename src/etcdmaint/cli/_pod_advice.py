@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from contextvars import ContextVar
 
-OF_RESTARTS = ("MemberUnreachable", "ConnectionLost", "RPCTimeout", "NoQuorum", "NoLeader")
+RESTART_REASONS = ("MemberUnreachable", "ConnectionLost", "RPCTimeout", "NoQuorum", "NoLeader")
 """The reasons of failures that Pods cause by restarting."""
 _FLAGS = ContextVar("flags", default="")
 _COMMAND = re.compile(
@@ -14,12 +14,12 @@ _COMMAND = re.compile(
 )
 
 
-def repeat_flags(flags: str) -> None:
+def remember_statefulset_flags(flags: str) -> None:
     """Note the flags that lead the running command to its StatefulSet; "" when it has ended."""
     _FLAGS.set(flags)
 
 
-def completed(sentence: str) -> str:
+def with_statefulset_flags(sentence: str) -> str:
     """Add the flags to each quoted command that takes them."""
     if flags := _FLAGS.get():
         return _COMMAND.sub(lambda found: f"{found[0]} {flags}", sentence)

@@ -21,10 +21,10 @@ import click
 
 from etcdmaint import __version__
 from etcdmaint.cli import aliases, stray_errors
-from etcdmaint.cli._other_tools import refusal
-from etcdmaint.cli._pod_advice import repeat_flags
+from etcdmaint.cli._other_tools import usage_error_message
+from etcdmaint.cli._pod_advice import remember_statefulset_flags
+from etcdmaint.cli._source_flag_advice import remember_source_flags
 from etcdmaint.cli._suggestions import similar_commands
-from etcdmaint.cli._way_advice import note_ways
 from etcdmaint.cli.console import print_note, program
 from etcdmaint.cli.exits import (
     MEANINGS,
@@ -211,8 +211,8 @@ def run(arguments: Sequence[str] | None = None) -> int:
             return ExitCode.FAILED
         return _explain(found)
     finally:
-        repeat_flags("")
-        note_ways()
+        remember_statefulset_flags("")
+        remember_source_flags()
     return int(result) if isinstance(result, int) else ExitCode.DONE
 
 
@@ -262,7 +262,7 @@ def _explain(error: BaseException) -> ExitCode:
     if isinstance(error, click.UsageError):
         code = ExitCode.USAGE
         asked = f"; see `{error.ctx.command_path} --help`" if error.ctx is not None else ""
-        text = one_line(refusal(error)).rstrip(".")
+        text = one_line(usage_error_message(error)).rstrip(".")
         text += asked.replace("; see", " See") if text.endswith(("?", "?)")) else asked
     elif isinstance(error, click.ClickException):
         text = error.format_message()

@@ -26,7 +26,7 @@ from typing import Any, TextIO
 
 import click
 
-from etcdmaint.cli._pod_advice import completed
+from etcdmaint.cli._pod_advice import with_statefulset_flags
 from etcdmaint.cli.exits import one_line, printable
 from etcdmaint.cli.layout import lay_out, wrap
 from etcdmaint.cli.progress import is_terminal as is_terminal
@@ -196,7 +196,7 @@ def print_headline(text: str) -> None:
 
 
 def _print_sentence(text: str, stream: TextIO) -> None:
-    text = completed(text)
+    text = with_statefulset_flags(text)
     if width := terminal_width(stream):
         step = re.match(r"\d+\. ", text)
         indent = step.end() if step else len(text) - len(text.lstrip()) + 2

@@ -14,7 +14,7 @@ from enum import Enum, auto
 from typing import Final
 
 from etcdmaint.compaction._step_size import ANY_BULK, Backlog
-from etcdmaint.health._backups import Backup, backup_of
+from etcdmaint.health._backups import BackupState, backup_of
 from etcdmaint.health._member_room import MemberDisk
 from etcdmaint.health.room import ValueSizes, copied_by_compaction
 from etcdmaint.quantities import format_size
@@ -26,7 +26,7 @@ ANY_HISTORY: Final = Backlog(1, 1, bulk=ANY_BULK)
 """History that is not counted. It may delete any number of keys, and is not divided."""
 
 
-class Limit(Enum):
+class RoomLimit(Enum):
     """What keeps a compaction from taking all of the history."""
 
     QUOTA = auto()
@@ -35,7 +35,7 @@ class Limit(Enum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Room:
+class CompactionRoom:
     """What a caller knows of a cluster."""
 
     free: float = math.inf
@@ -55,11 +55,11 @@ class Room:
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class RoomVerdict:
     """So many `revisions` can be compacted now. If that is not all, `limit` and `reason` say why."""
 
     revisions: int
-    limit: Limit | None = None
+    limit: RoomLimit | None = None
     reason: str = ""
 
     @property
@@ -68,30 +68,32 @@ class Verdict:
         return self.limit is None
 
 
-def decide_room(room: Room, backlog: Backlog = ANY_HISTORY) -> Verdict:
+def decide_room(room: CompactionRoom, backlog: Backlog = ANY_HISTORY) -> RoomVerdict:
     """Return how many of the wanted revisions one compaction has room for."""
     if room.is_full:
         for each in room.disks:
             if shortage := _shortage(each, room.values):
-                return Verdict(0, Limit.DISK, shortage)
-        return Verdict(backlog.wanted)
+                return RoomVerdict(0, RoomLimit.DISK, shortage)
+        return RoomVerdict(backlog.wanted)
     if room.free >= (math.inf if room.in_use is None else room.in_use):
-        return Verdict(backlog.wanted)
+        return RoomVerdict(backlog.wanted)
     step = _fitting(room, backlog)
-    return Verdict(step) if step == backlog.wanted else only(step, room)
+    return RoomVerdict(step) if step == backlog.wanted else partial_verdict(step, room)
 
 
-def only(step: int, room: Room) -> Verdict:
+def partial_verdict(step: int, room: CompactionRoom) -> RoomVerdict:
     """Return the verdict if the quota has room for no more than a `step` of the wanted revisions."""
     if room.snapshot_is_read:
         # No step would free a page for the next one.
-        return Verdict(0, Limit.SNAPSHOT, "no page is freed while a snapshot is read")
+        return RoomVerdict(0, RoomLimit.SNAPSHOT, "no page is freed while a snapshot is read")
     if step:
-        return Verdict(step, Limit.QUOTA, "the pages that one compaction copies may not fit")
-    return Verdict(0, Limit.QUOTA, "no step has room for the pages that it copies")
+        return RoomVerdict(
+            step, RoomLimit.QUOTA, "the pages that one compaction copies may not fit"
+        )
+    return RoomVerdict(0, RoomLimit.QUOTA, "no step has room for the pages that it copies")
 
 
-def _fitting(room: Room, backlog: Backlog) -> int:
+def _fitting(room: CompactionRoom, backlog: Backlog) -> int:
     if (values := room.values) is None:
         return 0
     if backlog.fitting(room.beside or values, room.free) == backlog.wanted:
@@ -109,7 +111,7 @@ def _shortage(known: MemberDisk, values: ValueSizes | None) -> str:
     disk = known.disk
     copied = disk.status.db_size_in_use
     if values is not None:
-        snapshot = backup_of(disk.metrics) is not Backup.NO
+        snapshot = backup_of(disk.metrics) is not BackupState.NO
         copied = min(copied, copied_by_compaction(values, math.inf, snapshot=snapshot))
     if (need := disk.copy_of(copied)) <= disk.free:
         return ""

@@ -6,8 +6,8 @@ import math
 from dataclasses import dataclass
 from typing import Final
 
-from etcdmaint.compaction._decision import Room, decide_room
-from etcdmaint.compaction._step_size import BUSY_WALK, PLANNING_SECONDS, Backlog
+from etcdmaint.compaction._decision import CompactionRoom, decide_room
+from etcdmaint.compaction._step_size import BUSY_SECONDS_PER_REVISION, PLANNING_SECONDS, Backlog
 from etcdmaint.etcd.types import Member
 
 # Steps are slow if they take longer than the interval of kube-apiserver, which then compacts the rest itself.
@@ -28,12 +28,12 @@ class SlowSteps:
     fits_at_once: bool = False
 
 
-def slow_steps(room: Room, backlog: Backlog) -> SlowSteps | None:
+def slow_steps(room: CompactionRoom, backlog: Backlog) -> SlowSteps | None:
     """Return what the steps take, if all are as small as the first. None if they are quick, or none fits."""
     size = decide_room(room, backlog).revisions
     if room.values is None or size in (0, backlog.wanted):
         return None
     steps = math.ceil(backlog.wanted / size)
     # Every step walks the live values, however few revisions it takes.
-    seconds = steps * (PLANNING_SECONDS + room.values.count * BUSY_WALK)
+    seconds = steps * (PLANNING_SECONDS + room.values.count * BUSY_SECONDS_PER_REVISION)
     return SlowSteps(steps, seconds) if seconds > _SLOW_SECONDS else None

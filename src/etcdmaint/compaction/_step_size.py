@@ -15,9 +15,9 @@ from etcdmaint.health.room import QuotaUsage, ValueSizes, deletable, purge_reser
 
 ANY_BULK: Final = 1 << 32
 """More keys than a store holds."""
-IDLE_WALK: Final = 12e-6
+IDLE_SECONDS_PER_REVISION: Final = 12e-6
 """The seconds that a compaction takes for each revision in the file. etcd pauses for 10 ms after 1,000."""
-BUSY_WALK: Final = 25e-6
+BUSY_SECONDS_PER_REVISION: Final = 25e-6
 """The same for a busy member."""
 PLANNING_SECONDS: Final = 0.5
 """Before each step, the members commit and are measured."""

@@ -13,7 +13,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Final, Protocol
 
-from etcdmaint.compaction._decision import Limit, Room, Verdict, decide_room, only
+from etcdmaint.compaction._decision import (
+    CompactionRoom,
+    RoomLimit,
+    RoomVerdict,
+    decide_room,
+    partial_verdict,
+)
 from etcdmaint.compaction._slow_steps import SlowSteps, slow_steps
 from etcdmaint.compaction._step_size import (
     STEP_SHARE,
@@ -35,7 +41,13 @@ from etcdmaint.errors import ClusterNotHealthy, MemberUnreachable, RevisionCompa
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._backups import HELD_SHARE, Backup, Commit, ask_for_backups, backup_of_any
+from etcdmaint.health._backups import (
+    HELD_SHARE,
+    BackupState,
+    Commit,
+    ask_for_backups,
+    backup_of_any,
+)
 from etcdmaint.health.room import (
     QuotaUsage,
     ValueSizes,
@@ -52,12 +64,14 @@ _BACKUP_WAIT_SECONDS: Final = 300.0
 
 def needs_no_steps(usage: QuotaUsage) -> bool:
     """Whether the file has room for a copy of all that is in use."""
-    return decide_room(Room(free=usage.spare - purge_reserve(usage), in_use=usage.in_use)).is_all
+    return decide_room(
+        CompactionRoom(free=usage.spare - purge_reserve(usage), in_use=usage.in_use)
+    ).is_all
 
 
-def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> Room:
+def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> CompactionRoom:
     """`beside` has the values that lie beside the old revisions, where that is known."""
-    return Room(
+    return CompactionRoom(
         free=free, in_use=usage.in_use, values=usage.values, beside=beside, step_share=STEP_SHARE
     )
 
@@ -84,7 +98,7 @@ class Store(Protocol):
         """Wait a moment, because a client or a member reads a snapshot."""
 
 
-async def uncompacted(cluster: ClusterClient, timeout: float | None = None) -> History:
+async def read_voter_history(cluster: ClusterClient, timeout: float | None = None) -> History:
     """Return the history of any voter. Raises EtcdError."""
     return (await ask_any(cluster, partial(read_history, timeout=timeout)))[1]
 
@@ -110,7 +124,7 @@ class SteppedCompaction:
 
     async def is_done(self) -> bool:
         """Whether any client has compacted that far. Raises EtcdError."""
-        return self._is_done(await uncompacted(self._cluster, self._timeout))
+        return self._is_done(await read_voter_history(self._cluster, self._timeout))
 
     def _is_done(self, history: History) -> bool:
         if history.revision < self._revision:
@@ -131,51 +145,51 @@ class SteppedCompaction:
         while True:
             voters = await self._answering_voters()
             await wait_for_compaction(voters.values(), PHYSICAL_TIMEOUT)
-            history = await uncompacted(self._cluster, self._timeout)
+            history = await read_voter_history(self._cluster, self._timeout)
             if self._is_done(history):
                 return
             # Another client has compacted meanwhile, so the step is planned again.
             with contextlib.suppress(RevisionCompacted):
                 if (verdict := await self._plan(history, voters)) is None:
                     continue
-                if verdict.limit is Limit.SNAPSHOT:
+                if verdict.limit is RoomLimit.SNAPSHOT:
                     await self._wait_for_snapshot(voters, self._usage.spare)
                 elif verdict.revisions:
                     await self._take(voters, history, verdict.revisions)
                 else:
                     raise _no_room(self._usage)
 
-    async def preview(self, *, is_sure: bool = False) -> Verdict:
+    async def preview(self, *, is_sure: bool = False) -> RoomVerdict:
         """Return how far the first step would go, by a sample. It only reads. Raises EtcdError.
 
         With `is_sure`, a step counts only if it fits beside any backup that is not ruled out.
         """
-        history = await uncompacted(self._cluster, self._timeout)
+        history = await read_voter_history(self._cluster, self._timeout)
         if history.revision < self._revision or self._is_done(history):
-            return Verdict(0)
+            return RoomVerdict(0)
         voters = await self._answering_voters()
-        return await self._plan(history, voters, is_preview=True, is_sure=is_sure) or Verdict(0)
+        return await self._plan(history, voters, is_preview=True, is_sure=is_sure) or RoomVerdict(0)
 
-    async def foresee_slow_steps(self) -> SlowSteps | None:
+    async def predict_slow_steps(self) -> SlowSteps | None:
         """Return what the steps take, if they are slow beside a backup that stays unknown. Raises EtcdError."""
-        history = await uncompacted(self._cluster, self._timeout)
+        history = await read_voter_history(self._cluster, self._timeout)
         usage = await self._store.usage()
         if history.revision < self._revision or self._is_done(history) or needs_no_steps(usage):
             return None
         voters = await self._answering_voters()
         room = _room(usage, usage.spare - first_reserve(usage), None)
-        backlog = await self._backlog(history, usage, voters, Backup.UNKNOWN)
+        backlog = await self._backlog(history, usage, voters, BackupState.UNKNOWN)
         if (slow := slow_steps(room, backlog)) is None:
             return None
         backups = await ask_for_backups(self._cluster, voters, self._commit)
-        if backup_of_any(backups.values()) is not Backup.UNKNOWN:
+        if backup_of_any(backups.values()) is not BackupState.UNKNOWN:
             return None
-        doubted = [each for each in backups if backups[each] is Backup.UNKNOWN] or voters
+        doubted = [each for each in backups if backups[each] is BackupState.UNKNOWN] or voters
         member = next(each for each in self._cluster.members if each.id in doubted)
         plain = await self._step(voters[member.id], room, replace(backlog, snapshot=False))
         return replace(slow, member=member, shows_read=bool(backups), fits_at_once=plain.is_all)
 
-    async def approach(self, key_version: int) -> str:
+    async def take_all_but_last_step(self, key_version: int) -> str:
         """Take every step but the last, which is the caller's round of the election. Raises EtcdError.
 
         Return why the rest may not fit, or "". It returns "" too once that round will compact nothing: if
@@ -188,14 +202,14 @@ class SteppedCompaction:
         while True:
             voters = await self._answering_voters()
             await wait_for_compaction(voters.values(), PHYSICAL_TIMEOUT)
-            history = await uncompacted(self._cluster, self._timeout)
+            history = await read_voter_history(self._cluster, self._timeout)
             is_restored = history.revision < self._revision
             if is_restored or self._is_done(history) or history.key_version != key_version:
                 return ""
             with contextlib.suppress(RevisionCompacted):
                 if (verdict := await self._plan(history, voters)) is None:
                     continue
-                if verdict.limit is Limit.SNAPSHOT and waits_for_backup:
+                if verdict.limit is RoomLimit.SNAPSHOT and waits_for_backup:
                     waits_for_backup = await self._backup_ends_soon(voters)
                 elif verdict.is_all or not verdict.revisions:
                     return verdict.reason
@@ -223,27 +237,27 @@ class SteppedCompaction:
         *,
         is_preview: bool = False,
         is_sure: bool = False,
-    ) -> Verdict | None:
+    ) -> RoomVerdict | None:
         """Return how far to compact now, or None if the store was scanned, and has to be measured again."""
         wanted = self._revision - self.compacted
         if await self.is_full():
-            return decide_room(Room(is_full=True), Backlog(wanted, history.kept))
+            return decide_room(CompactionRoom(is_full=True), Backlog(wanted, history.kept))
         usage = self._usage = await self._store.usage()
         if needs_no_steps(usage):
-            return Verdict(wanted)
+            return RoomVerdict(wanted)
         self._reserve = self._reserve or first_reserve(usage)
         free = usage.spare - self._reserve
         backups = await self._backups(voters, None if is_preview else self._commit)
         backup = backup_of_any(backups.values())
         backlog = await self._backlog(history, usage, voters, backup)
         member = next(iter(voters.values()))
-        room = replace(_room(usage, free, self._beside), snapshot_is_read=backup is Backup.YES)
+        room = replace(_room(usage, free, self._beside), snapshot_is_read=backup is BackupState.YES)
         verdict = await self._step(member, room, backlog)
-        if verdict.limit is not Limit.QUOTA:
+        if verdict.limit is not RoomLimit.QUOTA:
             return verdict
-        shows_read = Backup.UNKNOWN in backups.values() and not is_preview
+        shows_read = BackupState.UNKNOWN in backups.values() and not is_preview
         if shows_read and self._waits_for_read(usage, verdict):
-            return only(0, replace(room, snapshot_is_read=True))
+            return partial_verdict(0, replace(room, snapshot_is_read=True))
         is_small = verdict.revisions * _FEW_STEPS < wanted
         if not is_preview and self.steps >= self._next_reading and is_small and free > 0:
             deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
@@ -253,7 +267,7 @@ class SteppedCompaction:
             cost = max(_FEW_STEPS, usage.values.bytes // _READ_IN_A_STEP)
             self._next_reading = 2 * self.steps + cost
             return None
-        if not verdict.revisions and backup is Backup.UNKNOWN and not is_sure:
+        if not verdict.revisions and backup is BackupState.UNKNOWN and not is_sure:
             # A backup that is not ruled out makes the steps smaller, but is no reason to refuse.
             backlog = replace(backlog, snapshot=False)
             verdict = await self._step(member, room, backlog)
@@ -263,20 +277,22 @@ class SteppedCompaction:
             if (whole := await self._step(member, rest, backlog)).is_all:
                 return whole
             if not is_preview and await self._passes_bulk(member, free, backlog):
-                return Verdict(wanted) if wanted == 1 else only(1, room)
+                return RoomVerdict(wanted) if wanted == 1 else partial_verdict(1, room)
         return verdict
 
-    async def _backups(self, voters: Collection[int], commit: Commit | None) -> dict[int, Backup]:
+    async def _backups(
+        self, voters: Collection[int], commit: Commit | None
+    ) -> dict[int, BackupState]:
         """The pages that can be read decide for all members, since k3s shows each only on its own host.
 
         But a page that is lost does not rule out the backup that it has last shown, or left unknown.
         """
-        answers = dict.fromkeys(self._doubted.intersection(voters), Backup.UNKNOWN)
+        answers = dict.fromkeys(self._doubted.intersection(voters), BackupState.UNKNOWN)
         answers |= await ask_for_backups(self._cluster, voters, commit)
-        self._doubted = {each for each in answers if answers[each] is not Backup.NO}
+        self._doubted = {each for each in answers if answers[each] is not BackupState.NO}
         return answers
 
-    def _waits_for_read(self, usage: QuotaUsage, verdict: Verdict) -> bool:
+    def _waits_for_read(self, usage: QuotaUsage, verdict: RoomVerdict) -> bool:
         """Whether to take an open read for a backup, because steps beside it free nothing or do not fit.
 
         It may also be range requests that overlap without end, so that lasts only for a while.
@@ -298,7 +314,7 @@ class SteppedCompaction:
         return any(alarm.kind is AlarmKind.NOSPACE for alarm in alarms)
 
     async def _backlog(
-        self, history: History, usage: QuotaUsage, voters: Collection[int], backup: Backup
+        self, history: History, usage: QuotaUsage, voters: Collection[int], backup: BackupState
     ) -> Backlog:
         pages = await asyncio.gather(*(self._cluster.metrics(each) for each in voters))
         puts = max((page.puts or 0 for page in pages if page), default=0)
@@ -306,7 +322,7 @@ class SteppedCompaction:
             self._revision - self.compacted,
             history.kept,
             per_revision=keys_per_revision(usage.values.count, puts, history.revision),
-            snapshot=backup is not Backup.NO,
+            snapshot=backup is not BackupState.NO,
         )
 
     async def _commit(self, member_id: int) -> None:
@@ -330,7 +346,9 @@ class SteppedCompaction:
             await self._store.wait_for_snapshot()
             commit = self._commit if self._is_read_awaited else None
             answers = (await self._backups(voters, commit)).values()
-            is_read = Backup.YES in answers or (self._is_read_awaited and Backup.UNKNOWN in answers)
+            is_read = BackupState.YES in answers or (
+                self._is_read_awaited and BackupState.UNKNOWN in answers
+            )
             if not is_read or (await self._store.usage()).spare > spare:
                 return
 
@@ -341,10 +359,12 @@ class SteppedCompaction:
             return False
         beside = await self._store.read_beside(first, last, lost)
         return decide_room(
-            Room(free=free, values=beside), replace(backlog, wanted=1, bulk=lost)
+            CompactionRoom(free=free, values=beside), replace(backlog, wanted=1, bulk=lost)
         ).is_all
 
-    async def _step(self, member: MemberClient, room: Room, backlog: Backlog) -> Verdict:
+    async def _step(
+        self, member: MemberClient, room: CompactionRoom, backlog: Backlog
+    ) -> RoomVerdict:
         """Decide, and allow for the keys that the step has lost in bulk."""
 
         def fits(step: int, bulk: int) -> bool:
@@ -352,7 +372,7 @@ class SteppedCompaction:
 
         verdict = decide_room(room, backlog)
         step = await halved_for_bulk(member, self.compacted, verdict.revisions, fits, self._timeout)
-        return verdict if step == verdict.revisions else only(step, room)
+        return verdict if step == verdict.revisions else partial_verdict(step, room)
 
     async def _compact(self, voters: list[MemberClient], history: History, revision: int) -> None:
         if revision < self._revision or (history.key_revision or 0) >= revision:

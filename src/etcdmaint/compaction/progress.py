@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from etcdmaint.clock import Clock
-from etcdmaint.compaction._outcome import ROUND_SECONDS, Outcome
+from etcdmaint.compaction._announcements import ROUND_SECONDS, AnnouncementTracker
 from etcdmaint.compaction.election import Result, Round
 from etcdmaint.errors import EtcdmaintError
 
@@ -42,14 +42,14 @@ class Progress:
     """Whether etcd refused the last round because the NOSPACE alarm is armed."""
     error: EtcdmaintError | None = None
     """Why the last round failed."""
-    outcome: Outcome = field(init=False)
+    outcome: AnnouncementTracker = field(init=False)
     _expected_from: float = field(init=False)
     _swapped: bool = field(init=False, default=False)
 
     def __post_init__(self) -> None:
         self._expected_from = self.clock.monotonic()
         is_current = self.advanced_at is not None
-        self.outcome = Outcome(self.clock, self.revision, self.advanced_at, is_current)
+        self.outcome = AnnouncementTracker(self.clock, self.revision, self.advanced_at, is_current)
 
     @property
     def won_last(self) -> bool | None:

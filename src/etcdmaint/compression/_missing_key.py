@@ -8,8 +8,8 @@ from etcdmaint.errors import EncryptionKeyMissing
 _MAX_SHOWN = 64
 
 
-def missing_key(stored: bytes, *, alone: bool) -> EncryptionKeyMissing:
-    """The error for a value that no provider reads. `alone`: identity is the only provider."""
+def missing_key(stored: bytes, *, identity_only: bool) -> EncryptionKeyMissing:
+    """The error for a value that no provider reads. `identity_only`: identity is the only provider."""
     if not stored.startswith(ENCRYPTED_MAGIC):
         return EncryptionKeyMissing(
             "the value is not encrypted, and its resource has no identity provider to read it with"
@@ -19,7 +19,7 @@ def missing_key(stored: bytes, *, alone: bool) -> EncryptionKeyMissing:
     provider, version, name = (part.decode(errors="replace") for part in (*parts, b"", b"")[:3])
     name = encryption_prefix(stored)[2] or name
     shown = ascii(f"{provider}:{version}:{name}"[: 2 * _MAX_SHOWN])
-    if alone:
+    if identity_only:
         text = f"the value is encrypted ({shown}), and its resource is not configured to be"
     else:
         text = f"no key of the configuration is meant for this value ({shown})"

@@ -67,7 +67,7 @@ class Identity:
         plaintext it would be stale, and a rewrite would put a frame around the encryption.
         """
         if stored[:_MAGIC_BYTES] == ENCRYPTED_MAGIC:
-            raise missing_key(stored, alone=True)
+            raise missing_key(stored, identity_only=True)
         return stored, False
 
 

@@ -22,7 +22,7 @@ _NO_ANSWER = frozenset(
 )
 
 
-def is_at_work(error: EtcdmaintError, lock: RunLock) -> bool:
+def counts_as_defragmenting(error: EtcdmaintError, lock: RunLock) -> bool:
     """Whether the run waits for a member that it has to count as defragmenting.
 
     Without /metrics, such a member looks like one that hangs. It counts until its turn's timeout.
@@ -37,7 +37,7 @@ def is_at_work(error: EtcdmaintError, lock: RunLock) -> bool:
     return may_be_blocked(cause) and age < lock.view.timeouts.get(row.member_id, 0.0)
 
 
-def may_work_unseen(error: EtcdmaintError, lock: RunLock) -> bool:
+def may_defragment_unseen(error: EtcdmaintError, lock: RunLock) -> bool:
     """Whether the member in flight accepts connections, and has no /metrics that would show it at work."""
     row = lock.record.state.in_flight
     if row is None or _had_metrics(row.member_id, lock):
@@ -70,7 +70,7 @@ def reports_absence(error: EtcdmaintError, lock: RunLock) -> bool:
     A command and a rescue have advice of their own.
     """
     deps = lock.deps
-    is_absent = error.reason in _NO_ANSWER and not is_at_work(error, lock)
+    is_absent = error.reason in _NO_ANSWER and not counts_as_defragmenting(error, lock)
     return is_absent and lock.record.state.begun and deps.request.unattended and not deps.is_rescue
 
 

@@ -20,7 +20,7 @@ from etcdmaint.errors import (
 from etcdmaint.health.consistency import DIFFERENCES
 
 
-class Kept(IntEnum):
+class Blocker(IntEnum):
     """Why NOSPACE stays armed. Of several causes, a person deals with the lowest first."""
 
     DAMAGED = auto()
@@ -46,55 +46,55 @@ class Kept(IntEnum):
 class AlarmLeft:
     """The cause, and a sentence on the alarm without its full stop."""
 
-    cause: Kept
+    cause: Blocker
     text: str
 
     def after(self, *reasons: str) -> AlarmLeft:
         """Return it for a run that has failed for these reasons, or that would fail for them."""
-        causes = (_BY_REASON.get(reason, Kept.FAILED) for reason in reasons)
+        causes = (_BY_REASON.get(reason, Blocker.FAILED) for reason in reasons)
         return replace(self, cause=min((self.cause, *causes)))
 
 
 LAST_SEEN: Final = "NOSPACE was armed at the run's last check"
 
 _BY_REASON: Final = {
-    **dict.fromkeys(DIFFERENCES, Kept.DAMAGED),
-    "OutcomeUnknown": Kept.IN_FLIGHT,
-    "DefragmentationInFlight": Kept.IN_FLIGHT,
-    "ForeignDefragmentation": Kept.OTHER_CLIENT,
-    LockLost.reason: Kept.OTHER_CLIENT,
-    LockHeld.reason: Kept.OTHER_CLIENT,
-    "ProtectionHolds": Kept.HOLD,
-    UnsafeEtcdVersion.reason: Kept.UNSAFE_RELEASE,
-    NoDiskSpace.reason: Kept.NO_DISK_SPACE,
-    PermissionDenied.reason: Kept.NO_PERMISSION,
+    **dict.fromkeys(DIFFERENCES, Blocker.DAMAGED),
+    "OutcomeUnknown": Blocker.IN_FLIGHT,
+    "DefragmentationInFlight": Blocker.IN_FLIGHT,
+    "ForeignDefragmentation": Blocker.OTHER_CLIENT,
+    LockLost.reason: Blocker.OTHER_CLIENT,
+    LockHeld.reason: Blocker.OTHER_CLIENT,
+    "ProtectionHolds": Blocker.HOLD,
+    UnsafeEtcdVersion.reason: Blocker.UNSAFE_RELEASE,
+    NoDiskSpace.reason: Blocker.NO_DISK_SPACE,
+    PermissionDenied.reason: Blocker.NO_PERMISSION,
 }
 _AGAIN: Final = "Then create a new EtcdDefrag."
 _STEPS: Final = {
-    Kept.DAMAGED: "Do not defragment or disarm: a member's data may be damaged. Run {diagnose}.",
-    Kept.IN_FLIGHT: "A member may still be defragmenting. Start nothing until {status} shows it idle.",
-    Kept.OTHER_CLIENT: "Another client may be at work. Let it finish, and then run {diagnose}.",
-    Kept.HOLD: "Stop the client that fills etcd, which {diagnose} names. Then run {rescue}.",
-    Kept.UNSAFE_RELEASE: "Upgrade etcd: defragmenting this release can lose data. The run's message says "
+    Blocker.DAMAGED: "Do not defragment or disarm: a member's data may be damaged. Run {diagnose}.",
+    Blocker.IN_FLIGHT: "A member may still be defragmenting. Start nothing until {status} shows it idle.",
+    Blocker.OTHER_CLIENT: "Another client may be at work. Let it finish, and then run {diagnose}.",
+    Blocker.HOLD: "Stop the client that fills etcd, which {diagnose} names. Then run {rescue}.",
+    Blocker.UNSAFE_RELEASE: "Upgrade etcd: defragmenting this release can lose data. The run's message says "
     "how to accept that risk instead.",
-    Kept.NO_DISK_SPACE: f"Make room on the disk of the member that the run's message names. {_AGAIN}",
-    Kept.NO_PERMISSION: f"Give the operator's etcd user the role root. {_AGAIN}",
-    Kept.UNREADABLE: "Bring that member back. If you cannot, run {diagnose}.",
-    Kept.FAILED: "The run's status says what stands in the way. Run {diagnose} for the next step.",
-    Kept.DRY_RUN: "A dry run changes nothing. Run {diagnose} for the next step.",
-    Kept.UNKNOWN_QUOTA: _AGAIN,
-    Kept.TOO_MUCH_DATA: "Defragmenting cannot free enough. Run {diagnose}: it says whether to drop history, "
+    Blocker.NO_DISK_SPACE: f"Make room on the disk of the member that the run's message names. {_AGAIN}",
+    Blocker.NO_PERMISSION: f"Give the operator's etcd user the role root. {_AGAIN}",
+    Blocker.UNREADABLE: "Bring that member back. If you cannot, run {diagnose}.",
+    Blocker.FAILED: "The run's status says what stands in the way. Run {diagnose} for the next step.",
+    Blocker.DRY_RUN: "A dry run changes nothing. Run {diagnose} for the next step.",
+    Blocker.UNKNOWN_QUOTA: _AGAIN,
+    Blocker.TOO_MUCH_DATA: "Defragmenting cannot free enough. Run {diagnose}: it says whether to drop history, "
     "delete data or raise the quota.",
-    Kept.NOT_DEFRAGMENTED: "Its free pages would be enough. Create an EtcdDefrag with rule.all set to true.",
-    Kept.LEARNER: "etcd does not defragment a learner. Stop it, run `etcdutl defrag --data-dir DIR` on its "
+    Blocker.NOT_DEFRAGMENTED: "Its free pages would be enough. Create an EtcdDefrag with rule.all set to true.",
+    Blocker.LEARNER: "etcd does not defragment a learner. Stop it, run `etcdutl defrag --data-dir DIR` on its "
     f"host, and start it. {_AGAIN}",
-    Kept.NOT_DISARMED: "The files are small enough. Create a new EtcdDefrag, which tries again.",
-    Kept.ARMED_AGAIN: "It came back at once. Run {diagnose}, which says what fills etcd.",
-    Kept.NOT_KNOWN: "Run {diagnose} to see whether etcd takes writes.",
+    Blocker.NOT_DISARMED: "The files are small enough. Create a new EtcdDefrag, which tries again.",
+    Blocker.ARMED_AGAIN: "It came back at once. Run {diagnose}, which says what fills etcd.",
+    Blocker.NOT_KNOWN: "Run {diagnose} to see whether etcd takes writes.",
 }
 
 
-def warning(left: AlarmLeft, cluster_ref: str) -> str:
+def alarm_warning(left: AlarmLeft, cluster_ref: str) -> str:
     """Return the message of the Event. `cluster_ref` is NAMESPACE/KIND/NAME."""
     namespace, found, name = cluster_ref.partition(f"/{ClusterKind.ETCD_CONNECTION}/")
     flag = f" --connection={namespace}/{name}" if found else ""

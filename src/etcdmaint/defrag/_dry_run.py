@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdmaint.defrag._checks.context import Context
+from etcdmaint.defrag._checks.context import CheckContext
 from etcdmaint.defrag._dry_run_result import WOULD_DEFRAGMENT
 from etcdmaint.defrag._hold import find_hold
 from etcdmaint.defrag._root import require_root
@@ -17,7 +17,9 @@ from etcdmaint.errors import AuthenticationRequired, EtcdError, LockHeld, Permis
 NOT_ROOT = "only an etcd user with the role root may defragment"
 
 
-async def foresee(it: Context, rows: Sequence[MemberRow], skipped: tuple[str, str] | None) -> None:
+async def predict_obstacles(
+    it: CheckContext, rows: Sequence[MemberRow], skipped: tuple[str, str] | None
+) -> None:
     """Record what would stop the run. `skipped` is the reason and the message of a member that fails it."""
     record, rescue = it.record, it.deps.is_rescue
     if not it.deps.request.defragment or it.lock.tickets.automatic:
@@ -52,7 +54,7 @@ async def foresee(it: Context, rows: Sequence[MemberRow], skipped: tuple[str, st
         record.note_once("By the sizes in use now, NOSPACE would stay armed after the run", kept)
 
 
-def _why_alarm_stays(it: Context, due: set[int]) -> str:
+def _why_alarm_stays(it: CheckContext, due: set[int]) -> str:
     """Judge the alarm as if the members that are due had given back their free pages."""
     seen, target = it.seen, it.view.target
     now = {each.id: status for each in seen.members if (status := seen.status(each.id))}

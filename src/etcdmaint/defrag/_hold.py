@@ -17,16 +17,16 @@ from etcdmaint.errors import ClusterNotReady, EtcdError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health._next_fill import (
     ANY_OVERLOAD,
-    Fill,
+    NextFill,
+    describe_overload,
     first_overload,
     smallest_quota,
-    what_to_do,
 )
 from etcdmaint.health._stored_log import with_stored_counts
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT
 
-HOLDS: Final = "ProtectionHolds"
+HOLD_REASON: Final = "ProtectionHolds"
 
 
 def count_full(sizes: Collection[MemberSizes]) -> int:
@@ -63,10 +63,14 @@ async def find_hold(lock: RunLock, seen: Observation) -> ClusterNotReady | None:
     if lock.deps.request.of_policy and count_full(sizes) and not goes_on:
         timeout, quota = lock.deps.timing.rpc_timeout, smallest_quota(each.quota for each in sizes)
         seen = await with_stored_counts(seen, client, target.access.raft_logs, timeout)
-        found = first_overload(target, seen, quota, Fill.after_rescue(quota))
+        found = first_overload(target, seen, quota, NextFill.after_rescue(quota))
     if tickets.left_to_a_person:
         found = found or ANY_OVERLOAD
-    return ClusterNotReady(HOLDS, f"etcd is left full: {what_to_do(found)}") if found else None
+    return (
+        ClusterNotReady(HOLD_REASON, f"etcd is left full: {describe_overload(found)}")
+        if found
+        else None
+    )
 
 
 async def end_hold(lock: RunLock, client: MemberClient, seen: Observation) -> None:

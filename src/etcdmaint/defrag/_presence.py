@@ -18,7 +18,7 @@ from etcdmaint.etcd.types import MemberStatus, format_id
 from etcdmaint.health.observation import Observation
 
 CUT_OFF = "cannot be reached from here, but it runs, and its full file arms NOSPACE again"
-CUT_OFF_CURE = "Make it reachable, run `etcdctl defrag` on its host, or stop it"
+CUT_OFF_REMEDY = "Make it reachable, run `etcdctl defrag` on its host, or stop it"
 
 # A member that accepts connections may be blocked by a defragmentation, and is waited for.
 _NOT_RUNNING = frozenset(
@@ -65,13 +65,13 @@ class Presence:
         self._silent_since: dict[int, float] = {}
         self._first_missed = math.inf
 
-    def is_harmed(self, member_id: int) -> bool:
+    def is_harmed_by_turn(self, member_id: int) -> bool:
         """Whether a defragmentation takes this member down: it outlasts a time limit, or has failed twice."""
         restart = self.restarts.get(member_id)
         return restart is not None and (restart.repeated or not restart.doubtful)
 
     @property
-    def unseen(self) -> bool:
+    def has_unseen_member(self) -> bool:
         """Whether a member has not answered yet."""
         return bool(self._silent_since.keys() - self.seen.keys())
 

@@ -1,7 +1,7 @@
 """Methods of earlier releases that the product does not call. `moved` gives them to their classes."""
 
 from etcdmaint.defrag._checks.checklist import DUE, GATE, HEALTH
-from etcdmaint.defrag._checks.context import Candidate, Context, run_checks
+from etcdmaint.defrag._checks.context import Candidate, CheckContext, run_checks
 from etcdmaint.defrag._cluster import view
 from etcdmaint.defrag._locking import run_lock
 from etcdmaint.defrag._member import turns
@@ -13,13 +13,13 @@ class ClusterView(view.ClusterView):
     async def gate(self) -> Observation:
         """What the members say; raises unless the cluster may be touched now."""
         lock = RunLock(self._deps, self._record, self, break_lock=False)
-        return await Context(lock).require(HEALTH)
+        return await CheckContext(lock).require(HEALTH)
 
 
 class RunLock(run_lock.RunLock):
     async def gate(self) -> Observation:
         """What the members say; raises unless the cluster may be touched now, and by us."""
-        return await Context(self).require(GATE)
+        return await CheckContext(self).require(GATE)
 
 
 class Turns(turns.Turns):

@@ -17,10 +17,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from functools import partial
 
-from etcdmaint.defrag._absence import is_at_work, may_work_unseen
+from etcdmaint.defrag._absence import counts_as_defragmenting, may_defragment_unseen
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.checklist import BEFORE_RETURN, BEFORE_RUN, GATE, HEALTH
-from etcdmaint.defrag._checks.context import Context
+from etcdmaint.defrag._checks.context import CheckContext
 from etcdmaint.defrag._checks.result import BoundedWait, NoRoom
 from etcdmaint.defrag._cluster.view import PAUSED
 from etcdmaint.defrag._hold import end_hold
@@ -272,12 +272,12 @@ class Admission:
         ticket.crowded &= isinstance(error, Queued | _NoPlace)
         if isinstance(error, BoundedWait | KubeError):
             return  # The first is part of the work. The second holds up all runs alike.
-        ticket.at_work = is_at_work(error, self._lock)
+        ticket.at_work = counts_as_defragmenting(error, self._lock)
         # At once for a resumed run, which must not need a place to take its lock over.
         is_long = not self.granted or waited >= self._deps.timing.gate_interval
         if is_long or self._record.state.in_flight:
             # Otherwise it stays as it is: the short wait after a member's turn keeps the place.
-            ticket.silent = not ticket.at_work and may_work_unseen(error, self._lock)
+            ticket.silent = not ticket.at_work and may_defragment_unseen(error, self._lock)
         if (is_long or ticket.silent) and not ticket.at_work:
             ticket.idle = True
 
@@ -388,14 +388,14 @@ class Admission:
         turn = self._lacking
         if turn is None and not self._ticket.running:
             await self._check_queue()
-        observation = await Context(self._lock).require(HEALTH if turn else BEFORE_RETURN)
+        observation = await CheckContext(self._lock).require(HEALTH if turn else BEFORE_RETURN)
         if turn and observation.status(turn.member_id):
             inputs = self._view.load.inputs(self._view.target, turn.member_id, turn.expected)
-            quota.writes(inputs).enforce()
+            quota.check_writes(inputs).enforce()
 
     async def _resume(self) -> None:
         """Judge the cluster again under the lock. Another client may have made its files smaller."""
-        observation = await Context(self._lock).require(HEALTH)
+        observation = await CheckContext(self._lock).require(HEALTH)
         waiting = {row.member_id for row in self._record.state.waiting_members}
         for member in observation.members:
             if member.id in waiting:
@@ -403,7 +403,7 @@ class Admission:
 
     async def check(self) -> Observation:
         """The gate, and whether there is time enough for the whole sweep."""
-        return await Context(self._lock).require(BEFORE_RUN)
+        return await CheckContext(self._lock).require(BEFORE_RUN)
 
     async def _refresh_sizes(self, took: float) -> None:
         try:
@@ -414,7 +414,7 @@ class Admission:
 
     async def _begin(self) -> None:
         """Judge the cluster again under the lock, and record that the run has begun (D1)."""
-        observation = await Context(self._lock).require(GATE)
+        observation = await CheckContext(self._lock).require(GATE)
         if self._lock.locked:
             await end_hold(self._lock, self._lock.client(), observation)
         if self._deps.stop.is_set():

@@ -13,7 +13,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from etcdmaint.api.vocabulary import LOCK_KEY, Outcome, Severity
-from etcdmaint.defrag._alarm_warning import LAST_SEEN, AlarmLeft, Kept
+from etcdmaint.defrag._alarm_warning import LAST_SEEN, AlarmLeft, Blocker
 from etcdmaint.defrag._hold import end_hold, find_hold
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._presence import CUT_OFF, is_running
@@ -54,7 +54,7 @@ def why_kept(
 
 
 class _Obstacle(NamedTuple):
-    cause: Kept
+    cause: Blocker
     text: str
     of_learner: bool = False
 
@@ -68,24 +68,28 @@ def _obstacles(
     share: Fraction,
 ) -> Iterator[_Obstacle]:
     if any(alarm.kind is AlarmKind.CORRUPT for alarm in {*alarms, *observation.alarms}):
-        yield _Obstacle(Kept.DAMAGED, "CORRUPT is armed too")
+        yield _Obstacle(Blocker.DAMAGED, "CORRUPT is armed too")
     for member in observation.members:
         name, status = observation.name(member.id), observation.status(member.id)
         quota = quotas.get(member.id)
         if status is None:
             if not member.is_learner:
-                yield _Obstacle(Kept.UNREADABLE, f"the size of member {name} cannot be read")
+                yield _Obstacle(Blocker.UNREADABLE, f"the size of member {name} cannot be read")
         elif quota == UNKNOWN_QUOTA and 2 * status.db_size > full_size:
             text = f"the quota of member {name} is not known: set {quota_field}"
-            yield _Obstacle(Kept.UNKNOWN_QUOTA, text, member.is_learner)
+            yield _Obstacle(Blocker.UNKNOWN_QUOTA, text, member.is_learner)
         elif quota and status.db_size > (limit := int(quota * share)):
             over = format_size(status.db_size - limit)
             text = (
                 f"member {name} has {format_size(status.db_size)}, {over} over {float(100 * share):g} % "
                 f"of its quota of {format_size(quota)}"
             )
-            cause = Kept.TOO_MUCH_DATA if status.db_size_in_use > limit else Kept.NOT_DEFRAGMENTED
-            yield _Obstacle(Kept.LEARNER if member.is_learner else cause, text, member.is_learner)
+            cause = (
+                Blocker.TOO_MUCH_DATA if status.db_size_in_use > limit else Blocker.NOT_DEFRAGMENTED
+            )
+            yield _Obstacle(
+                Blocker.LEARNER if member.is_learner else cause, text, member.is_learner
+            )
 
 
 async def settle_alarms(lock: RunLock) -> bool:
@@ -94,36 +98,36 @@ async def settle_alarms(lock: RunLock) -> bool:
     try:
         return await _settle(lock)
     except (LockLost, MembersDiffer) as error:
-        cause = Kept.OTHER_CLIENT if isinstance(error, LockLost) else Kept.DAMAGED
+        cause = Blocker.OTHER_CLIENT if isinstance(error, LockLost) else Blocker.DAMAGED
         _keep(lock, cause, f"NOSPACE stays armed: {error}".rstrip("."), "AlarmKept")
         return True
     except (EtcdError, ClusterNotHealthy) as error:
         lock.record.note(f"whether an alarm is armed could not be read at the end: {error}")
-        lock.record.alarm_left = last_seen(lock, Kept.NOT_KNOWN)
+        lock.record.alarm_left = last_seen(lock, Blocker.NOT_KNOWN)
         return False
 
 
-def last_seen(lock: RunLock, cause: Kept) -> AlarmLeft | None:
+def last_seen(lock: RunLock, cause: Blocker) -> AlarmLeft | None:
     """Return the alarm of a run that has not come to disarm it, by what the members last said."""
     if AlarmKind.NOSPACE not in lock.view.alarms:
         return None
-    return AlarmLeft(Kept.DAMAGED if AlarmKind.CORRUPT in lock.view.alarms else cause, LAST_SEEN)
+    return AlarmLeft(Blocker.DAMAGED if AlarmKind.CORRUPT in lock.view.alarms else cause, LAST_SEEN)
 
 
-def _keep(lock: RunLock, cause: Kept, sentence: str, reason: str) -> None:
+def _keep(lock: RunLock, cause: Blocker, sentence: str, reason: str) -> None:
     """Note that NOSPACE stays armed. The first cause is the one that is told."""
     lock.record.note(sentence, reason)
     lock.record.alarm_left = lock.record.alarm_left or AlarmLeft(cause, sentence)
 
 
-def _cause(obstacle: _Obstacle, run: RunState) -> Kept:
+def _cause(obstacle: _Obstacle, run: RunState) -> Blocker:
     """Another rule helps only if the rule is what has left the free pages."""
-    if obstacle.cause is not Kept.NOT_DEFRAGMENTED:
+    if obstacle.cause is not Blocker.NOT_DEFRAGMENTED:
         return obstacle.cause
     skipped = {row.reason for row in run.with_outcome(Outcome.SKIPPED)} - {"Learner"}
     if not skipped:
-        return Kept.TOO_MUCH_DATA
-    return Kept.NOT_DEFRAGMENTED if skipped == {"BelowThreshold"} else Kept.FAILED
+        return Blocker.TOO_MUCH_DATA
+    return Blocker.NOT_DEFRAGMENTED if skipped == {"BelowThreshold"} else Blocker.FAILED
 
 
 async def _check_quota(client: MemberClient, timeout: float) -> None:
@@ -189,7 +193,7 @@ async def _settle(lock: RunLock) -> bool:
     if hold := await find_hold(lock, observed):
         lock.record.note(f"NOSPACE stays armed: {hold}", "AlarmKept")
         lock.record.alarm_left = AlarmLeft(
-            Kept.HOLD, "NOSPACE stays armed: more writes could harm a member"
+            Blocker.HOLD, "NOSPACE stays armed: more writes could harm a member"
         )
         return True
     await view.compare(observed)
@@ -283,7 +287,9 @@ async def _disarm(
         except EtcdError as error:
             # One that fails does not stop the others.
             record.event(Severity.WARNING, "AlarmDisarmFailed", f"member {name}: {error}")
-            _keep(lock, Kept.NOT_DISARMED, f"{NOT_DISARMED}: member {name}: {error}", "AlarmArmed")
+            _keep(
+                lock, Blocker.NOT_DISARMED, f"{NOT_DISARMED}: member {name}: {error}", "AlarmArmed"
+            )
     if disarmed:
         names = ", ".join(disarmed)
         record.event(Severity.NORMAL, "AlarmDisarmed", f"NOSPACE disarmed for {names}")
@@ -320,12 +326,15 @@ async def _stays_disarmed(
     except EtcdError as error:
         record.note(f"whether NOSPACE is gone is not known: {error}", "AlarmArmed")
         record.alarm_left = record.alarm_left or AlarmLeft(
-            Kept.NOT_KNOWN, "NOSPACE may still be armed"
+            Blocker.NOT_KNOWN, "NOSPACE may still be armed"
         )
         return False
     names = [observation.name(a.member_id) for a in alarms if a.kind is AlarmKind.NOSPACE]
     if names:
         _keep(
-            lock, Kept.ARMED_AGAIN, f"NOSPACE is still armed for {', '.join(names)}", "AlarmArmed"
+            lock,
+            Blocker.ARMED_AGAIN,
+            f"NOSPACE is still armed for {', '.join(names)}",
+            "AlarmArmed",
         )
     return not names

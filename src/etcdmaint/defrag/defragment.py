@@ -12,13 +12,13 @@ from dataclasses import dataclass, replace
 
 from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.defrag._checks.checklist import BEFORE_DEFRAGMENT
-from etcdmaint.defrag._checks.context import Intent, run_checks
+from etcdmaint.defrag._checks.context import PendingCall, run_checks
 from etcdmaint.defrag._cluster.replacement import is_replaced
 from etcdmaint.defrag._duration.stopwatch import Stopwatch
 from etcdmaint.defrag._duration.turn_limit import restarted_message
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._member.evidence import Conclusion, Resolution, StillAtWork, weigh
-from etcdmaint.defrag._member.turn_report import Block, TurnReport
+from etcdmaint.defrag._member.turn_report import FinishedTurn, TurnReport
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag._presence import is_running
 from etcdmaint.defrag.members import member_sizes
@@ -95,7 +95,7 @@ class Defragmenter:
             await self._record.save(
                 reason="Running", message=f"member {row.name} is being defragmented"
             )
-            it = Intent(self._lock, observation, row, turn.timeout_seconds)
+            it = PendingCall(self._lock, observation, row, turn.timeout_seconds)
             if (await run_checks(BEFORE_DEFRAGMENT, it)).enforce():
                 self._deps.recorder.turn(turn)
                 # Checked again after a terminal that stood still, or a process that was stopped.
@@ -265,11 +265,13 @@ class Defragmenter:
                 await self._turns.learn(row, 0.0 if cut_off else self._worked)
         else:
             message = f"member {row.name}: {row.message}"
-        block = Block(row, self._worked, is_answered=asked is not None and asked.failure is None)
+        block = FinishedTurn(
+            row, self._worked, is_answered=asked is not None and asked.failure is None
+        )
         # With such a reason, the request may never have reached the member.
         was_blocked = was_in_flight and row.reason not in OUTCOME_UNKNOWN
         if was_blocked:
-            self._report.tell(block)
+            self._report.report_at_once(block)
         self._record.end_forecasts()
         await self._record.save(reason="Running", message=message)
         if asked is not None:

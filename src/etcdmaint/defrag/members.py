@@ -15,7 +15,7 @@ from etcdmaint.defrag.record import MemberRow, Outcome, Role
 from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
 from etcdmaint.defrag.run import DesiredMember, LeaderTransfer
 from etcdmaint.errors import ClusterNotHealthy, NoDiskSpace
-from etcdmaint.health._backups import Backup, backup_of
+from etcdmaint.health._backups import BackupState, backup_of
 from etcdmaint.health._distance import delays_as_leader
 from etcdmaint.health._member_room import quota_of, stated_quota
 from etcdmaint.health.observation import Observation
@@ -146,7 +146,7 @@ def why_leadership_stays(
         return "leadership stays: there is one voter"
     # A client may be reading a snapshot that /metrics does not show, and Defragment blocks until that ends.
     pages = observation.metrics.items()
-    unseen = [each for each, page in pages if backup_of(page) is not Backup.NO]
+    unseen = [each for each, page in pages if backup_of(page) is not BackupState.NO]
     short = expected <= AUTO_TRANSFER_SECONDS and (no_backup or observation.leader not in unseen)
     if wanted is LeaderTransfer.AUTO and short:
         return "leadership stays: the defragmentation is short"

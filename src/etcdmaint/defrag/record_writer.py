@@ -11,7 +11,7 @@ from typing import Any
 
 from etcdmaint.api import _stored_text as stored_text
 from etcdmaint.api.vocabulary import Severity
-from etcdmaint.defrag._alarm_warning import AlarmLeft, warning
+from etcdmaint.defrag._alarm_warning import AlarmLeft, alarm_warning
 from etcdmaint.defrag.record import READING_FILE, MemberRow, Outcome, Phase, RunState
 from etcdmaint.defrag.run import RunDependencies
 from etcdmaint.errors import SpaceExceeded
@@ -120,7 +120,7 @@ class RecordWriter:
                 told = f"{state.reason}: {state.message}"
                 self._deps.recorder.event(Severity.WARNING, "DefragFailed", told)
             if self.alarm_left and self._deps.request.unattended:
-                told = warning(self.alarm_left, self._deps.request.cluster_ref)
+                told = alarm_warning(self.alarm_left, self._deps.request.cluster_ref)
                 self._deps.recorder.event(Severity.WARNING, SpaceExceeded.reason, told)
             self._deps.instrumentation.run_finished(state.phase, state.reason)
         elif state.begun and not before.begun:

@@ -13,13 +13,13 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
-from etcdmaint.defrag._alarm_warning import Kept
+from etcdmaint.defrag._alarm_warning import Blocker
 from etcdmaint.defrag._checks import checklist
-from etcdmaint.defrag._checks.context import Candidate, Intent, run_checks
+from etcdmaint.defrag._checks.context import Candidate, PendingCall, run_checks
 from etcdmaint.defrag._checks.member import warn_of_transfer
-from etcdmaint.defrag._checks.reading import Reading
-from etcdmaint.defrag._checks.result import NoRoom, Result, Verdict
-from etcdmaint.defrag._dry_run import foresee
+from etcdmaint.defrag._checks.reading import CacheWarmup
+from etcdmaint.defrag._checks.result import NoRoom, RunCheckResult, Verdict
+from etcdmaint.defrag._dry_run import predict_obstacles
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.admission import Admission
@@ -48,7 +48,7 @@ class Steps:
         self._admission = admission
         self._candidate = Candidate(lock, Turns(lock))
         self._members = Defragmenter(lock, self._candidate.turns)
-        self._reading = Reading(self._candidate)
+        self._reading = CacheWarmup(self._candidate)
         self.over: RunOver | None = None
         """Why the run is cut short."""
         self._ending = Ending.FAILED
@@ -75,7 +75,7 @@ class Steps:
         elif not self._admission.granted:
             if self.over is not None:
                 # The cluster is not its own to touch.
-                record.alarm_left = last_seen(self._lock, Kept.FAILED)
+                record.alarm_left = last_seen(self._lock, Blocker.FAILED)
                 await self._conclude()
             elif self._deps.request.dry_run and not state.begun:
                 self._admission.yield_to_rescue()
@@ -105,7 +105,7 @@ class Steps:
         # After the gate, so that a run whose member is still absent asks for no place.
         if self._admission.take_place():
             self._forget_waits()
-        await it.require(checklist.WITH_PLACE)
+        await it.require(checklist.WITH_SLOT)
         if await self._reading.has_just_ended():
             return None
         waiting = {row.member_id for row in self._record.state.waiting_members}
@@ -131,7 +131,7 @@ class Steps:
             self._record.end_forecasts()
         return None
 
-    async def _follow(self, result: Result) -> None:
+    async def _follow(self, result: RunCheckResult) -> None:
         """Wait, move leadership off the member, have it read its file, or defragment it."""
         it, row = self._candidate, self._candidate.row
         if isinstance(result.error, NoRoom):
@@ -139,7 +139,7 @@ class Steps:
         if not result.enforce():
             return
         if result.move_leader:
-            intent = Intent(self._lock, it.seen, row, self._deps.timing.transfer_timeout)
+            intent = PendingCall(self._lock, it.seen, row, self._deps.timing.transfer_timeout)
             if (await run_checks(checklist.BEFORE_MOVE_LEADER, intent)).enforce():
                 await it.leadership.move(intent.seen, row)
             return
@@ -159,11 +159,11 @@ class Steps:
             if (await checklist.check_member(it, row)).verdict is Verdict.GO:
                 it.row = replace(it.row, outcome=Outcome.SKIPPED, reason="WouldDefragment")
             rows.append(it.row)
-        await foresee(it, rows, _failure(rows))
+        await predict_obstacles(it, rows, _failure(rows))
         due = sum(row.reason == "WouldDefragment" for row in rows)
         summary = f"dry run: {format_part(due, len(rows), 'member')} would be defragmented"
         self._ending, now = Ending.DONE, self._deps.clock.now()
-        left = last_seen(self._lock, Kept.DRY_RUN)
+        left = last_seen(self._lock, Blocker.DRY_RUN)
         self._record.alarm_left = left and left.after(*self._record.state.obstacles)
         await self._record.save(
             phase=Phase.COMPLETE,

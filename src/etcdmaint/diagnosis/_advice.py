@@ -16,7 +16,7 @@ AT_ONCE = (Role.PREPARATION, Role.CURE, Role.FOLLOW_UP)
 
 
 @dataclass(frozen=True, slots=True)
-class Annotated:
+class AnnotatedStep:
     """One numbered step."""
 
     step: Step
@@ -28,7 +28,7 @@ class Annotated:
 class Advice:
     """A step, followed by its sequels and alternatives."""
 
-    items: tuple[Annotated, ...]
+    items: tuple[AnnotatedStep, ...]
 
     @property
     def lead(self) -> Step:
@@ -55,9 +55,9 @@ class Advice:
         return Advice((first, *self.items[1:]))
 
 
-def grouped(steps: Iterable[Step]) -> list[Advice]:
+def group_steps(steps: Iterable[Step]) -> list[Advice]:
     """Group flat steps, and sort them by their roles. Those of one role keep their order."""
-    groups: list[list[Annotated]] = []
+    groups: list[list[AnnotatedStep]] = []
     warnings: tuple[Step, ...] = ()
     for step in steps:
         if step.role is Role.WARNING:
@@ -68,30 +68,30 @@ def grouped(steps: Iterable[Step]) -> list[Advice]:
         else:
             if step.role in ORDER or not groups:
                 groups.append([])
-            groups[-1].append(Annotated(step, warnings))
+            groups[-1].append(AnnotatedStep(step, warnings))
             warnings = ()
-    groups += [[Annotated(each)] for each in warnings]
+    groups += [[AnnotatedStep(each)] for each in warnings]
     return sorted((Advice(tuple(each)) for each in groups), key=lambda each: ORDER.index(each.role))
 
 
-def flat(advice: Iterable[Advice]) -> tuple[Step, ...]:
+def flatten_steps(advice: Iterable[Advice]) -> tuple[Step, ...]:
     """The steps for a `Finding`."""
     return tuple(step for each in advice for step in each.steps)
 
 
-def without(steps: Iterable[Step], drop: Callable[[Step], bool]) -> tuple[Step, ...]:
+def without_steps(steps: Iterable[Step], drop: Callable[[Step], bool]) -> tuple[Step, ...]:
     """Drop steps with their warnings, notes and sequels. An alternative takes the place of its step."""
     found = []
-    for advice in grouped(steps):
+    for advice in group_steps(steps):
         kept, is_dropped = [], False
         for each in advice.items:
             is_dropped = drop(each.step) or (is_dropped and each.step.role is Role.SEQUEL)
             kept += [] if is_dropped else [each]
         if kept:
             found.append(Advice(tuple(kept)).as_role(advice.lead.role))
-    return flat(found)
+    return flatten_steps(found)
 
 
 def does_at_once(steps: Iterable[Step], effect: Effect) -> bool:
     """Whether a step that is neither prevention nor a detail has any of these effects."""
-    return any(each.role in AT_ONCE and each.does(effect) for each in grouped(steps))
+    return any(each.role in AT_ONCE and each.does(effect) for each in group_steps(steps))

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdmaint._purge.disposable import ROWS, Resource, Row
+from etcdmaint._purge.disposable import ROWS, DisposableKinds, Resource
 from etcdmaint._purge.disposal import Disposal
-from etcdmaint._purge.kin import Traits
-from etcdmaint._purge.picks import Picks
+from etcdmaint._purge.kin import SampledObject
+from etcdmaint._purge.picks import ValueSample
 from etcdmaint._purge.selection import Selection
 from etcdmaint.compression.resources import BUILT_IN
 from etcdmaint.diagnosis.findings import Evidence, Facts
@@ -32,7 +32,7 @@ def namespace_of(most: Evidence) -> str:
     return most.namespace or (most.kin.namespace if most.kin else "")
 
 
-def table_row(most: Evidence) -> Row | None:
+def table_row(most: Evidence) -> DisposableKinds | None:
     """Their row in the table of what can be disposable. That of Secrets is only for Helm's."""
     if plural_of(most) == "secrets" and not most.is_of_helm:
         return None
@@ -55,7 +55,7 @@ def may_be_deleted(facts: Facts, most: Evidence) -> bool:
     return most is facts.largest[0] or bool(row and (row.runs or row.parts))
 
 
-def sample_to_judge(most: Evidence, picks: Picks) -> list[Traits]:
+def sample_to_judge(most: Evidence, picks: ValueSample) -> list[SampledObject]:
     """Return the sample of a group whose kind can be disposable. Raises KmsUnavailable."""
     if table_row(most) is None:
         return []

@@ -11,10 +11,10 @@ from contextlib import aclosing, suppress
 from dataclasses import replace
 from random import Random
 
-from etcdmaint._purge.picks import Picks
+from etcdmaint._purge.picks import ValueSample
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.compression.stored_value import Decrypt
-from etcdmaint.diagnosis._model.deletions import Deletions
+from etcdmaint.diagnosis._model.deletions import DeletionHistory
 from etcdmaint.diagnosis._old_revisions.draws import KeptHistory
 from etcdmaint.diagnosis._old_revisions.estimate import OldRevisionEstimate
 from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory, Sample
@@ -27,7 +27,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.ranges import RangeReader
 from etcdmaint.etcd.types import KeyValue, prefix_end
 from etcdmaint.storage._sampling.live_sample import LiveSample, Sampling
-from etcdmaint.storage._sampling.parts import Part, PartReader, add_resource, weighted
+from etcdmaint.storage._sampling.parts import RangeSampler, SampledRange, add_resource, weighted
 from etcdmaint.storage._watch_cost import present_revision
 from etcdmaint.storage.footprint import ByteRange, Footprint
 from etcdmaint.storage.groups import By, Grouper
@@ -65,10 +65,10 @@ class Inventory:
         self.live = Usage(keyspace, decrypt_for)
         self.live_size = Footprint().estimate()
         self.samples: list[ResourceSample] = []
-        self.picks = Picks(in_use, keyspace, decrypt_for)
+        self.picks = ValueSample(in_use, keyspace, decrypt_for)
         self.old: Sample = []
         self.old_bytes = 0
-        self.deletions = Deletions(keyspace, decrypt_for, compacted)
+        self.deletions = DeletionHistory(keyspace, decrypt_for, compacted)
         self.estimated = self.old_sampled = self.cut_short = self.mixed = False
         self.half_recounted = False
         """Whether a recount was cut short, so that a folder may have more keys than `live` gives it."""
@@ -79,7 +79,7 @@ class Inventory:
         self.was_compacted = False
         """Whether a compaction has dropped the history before it was sampled."""
         self._link = link or Link()
-        self._sampling = Sampling(PartReader(client, keep_values=True, link=self._link))
+        self._sampling = Sampling(RangeSampler(client, keep_values=True, link=self._link))
         self._client = client
         self._in_use = in_use
         self._compacted = compacted
@@ -141,8 +141,8 @@ class Inventory:
         self.samples = sorted(found, key=lambda each: -each.bytes)
         self.live = Usage(*self._reading)
         self._live_keys = LiveKeys(self.samples)
-        self.picks = Picks(self._in_use, *self._reading)
-        self.deletions = Deletions(*self._reading, self._compacted)
+        self.picks = ValueSample(self._in_use, *self._reading)
+        self.deletions = DeletionHistory(*self._reading, self._compacted)
         for each in self.samples:
             self._add(_counted(each, footprint), _among(each))
         self._estimate(footprint, self.samples)
@@ -250,7 +250,7 @@ def _among(resource: ResourceSample) -> Span | None:
     return resource.span if any(part.unread for part in resource.parts) else None
 
 
-def _least(parts: Sequence[Part]) -> int:
+def _least(parts: Sequence[SampledRange]) -> int:
     """The bytes of a resource, if no value is smaller than those read. One place stands only for itself."""
     sizes = [file_bytes(size) for part in parts for size in part.sizes]
     return sum(sizes) + (len(parts) > 1) * sum(part.unread for part in parts) * min(sizes)

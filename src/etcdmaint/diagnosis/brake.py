@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 
 from etcdmaint.api.brake import BRAKE_POLICY, INSTALL_POLICY, BrakeScope
 from etcdmaint.compression.resources import Keyspace, Location
-from etcdmaint.diagnosis._meaning.fill import reported_flood
-from etcdmaint.diagnosis._model.calls import Call, Verb
+from etcdmaint.diagnosis._meaning.space_analysis import reported_flood
+from etcdmaint.diagnosis._model.calls import AdvisedCall, Verb
 from etcdmaint.diagnosis._model.effects import Effect
-from etcdmaint.diagnosis._remedies.submitters import are_added, many_runs_of, runaways_of
+from etcdmaint.diagnosis._remedies.submitters import are_runs_added, many_runs_of, runaways_of
 from etcdmaint.diagnosis._remedies.writers import acts_for_others
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 
@@ -36,7 +36,7 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
     if (scope := _scope_of(facts, cause)) is None:
         return
     is_written = any(each.resource == cause.resource for each in facts.growing[:1])
-    if facts.rewriting and is_written and not are_added(facts, cause):
+    if facts.rewriting and is_written and not are_runs_added(facts, cause):
         yield Step(
             f"A brake does not help: {cause.resource} are updated or replaced, and it denies only new objects.",
             role=Role.DETAIL,
@@ -54,7 +54,7 @@ def brake_now(facts: Facts, cause: Evidence) -> Iterator[Step]:
     objects = _denied(cause, scope)
     text = f"{lead} {objects} for an hour.{_USER if scope.lacks_user else ''} Nothing is deleted:"
     # Its checks need the policy.
-    call = Call(Verb.BRAKE, brake=scope) if facts.brake_policy else None
+    call = AdvisedCall(Verb.BRAKE, brake=scope) if facts.brake_policy else None
     role = Role.ALTERNATIVE if call else Role.SEQUEL
     command = route.for_objects("etcdmaint", "brake", scope.resource, *scope.advised.flags())
     yield Step(text, command, call, role=role, effect=Effect.STOPS_WRITER, through=route.identity)
@@ -77,13 +77,13 @@ def _run_scope(cause: Evidence) -> BrakeScope | None:
 
 
 def brake_in_rescue(
-    facts: Facts, cause: Evidence, *flags: str, rescue: Call | None = None
+    facts: Facts, cause: Evidence, *flags: str, rescue: AdvisedCall | None = None
 ) -> Iterator[Step]:
     """Advise a rescue with a brake. The policy cannot be installed under NOSPACE."""
     cause = reported_flood(facts) or cause  # The largest group may be a bystander.
     if facts.brake_policy and facts.route.reaches_both and (scope := _scope_of(facts, cause)):
         text = "If the writer is not stopped, or NOSPACE stays armed, rescue with a brake on its new objects."
-        call = replace(rescue or Call(Verb.RESCUE), brake=scope)
+        call = replace(rescue or AdvisedCall(Verb.RESCUE), brake=scope)
         command = facts.command(call.verb, *call.run_flags, *flags)
         yield Step(
             (text + _USER if scope.lacks_user else text)[:-1] + ":",

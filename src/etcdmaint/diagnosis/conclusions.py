@@ -21,7 +21,7 @@ from etcdmaint.diagnosis._meaning import membership, slow_disk, volume
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis._model.pace import HOUR
 from etcdmaint.diagnosis._planning import reclaim
-from etcdmaint.diagnosis._planning.across import reconciled
+from etcdmaint.diagnosis._planning.across import reconcile_findings
 from etcdmaint.diagnosis._remedies import cures
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.health.configuration import MANY_REVISIONS, judge_compaction
@@ -122,16 +122,16 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
     """Find what is wrong. Without anything wrong, one finding says so."""
     rules = (
         members.silent,
-        membership.strays,
+        membership.stray_endpoint_findings,
         space.full,
         slow_disk.slow_now,
         _failed_checks,
-        membership.voters,
+        membership.voter_findings,
         overload.overloaded,
         _uncompacted,
         gateways.at_risk,
         file_findings.of_directory,
-        volume.of_directory,
+        volume.data_directory_findings,
         values.faulty,
         _busy,
         fragmentation.fragmented,
@@ -146,7 +146,7 @@ def findings_of(facts: Facts) -> tuple[Finding, ...]:
     found = [*(found or [_healthy(facts)]), *gateways.in_use(facts), *gateways.in_file(facts)]
     found += [*slow_disk.slow_earlier(facts), *_slow_network_at_times(facts)]
     found = [file_findings.never_working(facts, finding) for finding in found]
-    return reconciled(facts, found)
+    return reconcile_findings(facts, found)
 
 
 def unknown_of(facts: Facts) -> Iterator[str]:
@@ -186,7 +186,7 @@ def _failed_checks(facts: Facts) -> Iterator[Finding]:
         explained.add(CheckName.PEER_LATENCY)
     for check in facts.checks:
         if check.has_failed and check.name is CheckName.SAME_QUOTA:
-            finding = _finding(check, "", cures.same_quota(facts))
+            finding = _finding(check, "", cures.same_quota_step(facts))
             yield replace(finding, summary=f"{finding.summary} {_SMALLEST_QUOTA}")
         elif check.has_failed and check.name in _ADVICE.keys() - explained:
             lead, advice = _ADVICE[check.name]
@@ -236,7 +236,10 @@ def _compaction_steps(facts: Facts, *, urgent: bool) -> list[Step]:
         return [look]
     if urgent:
         return [space.compact_now(facts), look]
-    return [replace(look, role=Role.CURE), reclaim.compaction(facts, _UNLESS_KEPT, Role.FOLLOW_UP)]
+    return [
+        replace(look, role=Role.CURE),
+        reclaim.compact_once_step(facts, _UNLESS_KEPT, Role.FOLLOW_UP),
+    ]
 
 
 def _busy(facts: Facts) -> Iterator[Finding]:

@@ -16,13 +16,17 @@ from etcdmaint.compression.stored_value import Decrypt
 from etcdmaint.defrag._locking.tickets import TICKETS_KEY, read_tickets
 from etcdmaint.defrag._member.recorded_turns import read_turns_for_advice
 from etcdmaint.diagnosis import evidence
-from etcdmaint.diagnosis._meaning.missed_writes import Measured, what_was_missed, without_bystanders
-from etcdmaint.diagnosis._meaning.snapshots import holders
+from etcdmaint.diagnosis._meaning.missed_writes import (
+    MeasuredWrites,
+    what_was_missed,
+    without_minor_writers,
+)
+from etcdmaint.diagnosis._meaning.snapshots import members_with_snapshot
 from etcdmaint.diagnosis._measuring.compactor import history_stays, with_roles
-from etcdmaint.diagnosis._measuring.contents import ContentsReader, trying
+from etcdmaint.diagnosis._measuring.contents import ContentsReader, best_effort
 from etcdmaint.diagnosis._model.growth import NOISE_BYTES, growth_since
-from etcdmaint.diagnosis._model.pace import HOUR, Signs, Watch, pace_of
-from etcdmaint.diagnosis._remedies.writers import next_fill
+from etcdmaint.diagnosis._model.pace import HOUR, GrowthSigns, TurnoverActivity, pace_of
+from etcdmaint.diagnosis._remedies.writers import next_fill_warning
 from etcdmaint.diagnosis.brake import has_brake_policy
 from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.diagnosis.fragmentation import is_due
@@ -189,7 +193,7 @@ class Examination:
         if AlarmKind.NOSPACE not in facts.alarms:
             return facts
         facts = await self._with_rescue(facts, client)
-        why = next_fill(self.survey, may_be_protected=facts.protected is not False)
+        why = next_fill_warning(self.survey, may_be_protected=facts.protected is not False)
         return replace(facts, next_fill=why)
 
     async def _with_installed(self, facts: Facts, client: MemberClient) -> Facts:
@@ -220,7 +224,7 @@ class Examination:
             async with self._trying("Whether expiring keys have room", self.counting_seconds):
                 leader = self.cluster.client(seen.leader)
                 if facts.lease_sample:
-                    return replace(facts, lease_sample=await sampler.look_again(leader))
+                    return replace(facts, lease_sample=await sampler.check_renewals(leader))
                 prefix = self.keyspace.root.decode("utf-8", "replace")
                 return replace(facts, lease_sample=await sampler.sample(leader, seen, prefix))
         return facts
@@ -262,10 +266,10 @@ class Examination:
         return tuple(filter(None, found))
 
     def _trying(self, what: str, seconds: float) -> AbstractAsyncContextManager[None]:
-        return trying(self._unknown, what, seconds)
+        return best_effort(self._unknown, what, seconds)
 
     async def _watched(self, facts: Facts, member_id: int) -> Activity:
-        now = Watch(SystemClock(), self.keyspace, self.decrypt_for)
+        now = TurnoverActivity(SystemClock(), self.keyspace, self.decrypt_for)
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(self.watching_seconds):
@@ -318,7 +322,7 @@ class Examination:
         file_growth = by_status.file / elapsed
         # The member that has run longest has seen most compactions.
         oldest = min(surveyed, key=lambda each: surveyed[each].process_start or 0, default=0)
-        signs = Signs(
+        signs = GrowthSigns(
             before=surveyed.get(oldest) or MemberMetrics(),
             after=latest.members.get(oldest) or MemberMetrics(),
             at=first.at,
@@ -332,13 +336,13 @@ class Examination:
         pace = pace_of(self.report, now, signs)
         full_in, full_by = _deadline(self.report, pace, now.seconds)
         # Without /metrics, only the statuses show the growth.
-        measured = Measured(seconds=elapsed, put=None, in_use=by_status.in_use)
+        measured = MeasuredWrites(seconds=elapsed, put=None, in_use=by_status.in_use)
         if before and after and before.put_bytes is not None and after.put_bytes is not None:
             put = after.put_bytes - before.put_bytes
-            measured = Measured(seconds=seconds, put=put, in_use=_grown(before, after))
-        facts = without_bystanders(replace(facts, growth=members, pace=pace), now, measured)
+            measured = MeasuredWrites(seconds=seconds, put=put, in_use=_grown(before, after))
+        facts = without_minor_writers(replace(facts, growth=members, pace=pace), now, measured)
         self._unknown += what_was_missed(facts, now)
-        held = any(facts.growth_of(each).full_in < HOUR for each in holders(facts))
+        held = any(facts.growth_of(each).full_in < HOUR for each in members_with_snapshot(facts))
         if self.report.forecast is None and full_in is None and not (facts.alarms or held):
             self._unknown.append(
                 "When etcd will be full: that takes hours of measurements. To see those of the operator, "

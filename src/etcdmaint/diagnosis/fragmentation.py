@@ -13,12 +13,12 @@ from etcdmaint.defrag.rule import (
     is_fragmented,
 )
 from etcdmaint.diagnosis._meaning.block_time import blocked_seconds
-from etcdmaint.diagnosis._model.calls import SPARSE, Verb
+from etcdmaint.diagnosis._model.calls import ADVISED_DEFRAG_RULE, Verb
 from etcdmaint.diagnosis._remedies import cures
 from etcdmaint.diagnosis._remedies.defrag_steps import (
+    advised_run,
     due_rule,
     learners_of,
-    run_of,
     shrink_learners,
     sparing_leases,
 )
@@ -66,11 +66,11 @@ def fragmented(facts: Facts) -> Iterator[Finding]:
         f"Give them back to the disk. This starts without asking, and {blocking(facts)} for about "
         f"{defrag_duration(facts)}:"
     )
-    call = run_of(facts, Verb.DEFRAG, due_rule(voters), accept_down=False)
+    call = advised_run(facts, Verb.DEFRAG, due_rule(voters), accept_down=False)
     steps = [
         *unsafe_warning(facts),
         *sparing_leases(facts, replace(facts.step(advice, call), gain=worst.reclaimable), voters),
-        cures.policy(facts),
+        cures.defrag_policy_step(facts),
     ]
     yield Finding(
         State.WORKS,
@@ -98,12 +98,12 @@ def is_due(member: MemberReport) -> bool:
 
 
 def _is_sparse(member: MemberReport) -> bool:
-    return evaluate(SPARSE, _sizes(member))[0]
+    return evaluate(ADVISED_DEFRAG_RULE, _sizes(member))[0]
 
 
 def defrag_command(facts: Facts, *flags: str) -> str:
     """The command that defragments each member that is due, with options only where the defaults do not."""
-    call = run_of(
+    call = advised_run(
         facts, Verb.DEFRAG, due_rule(list(filter(is_due, facts.measured))), accept_down=False
     )
     return facts.command(call.verb, *flags, *call.run_flags)
@@ -111,7 +111,7 @@ def defrag_command(facts: Facts, *flags: str) -> str:
 
 def unsafe_flags(facts: Facts) -> list[str]:
     """The flag without which these releases are not defragmented."""
-    return run_of(facts, Verb.DEFRAG, accept_down=False).run_flags
+    return advised_run(facts, Verb.DEFRAG, accept_down=False).run_flags
 
 
 def unsafe_warning(facts: Facts) -> list[Step]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdmaint.diagnosis._model.calls import Call, Verb
+from etcdmaint.diagnosis._model.calls import AdvisedCall, Verb
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.quantities import format_list
@@ -45,7 +45,7 @@ def at_risk(facts: Facts) -> Iterator[Finding]:
                 Step(
                     "Start the gateways, or write the values back uncompressed:",
                     _command(facts, "storage", "rewrite", "--to", "bare"),
-                    Call(Verb.REWRITE),
+                    AdvisedCall(Verb.REWRITE),
                 ),
             ),
         )
@@ -66,7 +66,7 @@ def _make_readable(facts: Facts) -> Step:
     return Step(
         f"Start Kubernetes 1.38 there, or write the values back uncompressed{keys}:",
         _command(facts, "storage", "rewrite", "--to", "bare"),
-        Call(Verb.REWRITE),
+        AdvisedCall(Verb.REWRITE),
     )
 
 

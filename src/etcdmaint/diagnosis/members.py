@@ -7,10 +7,10 @@ from dataclasses import replace
 from functools import partial
 
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.diagnosis._meaning.snapshots import ending
+from etcdmaint.diagnosis._meaning.snapshots import steps_to_end_snapshot
 from etcdmaint.diagnosis._model.calls import Verb
 from etcdmaint.diagnosis._model.effects import Effect
-from etcdmaint.diagnosis._remedies.defrag_steps import due_rule, run_of, sparing_leases
+from etcdmaint.diagnosis._remedies.defrag_steps import advised_run, due_rule, sparing_leases
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.fragmentation import (
     defrag_duration,
@@ -176,7 +176,9 @@ def silent(facts: Facts) -> Iterator[Finding]:
                 State.BUSY,
                 f"{member.name} is being defragmented, and does not answer until that has ended.",
                 f"{BEHIND_BACKUP}." if member.sends_backup else "",
-                steps=(ending(facts, member)[0], wait) if member.sends_backup else (wait,),
+                steps=(steps_to_end_snapshot(facts, member)[0], wait)
+                if member.sends_backup
+                else (wait,),
             )
         elif member.error and member.role == "learner":
             unstarted = member.unreachable is Unreachable.NOT_STARTED
@@ -198,7 +200,7 @@ def _after_return(facts: Facts) -> Step | None:
     if not names:
         return None
     others = ". Change --member to --accept-down for each that is still down" * (len(names) > 1)
-    call = run_of(facts, Verb.DEFRAG, Rule(all=True, members=names), accept_down=False)
+    call = advised_run(facts, Verb.DEFRAG, Rule(all=True, members=names), accept_down=False)
     return Step(
         "If a member has missed the rescue, its old file can make etcd read-only again. "
         f"Only then, run this directly after its start{others}:",
@@ -232,7 +234,7 @@ def _while_missing(facts: Facts, state: State) -> list[Step]:
             steps += ways_out(facts)
     elif facts.accept_down and not facts.alarms and (due := list(filter(is_due, facts.measured))):
         text = "If it stays down, and the others must give space back now (each one stalls for {}):"
-        call = run_of(facts, Verb.DEFRAG, due_rule(due))
+        call = advised_run(facts, Verb.DEFRAG, due_rule(due))
         step = facts.step(text.format(defrag_duration(facts)), call, Role.FOLLOW_UP)
         steps += [*unsafe_warning(facts), *sparing_leases(facts, step, due)]
     return steps

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from etcdmaint.diagnosis._meaning.membership import distant_leader
+from etcdmaint.diagnosis._meaning.membership import distant_leader_findings
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, State, Step
 from etcdmaint.health import symptoms
@@ -65,7 +65,7 @@ def overloaded(facts: Facts) -> Iterator[Finding]:
     busy, holding = _named(facts, CheckName.READ_LATENCY), _named(facts, CheckName.MEMORY)
     if not busy and any(failed[name].urgent for name in _DISK_OR_RAFT if name in failed):
         slow = []
-    for distant in distant_leader(facts):
+    for distant in distant_leader_findings(facts):
         if slow and not busy:
             yield _finding("etcd is slow.", slow, f"probably that {distant.summary}", distant.steps)
             slow = []

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdmaint.diagnosis._meaning import snapshots, volume
-from etcdmaint.diagnosis._meaning.fill import SLACK as SLACK
-from etcdmaint.diagnosis._meaning.fill import SURPLUS as SURPLUS
-from etcdmaint.diagnosis._meaning.fill import Fill
-from etcdmaint.diagnosis._meaning.fill import account as account
-from etcdmaint.diagnosis._meaning.quotas import amount
+from etcdmaint.diagnosis._meaning.quotas import comparable_quota
+from etcdmaint.diagnosis._meaning.space_analysis import SLACK as SLACK
+from etcdmaint.diagnosis._meaning.space_analysis import SURPLUS as SURPLUS
+from etcdmaint.diagnosis._meaning.space_analysis import SpaceAnalysis
+from etcdmaint.diagnosis._meaning.space_analysis import account as account
 from etcdmaint.diagnosis._model.pace import FAR_SECONDS, HOUR, rough_deadline
 from etcdmaint.diagnosis._planning import host_steps, reclaim, space_steps
 from etcdmaint.diagnosis._planning.causes import cause_of
@@ -39,21 +39,21 @@ def full(facts: Facts) -> Iterator[Finding]:
     # The cluster has gone on without a removed member.
     if (member := facts.fullest) is None or (facts.file and facts.file.is_removed):
         return
-    fill = Fill(facts, member)
+    fill = SpaceAnalysis(facts, member)
     held = _by_snapshot(fill)
-    yield from snapshots.held(facts, besides=member if held else None)
-    at_rest = not fill.is_nearly_full and fill.left == math.inf and not facts.alarms
+    yield from snapshots.snapshot_findings(facts, excluded=member if held else None)
+    at_rest = not fill.is_nearly_full and fill.seconds_left == math.inf and not facts.alarms
     if at_rest and (crowded := volume.taken_by_others(facts)):
         yield crowded
-    elif finding := held or writers.absorbed(facts, member) or _by_contents(fill):
+    elif finding := held or writers.absorbed_history_finding(facts, member) or _by_contents(fill):
         yield volume.with_room_first(facts, replace(finding, of_space=True))
 
 
-def _sizes(fill: Fill) -> str:
-    return f"{fill.member.name} has {fill.member.size_of_quota}.{volume.described(fill.facts)}"
+def _sizes(fill: SpaceAnalysis) -> str:
+    return f"{fill.member.name} has {fill.member.size_of_quota}.{volume.describe_limiting_volume(fill.facts)}"
 
 
-def _refuses_writes(fill: Fill) -> str:
+def _refuses_writes(fill: SpaceAnalysis) -> str:
     """An alarm can outlive its cause."""
     facts = fill.facts
     is_full = not fill.all_have_room and all(each.quota for each in facts.measured)
@@ -69,18 +69,18 @@ def _refuses_writes(fill: Fill) -> str:
     return f"{refuses} {_sizes(fill)}{_HELD * facts.held}"
 
 
-def _by_snapshot(fill: Fill) -> Finding | None:
+def _by_snapshot(fill: SpaceAnalysis) -> Finding | None:
     """The finding for a member that would have room without the pages that a snapshot may hold."""
     facts, member, parts = fill.facts, fill.member, fill.parts
-    limit = NEARLY_FULL * (amount(member.quota) or fill.armed * fill.size)
+    limit = NEARLY_FULL * (comparable_quota(member.quota) or fill.armed * fill.size)
     in_use, surplus = member.db_size_in_use or 0, parts.get(SURPLUS, 0)
     # Without a leaner member, held pages cannot be told from others that no key explains.
     alone = len(facts.measured) == 1 and facts.old is not None and 4 * parts[UNEXPLAINED] > in_use
     held = parts[UNEXPLAINED] if alone else surplus
-    if member not in snapshots.holders(facts) or not in_use - held <= limit < in_use:
+    if member not in snapshots.members_with_snapshot(facts) or not in_use - held <= limit < in_use:
         return None
-    steps = snapshots.ending(facts, member)
-    cause = f"{'' if surplus else 'probably that '}{snapshots.cause(facts, member)}."
+    steps = snapshots.steps_to_end_snapshot(facts, member)
+    cause = f"{'' if surplus else 'probably that '}{snapshots.describe_snapshot(facts, member)}."
     if fill.armed:
         stop = space_steps.stop_before_rescue(facts, facts.rewritten if facts.held else ())
         steps = (*steps, *stop, *rescue_steps(facts, None))
@@ -88,11 +88,11 @@ def _by_snapshot(fill: Fill) -> Finding | None:
     # The end of the snapshot frees its pages, and makes no more room than that for new keys.
     if fill.is_flooded and facts.pace and facts.pace.live_rate * HOUR > facts.pace.room + held:
         steps += tuple(space_steps.stop_now(facts, Role.CURE))
-    summary = f"etcd is nearly full. {_sizes(fill)}{snapshots.outlook(facts, member)}"
+    summary = f"etcd is nearly full. {_sizes(fill)}{snapshots.describe_growth(facts, member)}"
     return Finding(State.AT_RISK, summary, cause, steps=steps)
 
 
-def _by_contents(fill: Fill) -> Finding | None:
+def _by_contents(fill: SpaceAnalysis) -> Finding | None:
     if fill.armed:
         state, summary = State.READ_ONLY, _refuses_writes(fill)
     elif summary := _near_a_limit(fill):
@@ -111,7 +111,7 @@ def _by_contents(fill: Fill) -> Finding | None:
     return Finding(state, summary, cause.text, cause.evidence, steps)
 
 
-def _near_a_limit(fill: Fill) -> str:
+def _near_a_limit(fill: SpaceAnalysis) -> str:
     """The summary for a file or a volume that is nearly full; "" if none is."""
     facts, soon = fill.facts, _deadline(fill.facts)
     if fill.member.usage >= 1:
@@ -119,24 +119,28 @@ def _near_a_limit(fill: Fill) -> str:
     told = _sizes(fill) + (f" It is {soon}." if soon else "") + _history(fill)
     if volume.nearly_full(facts):
         return f"a volume is nearly full. {told}"
-    if facts.pace and fill.left == math.inf:
-        may_grow = snapshots.holders(facts) or facts.flood_reported
+    if facts.pace and fill.seconds_left == math.inf:
+        may_grow = snapshots.members_with_snapshot(facts) or facts.flood_reported
         calm = "" if may_grow else " The present writes do not fill it."
         told += facts.file_growth() or calm
     return f"etcd is nearly full. {told}" if fill.is_nearly_full else ""
 
 
-def _growing(fill: Fill) -> tuple[State, str] | None:
+def _growing(fill: SpaceAnalysis) -> tuple[State, str] | None:
     """The state and the summary of a file that has room, and may lose it."""
     facts, told = fill.facts, _sizes(fill) + _history(fill)
     if facts.flood_reported:
         return State.AT_RISK, f"the operator sees live data fill etcd. {told}"
     if soon := _deadline(facts):
-        is_far = fill.left > FAR_SECONDS and facts.full_by != BY_OPERATOR and not fill.history_fills
+        is_far = (
+            fill.seconds_left > FAR_SECONDS
+            and facts.full_by != BY_OPERATOR
+            and not fill.history_fills
+        )
         if is_far or fill.has_just_begun:
             return State.BUSY, f"etcd grows, and has room. It is {soon}. {told}"
         return State.AT_RISK, f"etcd is {soon}. {told}"
-    if fill.left < math.inf:
+    if fill.seconds_left < math.inf:
         state = State.BUSY if fill.has_just_begun else State.AT_RISK
         return state, f"history may fill etcd. {told} A few seconds do not show how much is kept."
     if facts.never_compacted and 0 < (fill.member.quota or 0) < 4 * fill.history:
@@ -154,16 +158,18 @@ def _deadline(facts: Facts) -> str:
     return f"full in about {rough_deadline(facts.full_in)}, {facts.full_by}"
 
 
-def _history(fill: Fill) -> str:
+def _history(fill: SpaceAnalysis) -> str:
     pace = fill.facts.pace
-    return f" {pace.seen}" if pace and pace.history_rate >= 1 and fill.left < math.inf else ""
+    return (
+        f" {pace.seen}" if pace and pace.history_rate >= 1 and fill.seconds_left < math.inf else ""
+    )
 
 
 def compact_now(facts: Facts) -> Step:
     """Compact once, unless that would take room and free none."""
-    return reclaim.compaction(facts)
+    return reclaim.compact_once_step(facts)
 
 
 def lasting_compaction(facts: Facts) -> Step:
     """Have history compacted regularly."""
-    return cures.compaction(facts)
+    return cures.regular_compaction_step(facts)

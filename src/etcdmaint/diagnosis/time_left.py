@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from etcdmaint.diagnosis._model.pace import FAR_SECONDS, USUAL_INTERVAL, Pace, Signs, pace_of
+from etcdmaint.diagnosis._model.pace import FAR_SECONDS, USUAL_INTERVAL, GrowthSigns, Pace, pace_of
 from etcdmaint.diagnosis.summary import ClusterSummary, MemberReport
 from etcdmaint.storage.activity import Activity
 
@@ -27,7 +27,7 @@ def time_left(
 
     `growth` is that of the size in use, in bytes a second. It includes what no watch shows, such as leases.
     """
-    return _deadline(report, pace_of(report, now, Signs(in_use_growth=growth)), now.seconds)
+    return _deadline(report, pace_of(report, now, GrowthSigns(in_use_growth=growth)), now.seconds)
 
 
 def _deadline(

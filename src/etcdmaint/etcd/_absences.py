@@ -18,7 +18,9 @@ from etcdmaint.etcd.reachability import Unreachable, why_unreachable
 if TYPE_CHECKING:
     from etcdmaint.etcd.types import Member
 
-SLOW = frozenset({Unreachable.CONNECT_TIMEOUT, Unreachable.NO_ROUTE, Unreachable.NOT_RESPONDING})
+SLOW_FAILURES = frozenset(
+    {Unreachable.CONNECT_TIMEOUT, Unreachable.NO_ROUTE, Unreachable.NOT_RESPONDING}
+)
 """The failures to connect that take long."""
 
 # In timeouts: how long a check waits for its attempt, and how long an unanswered attempt counts.
@@ -44,7 +46,7 @@ class Absences:
         self.silences: dict[int, _Silence] = {}
 
 
-class Lookout:
+class AbsenceMonitor:
     """Looks out for the absent members of one connection. `dial` raises EtcdError unless it connects."""
 
     def __init__(
@@ -62,7 +64,7 @@ class Lookout:
 
     def note(self, member: Member, endpoints: Sequence[Endpoint], fault: EtcdError) -> None:
         """Take in why a member was not reached, although it was waited for."""
-        if member.is_among(self._absences.accepted) and why_unreachable(fault) in SLOW:
+        if member.is_among(self._absences.accepted) and why_unreachable(fault) in SLOW_FAILURES:
             self._absences.silences[member.id] = _Silence(endpoints, fault, self._timeout, _now())
 
     def forget(self, member_id: int) -> None:
@@ -98,7 +100,7 @@ class Lookout:
         try:
             await self._dial(endpoint)
         except EtcdError as fault:
-            if why_unreachable(fault) in SLOW and (known := silences.get(member_id)):
+            if why_unreachable(fault) in SLOW_FAILURES and (known := silences.get(member_id)):
                 silences[member_id] = replace(known, timeout=self._timeout, at=_now())
                 return
         self.forget(member_id)

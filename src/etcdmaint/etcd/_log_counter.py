@@ -66,7 +66,7 @@ class Pace:
 
 
 @dataclass(frozen=True, slots=True)
-class Count:
+class LogCheckpoint:
     """What another process needs to go on from a `reading`. The sizes are those of `RaftLog`."""
 
     reading: LogReading
@@ -100,12 +100,14 @@ class LogCounter:
         self._of_all_puts = 0
 
     @property
-    def count(self) -> Count | None:
+    def count(self) -> LogCheckpoint | None:
         """The state at the last reading."""
         if self._last is None:
             return None
         log = self.log
-        return Count(self._last, self._interval, self._pace, log.counted, log.unplaced, log.let_in)
+        return LogCheckpoint(
+            self._last, self._interval, self._pace, log.counted, log.unplaced, log.let_in
+        )
 
     @property
     def _pace(self) -> Pace:
@@ -195,7 +197,7 @@ class LogCounter:
         """Count what follows as `RaftLog.let_in`, until the next snapshot."""
         self.log = replace(self.log, let_in=0)
 
-    def _believes(self, earlier: Count) -> bool:
+    def _believes(self, earlier: LogCheckpoint) -> bool:
         """Whether its pace is that of puts. 0.7.0 takes all refused writes together for one entry.
 
         A pace without a rate is a mean put, and so no larger than all puts together.
@@ -203,7 +205,7 @@ class LogCounter:
         size, is_measured = earlier.pace.size, earlier.pace.rate > 0
         return earlier.reading.puts > 0 and size > 0 and (is_measured or size <= self._of_all_puts)
 
-    def adopt(self, earlier: Count) -> None:
+    def adopt(self, earlier: LogCheckpoint) -> None:
         """Go on from the count of another process, if that knows more.
 
         After a snapshot its sizes are void, and its reading only limits what can have been logged since.

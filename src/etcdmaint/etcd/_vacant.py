@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import Any, NoReturn
 
 from etcdmaint.errors import EtcdError, MemberUnreachable
-from etcdmaint.etcd._absences import SLOW
+from etcdmaint.etcd._absences import SLOW_FAILURES
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.discovery import MemberLists
 from etcdmaint.etcd.endpoint import Endpoint
@@ -27,7 +27,7 @@ class VacantClient(MemberClient):
         )
 
 
-def silent(asked: Iterable[MemberClient], answers: MemberLists) -> set[Endpoint]:
+def unanswered_endpoints(asked: Iterable[MemberClient], answers: MemberLists) -> set[Endpoint]:
     """Return the addresses that have neither accepted a connection nor refused it at once."""
     return {
         client.endpoint
@@ -35,6 +35,6 @@ def silent(asked: Iterable[MemberClient], answers: MemberLists) -> set[Endpoint]
         if not client.connected
         and (
             (answer := answers.get(client)) is None
-            or (isinstance(answer, EtcdError) and why_unreachable(answer) in SLOW)
+            or (isinstance(answer, EtcdError) and why_unreachable(answer) in SLOW_FAILURES)
         )
     }

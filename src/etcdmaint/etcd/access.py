@@ -16,10 +16,10 @@ from weakref import WeakKeyDictionary
 
 from etcdmaint.errors import InvalidInput
 from etcdmaint.etcd._absences import Absences
-from etcdmaint.etcd._kept_pages import KeptPages
 from etcdmaint.etcd._last_seen import LastSeen
 from etcdmaint.etcd._log_counter import LogCounters
-from etcdmaint.etcd._readable_pages import ReadablePages
+from etcdmaint.etcd._metrics_connections import MetricsConnections
+from etcdmaint.etcd._readable_metrics import ReadableMetrics
 from etcdmaint.etcd._tunnels import Tunnels
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 
@@ -159,11 +159,13 @@ class Access:
     """The counts of this cluster's raft logs."""
     tunnels: Tunnels | None = field(default=None, repr=False)
     """They replace the advertised addresses and the address map."""
-    readable_pages: ReadablePages = field(default_factory=ReadablePages, compare=False, repr=False)
+    readable_pages: ReadableMetrics = field(
+        default_factory=ReadableMetrics, compare=False, repr=False
+    )
     """The members whose /metrics could be read."""
     handshakes: Handshakes | None = field(default=None, compare=False, repr=False)
     """Where a slow handshake goes on after its attempt. Only the operator has that."""
-    kept_pages: KeptPages | None = field(default=None, compare=False, repr=False)
+    kept_pages: MetricsConnections | None = field(default=None, compare=False, repr=False)
     """Where the connections to /metrics stay between readings. Each `ClusterClient` sets its own."""
 
     def __post_init__(self) -> None:

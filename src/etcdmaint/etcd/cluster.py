@@ -15,10 +15,10 @@ from typing import Self, TypeVar
 
 from etcdmaint.errors import EtcdError, InvalidInput, MemberUnreachable, NamespaceNotAllowed
 from etcdmaint.etcd import discovery
-from etcdmaint.etcd._absences import Lookout
-from etcdmaint.etcd._kept_pages import KeptPages
+from etcdmaint.etcd._absences import AbsenceMonitor
 from etcdmaint.etcd._last_seen import Addresses, addresses_of
-from etcdmaint.etcd._vacant import VacantClient, silent
+from etcdmaint.etcd._metrics_connections import MetricsConnections
+from etcdmaint.etcd._vacant import VacantClient, unanswered_endpoints
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.calls import Session
 from etcdmaint.etcd.channel import MemberConnection
@@ -56,9 +56,9 @@ class ClusterClient:
         self._tunnels = access.tunnels
         self._last_seen = access.last_seen
         self._vacant = (access.last_seen or access).vacant
-        self._lookout = Lookout(access.absences, timeout, partial(_dial, access, timeout))
+        self._lookout = AbsenceMonitor(access.absences, timeout, partial(_dial, access, timeout))
         self._logs_in = access.login is not None
-        self._kept_pages = KeptPages()
+        self._kept_pages = MetricsConnections()
         self._metrics = MetricsFinder(replace(access, kept_pages=self._kept_pages), metrics_port)
         self._new_client = partial(
             MemberClient, access=access, timeout=timeout, observer=observer, keepalive=keepalive
@@ -262,7 +262,11 @@ class ClusterClient:
         self, before: Addresses, asked: Sequence[MemberClient], answers: MemberLists
     ) -> None:
         """Note the seeds of removed members, and those that are silent although no member is missing."""
-        found = silent(asked, answers) if len(self._clients) == len(self._members) else set()
+        found = (
+            unanswered_endpoints(asked, answers)
+            if len(self._clients) == len(self._members)
+            else set()
+        )
         if (seen := self._last_seen) is not None:
             before |= seen.members
             found |= seen.outdated & {each.endpoint for each in asked}

@@ -14,8 +14,8 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 from etcdmaint.errors import MemberUnreachable, NotEtcd, RPCTimeout
-from etcdmaint.etcd._kept_pages import KeptPages
 from etcdmaint.etcd._log_counter import LogCounter
+from etcdmaint.etcd._metrics_connections import MetricsConnections
 from etcdmaint.etcd._raft_log import LogReading, RaftLog
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.diagnosis import dial, refusal
@@ -197,7 +197,7 @@ async def read_metrics(
     tls = access.tls if endpoint.secure else None
     if endpoint.secure and tls is None:
         raise MemberUnreachable(f"{where}: https:// needs a CA to verify it with")
-    pages = access.kept_pages or KeptPages()  # which keeps nothing at its first reading
+    pages = access.kept_pages or MetricsConnections()  # which keeps nothing at its first reading
     try:
         if (page := await pages.read_again(endpoint, timeout)) is None:
             async with asyncio.timeout(timeout):

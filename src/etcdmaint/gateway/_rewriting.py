@@ -45,7 +45,7 @@ def field_head(number: int, length: int) -> bytes:
     return varint(number << 3 | LENGTH_DELIMITED) + varint(length)
 
 
-class Rewriter:
+class MessageRewriter:
     """Finds the edits of one message, and then copies it with them, beginning at `start`.
 
     Both passes go from front to back. The methods raise ValueError for bytes that are no message, and

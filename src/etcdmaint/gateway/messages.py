@@ -18,7 +18,7 @@ from etcdmaint.compression.protobuf import spans
 from etcdmaint.errors import FrameError
 from etcdmaint.etcd.proto import etcd_pb2 as pb
 from etcdmaint.etcd.types import prefix_end
-from etcdmaint.gateway._rewriting import LENGTH_DELIMITED, PIECE_BYTES, Rewriter, field_head
+from etcdmaint.gateway._rewriting import LENGTH_DELIMITED, PIECE_BYTES, MessageRewriter, field_head
 from etcdmaint.gateway._rewriting import Places as Places
 from etcdmaint.gateway._rewriting import Read as Read
 
@@ -188,7 +188,7 @@ def unframed(
         if places is _RANGE_STREAM:
             yield from _split(message, read)
         else:
-            rewriter = Rewriter(message, PREFIX, read)
+            rewriter = MessageRewriter(message, PREFIX, read)
             length = yield from rewriter.scan(PREFIX, len(message), places)
             yield from _grpc_message(length, rewriter.copy_until(len(message)))
     except FrameError as error:
@@ -207,7 +207,7 @@ def _split(message: bytes | bytearray, read: Read) -> Generator[bytes, None, Non
         for field in spans(message, PREFIX)
         if field.number in _RANGE_STREAM and field.wire_type == LENGTH_DELIMITED
     )
-    rewriter = Rewriter(message, answer.start, read)
+    rewriter = MessageRewriter(message, answer.start, read)
     other_fields = b""
     length = 0
     for field in spans(message, answer.start, answer.stop):

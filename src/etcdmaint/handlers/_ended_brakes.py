@@ -7,7 +7,7 @@ import math
 from typing import Final
 
 from etcdmaint.clock import Clock
-from etcdmaint.kube._ended_brakes import advice, left_over
+from etcdmaint.kube._ended_brakes import deletion_advice, leftover_brakes
 from etcdmaint.kube.brakes import list_brakes, may_read_policy, read_policy
 from etcdmaint.kube.client import KubeApi, KubeError
 from etcdmaint.observability import metrics
@@ -21,7 +21,7 @@ _RETELL_SECONDS: Final = 86400.0
 async def count_ended(api: KubeApi) -> int:
     """Count the ended brakes that the API server still evaluates. Raises KubeError."""
     policy = await read_policy(api) if await may_read_policy(api) else None
-    return len(left_over(await list_brakes(api), policy, api.server_now())) if policy else 0
+    return len(leftover_brakes(await list_brakes(api), policy, api.server_now())) if policy else 0
 
 
 async def warn_of_ended_brakes(api: KubeApi, clock: Clock) -> None:
@@ -37,7 +37,7 @@ async def warn_of_ended_brakes(api: KubeApi, clock: Clock) -> None:
                 continue
             metrics.ENDED_BRAKES.set(count)
             if count > before or (count and clock.monotonic() - told_at >= _RETELL_SECONDS):
-                log.warning("%s", advice(count))
+                log.warning("%s", deletion_advice(count))
                 told_at = clock.monotonic()
             before = count
     finally:

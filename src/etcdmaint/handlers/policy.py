@@ -260,7 +260,7 @@ class PolicyController(Controller[PolicyState]):
 
     def _rank(self, it: PolicyState) -> tuple[bool, datetime, str]:
         """The order in which policies may make a run (P13). Those that wait for a rescue come last."""
-        may_wait = it.cluster is not None and self._deps.precedence.holds_back(it.cluster)
+        may_wait = it.cluster is not None and self._deps.precedence.should_delay(it.cluster)
         is_held_back = may_wait and self.routine_for(it) is not None
         return is_held_back, it.waits or self._deps.api.server_now(), it.ref.name
 

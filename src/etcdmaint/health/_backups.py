@@ -27,7 +27,7 @@ Commit = Callable[[int], Awaitable[None]]
 """Returns once the member with this ID has committed to its file."""
 
 
-class Backup(Enum):
+class BackupState(Enum):
     """Whether a backup is being read."""
 
     YES = auto()
@@ -35,32 +35,32 @@ class Backup(Enum):
     UNKNOWN = auto()
 
 
-def backup_of(page: MemberMetrics | None, *, after_commit: bool = False) -> Backup:
+def backup_of(page: MemberMetrics | None, *, after_commit: bool = False) -> BackupState:
     """Return what a member's /metrics tell. `after_commit`: the member has just committed to its file.
 
     A release that misses calls still shows the reads that were open at its last commit. If that was only
     etcd's own, no backup ran then. A backup begins after a commit of its own, so an older one proves nothing.
     """
     if page is None:
-        return Backup.UNKNOWN
+        return BackupState.UNKNOWN
     if page.has_snapshot:
-        return Backup.YES
+        return BackupState.YES
     if not page.misses_calls or (after_commit and page.open_reads in (0, 1)):
-        return Backup.NO
-    return Backup.UNKNOWN
+        return BackupState.NO
+    return BackupState.UNKNOWN
 
 
-def backup_of_any(answers: Iterable[Backup]) -> Backup:
+def backup_of_any(answers: Iterable[BackupState]) -> BackupState:
     """Return the answer for several members. It is no only if every one's is, and there is one."""
     distinct = set(answers)
-    if Backup.YES in distinct:
-        return Backup.YES
-    return Backup.NO if distinct == {Backup.NO} else Backup.UNKNOWN
+    if BackupState.YES in distinct:
+        return BackupState.YES
+    return BackupState.NO if distinct == {BackupState.NO} else BackupState.UNKNOWN
 
 
 async def ask_for_backups(
     cluster: ClusterClient, member_ids: Collection[int], commit: Commit | None = None
-) -> dict[int, Backup]:
+) -> dict[int, BackupState]:
     """Return the answer of each member whose /metrics can be read.
 
     `commit` is called only where it can settle one. Raises as that does.
@@ -71,17 +71,17 @@ async def ask_for_backups(
         if page is None:
             continue
         answers[member_id] = backup_of(page)
-        if commit and answers[member_id] is Backup.UNKNOWN:
+        if commit and answers[member_id] is BackupState.UNKNOWN:
             answers[member_id] = await _ask_after_commits(cluster, member_id, commit)
     return answers
 
 
-async def _ask_after_commits(cluster: ClusterClient, member_id: int, commit: Commit) -> Backup:
+async def _ask_after_commits(cluster: ClusterClient, member_id: int, commit: Commit) -> BackupState:
     loop = asyncio.get_running_loop()
     deadline = loop.time() + _TRYING_SECONDS
     for _ in range(_COMMITS_TO_TRY):
         await commit(member_id)
         answer = backup_of(await cluster.metrics(member_id), after_commit=True)
-        if answer is not Backup.UNKNOWN or loop.time() > deadline:
+        if answer is not BackupState.UNKNOWN or loop.time() > deadline:
             return answer
-    return Backup.UNKNOWN
+    return BackupState.UNKNOWN

@@ -44,7 +44,7 @@ NOT_COMPACTING: Final = (
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Compacted:
+class CompactionEvidence:
     """What etcd has shown of its compaction. Times are Unix seconds."""
 
     revision: int
@@ -61,26 +61,26 @@ class Compacted:
     """For how many seconds a read has shown `kept` to stay, with many revisions after it."""
 
 
-def told_by(pages: Iterable[MemberMetrics | None]) -> int | None:
+def compacted_revision_in(pages: Iterable[MemberMetrics | None]) -> int | None:
     """Return the compacted revision by these /metrics, of which some may lag; None if none has it."""
     told = [each.compacted_revision for each in pages if each]
     return max((max(each, 0) for each in told if each is not None), default=None)
 
 
-class CompactionWitness:
+class CompactionObserver:
     """Keeps what one etcd has shown of its compaction, in `seen`; None while that is not known."""
 
     def __init__(self) -> None:
-        self.seen: Compacted | None = None
+        self.seen: CompactionEvidence | None = None
 
     def forget(self) -> None:
         """The store is another one, or was restored."""
         self.seen = None
 
-    def note(self, revision: int, head: int, now: float) -> None:
+    def record(self, revision: int, head: int, now: float) -> None:
         """Take in the compacted revision, from /metrics or from a compaction that etcd has accepted."""
         if self.seen is None or revision > self.seen.revision:
-            self.seen = Compacted(
+            self.seen = CompactionEvidence(
                 revision=revision,
                 kept=max(revision, self.seen.kept if self.seen else 1),
                 since=now,
@@ -88,7 +88,7 @@ class CompactionWitness:
                 advanced=self.seen is not None,
             )
 
-    async def look(self, member: MemberClient, key: bytes, head: int, now: float) -> None:
+    async def poll(self, member: MemberClient, key: bytes, head: int, now: float) -> None:
         """Do without /metrics: read `key`, but only if the check depends on it. Raises EtcdError."""
         seen = self.seen
         if seen is None:
@@ -98,26 +98,32 @@ class CompactionWitness:
         is_due = head - seen.kept > MANY_REVISIONS and waited > STALLED_SECONDS
         if not is_due and seen.revision:
             return
-        if not await self.is_gone(member, key, seen.kept, now) and is_due:
+        if not await self.is_compacted(member, key, seen.kept, now) and is_due:
             self.seen = replace(seen, overdue=waited)
 
-    async def is_gone(self, member: MemberClient, key: bytes, revision: int, now: float) -> bool:
+    async def is_compacted(
+        self, member: MemberClient, key: bytes, revision: int, now: float
+    ) -> bool:
         """Return whether a revision that was seen kept is compacted now. Raises EtcdError."""
         if await _is_kept(member, key, revision):
             return False
         head = await _head(member, key)
-        self.seen = Compacted(revision=revision + 1, kept=head, since=now, head=head, advanced=True)
+        self.seen = CompactionEvidence(
+            revision=revision + 1, kept=head, since=now, head=head, advanced=True
+        )
         return True
 
 
-async def _first_look(member: MemberClient, key: bytes, head: int, now: float) -> Compacted:
+async def _first_look(
+    member: MemberClient, key: bytes, head: int, now: float
+) -> CompactionEvidence:
     """Find out whether many revisions are kept, and whether all are. At most one read is refused."""
     kept = head
     for revision in sorted({max(head - MANY_REVISIONS - 1, 1), 1}, reverse=True):
         if not await _is_kept(member, key, revision):
-            return Compacted(revision=revision + 1, kept=kept, since=now, head=head)
+            return CompactionEvidence(revision=revision + 1, kept=kept, since=now, head=head)
         kept = revision
-    return Compacted(revision=0, kept=1, since=now, head=head)
+    return CompactionEvidence(revision=0, kept=1, since=now, head=head)
 
 
 async def _is_kept(member: MemberClient, key: bytes, revision: int) -> bool:
@@ -133,15 +139,17 @@ async def _head(member: MemberClient, key: bytes) -> int:
     return (await member.range(key, count_only=True, timeout=_TIMEOUT)).header.revision
 
 
-def judge(kept: int, idle: float | None, *, never: bool, keys: int = 0, gap: float = 0.0) -> Check:
+def judge_history(
+    kept: int, idle: float | None, *, never_compacted: bool, keys: int = 0, gap: float = 0.0
+) -> Check:
     """Judge `kept` revisions after at least `idle` seconds without a compaction.
 
     The revisions that have created the `keys` are no history. `gap` is as `Survey.compaction_gap`.
     """
     check = CheckName.COMPACTION
     stalled = (idle or 0) > max(STALLED_SECONDS, gap)
-    if kept - (keys if never else 0) > MANY_REVISIONS:
-        if never:
+    if kept - (keys if never_compacted else 0) > MANY_REVISIONS:
+        if never_compacted:
             text = f"this etcd has never been compacted: all {kept} revisions are kept"
             return check.failed(text, urgent=stalled or kept > _NEVER_COMPACTED)
         if idle is None:
@@ -153,19 +161,21 @@ def judge(kept: int, idle: float | None, *, never: bool, keys: int = 0, gap: flo
             )
     return check.passed(
         format_count(kept, "revision is kept", "revisions are kept")
-        + ("; none was compacted yet" if never else "")
+        + ("; none was compacted yet" if never_compacted else "")
     )
 
 
-def judge_watched(
-    seen: Compacted, head: int, now: float, last: float, keys: int, gap: float
+def judge_by_metrics(
+    seen: CompactionEvidence, head: int, now: float, last: float, keys: int, gap: float
 ) -> Check:
     """Judge by /metrics that were read over time. By them, nothing was compacted after `last`; 0 if unknown."""
     watched = now - seen.since
     if seen.advanced or (not last and watched > STALLED_SECONDS):
         last = max(last, seen.since)
     kept = max(head - seen.revision, 0)
-    check = judge(kept, now - last if last else None, never=not seen.revision, keys=keys, gap=gap)
+    check = judge_history(
+        kept, now - last if last else None, never_compacted=not seen.revision, keys=keys, gap=gap
+    )
     if not (check.has_failed and seen.revision and head == seen.head):
         return check
     # etcd's own compactor leaves out its rounds while nothing is written.
@@ -181,11 +191,11 @@ def before_any_seen(check: Check, kept: int) -> Check:
     return check
 
 
-def judge_reads(seen: Compacted, head: int) -> Check:
+def judge_by_reads(seen: CompactionEvidence, head: int) -> Check:
     """Judge by reads alone. They cannot tell a long retention from a compactor that has stopped."""
     check = CheckName.COMPACTION
     if not seen.revision:
-        return replace(judge(head, None, never=True), urgent=False)
+        return replace(judge_history(head, None, never_compacted=True), urgent=False)
     kept = head - seen.kept
     if seen.overdue:
         text = f"at least {kept} revisions and {rough_duration(seen.overdue)} of history are kept"
@@ -210,7 +220,9 @@ def with_stall(checks: Iterable[Check]) -> tuple[Check, ...]:
     return tuple(stalled(each) if each.name is CheckName.COMPACTION else each for each in checks)
 
 
-def needs_compactor(seen: Compacted | None, checks: Iterable[Check], *, api_server: bool) -> bool:
+def needs_compactor(
+    seen: CompactionEvidence | None, checks: Iterable[Check], *, api_server: bool
+) -> bool:
     """Return whether etcd shows that nothing compacts it, and that this matters.
 
     A few large revisions pass the check Compaction, and can fill etcd. An API server gets time for its first

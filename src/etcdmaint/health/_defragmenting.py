@@ -12,7 +12,7 @@ from etcdmaint.errors import EtcdError, RPCTimeout
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health._backups import Backup, backup_of
+from etcdmaint.health._backups import BackupState, backup_of
 
 DEFRAGMENTING = "DefragmentationInFlight"
 BEHIND_BACKUP = (
@@ -49,6 +49,6 @@ def with_backup(sentence: str, metrics: MemberMetrics | None) -> str:
     """Add to a sentence on a defragmentation that a backup may hold it up."""
     if metrics and metrics.snapshot_streams:
         return f"{sentence}. {BEHIND_BACKUP}"
-    if metrics and backup_of(metrics) is Backup.UNKNOWN:
+    if metrics and backup_of(metrics) is BackupState.UNKNOWN:
         return f"{sentence}. {MAYBE_BEHIND_BACKUP}"
     return sentence

@@ -16,8 +16,8 @@ from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.clock import Clock
 from etcdmaint.errors import EtcdError, MessageTooLarge, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
-from etcdmaint.health._backups import Backup, backup_of
-from etcdmaint.health._leases import Lease, LeasedKey, Leases
+from etcdmaint.health._backups import BackupState, backup_of
+from etcdmaint.health._leases import Lease, LeasedKey, LeaseSample
 from etcdmaint.health._pages import Packer
 from etcdmaint.health._stored_log import LOG_KEY
 from etcdmaint.health.observation import Observation
@@ -63,13 +63,13 @@ class LeaseSampler:
         self._timeout = timeout
         self._seen: dict[int, _Seen] = {}
         self._renewed: dict[int, float] = {}
-        self._whole = Leases()
+        self._whole = LeaseSample()
         self._moved_at: float | None = None
         self._sampled_at = 0.0
 
     async def sample(
         self, leader: MemberClient, seen: Observation, prefix: str, own: Collection[int] = ()
-    ) -> Leases:
+    ) -> LeaseSample:
         """Take a new sample without our `own` leases. `prefix` is where Kubernetes has its keys."""
         self._seen, self._moved_at = {}, None
         root = prefix.rstrip("/").encode()
@@ -111,16 +111,16 @@ class LeaseSampler:
             self._size_unlisted(status.db_size_in_use)
         pages = [seen.metrics.get(each.id) for each in seen.voters]
         checkpoints = all(each and each.lease_checkpoints for each in pages)
-        self._whole = Leases(
+        self._whole = LeaseSample(
             count=len(ids),
             checkpoints=checkpoints,
             interrupted=bool(seen.alarms),
-            snapshots_seen=backup_of(seen.metrics.get(seen.leader)) is Backup.NO,
+            snapshots_seen=backup_of(seen.metrics.get(seen.leader)) is BackupState.NO,
         )
         self._sampled_at = self._clock.monotonic()
         return self._leases()
 
-    async def look_again(self, leader: MemberClient) -> Leases:
+    async def check_renewals(self, leader: MemberClient) -> LeaseSample:
         """Note which sampled leases were renewed. The leader must not have changed."""
 
         async def read(lease_id: int) -> None:
@@ -133,7 +133,7 @@ class LeaseSampler:
         await _for_each([i for i in unknown if i not in self._renewed], read, self._timeout)
         return self._leases()
 
-    def _leases(self) -> Leases:
+    def _leases(self) -> LeaseSample:
         at = self._sampled_at
         sample = (
             replace(

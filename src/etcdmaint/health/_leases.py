@@ -70,7 +70,7 @@ class Lease:
 
 
 @dataclass(frozen=True)
-class Leases:
+class LeaseSample:
     """A `sample` of `count` leases. `moved_ago` is the age of a transfer of ours whose delay still lasts."""
 
     sample: tuple[Lease, ...] = ()
@@ -157,7 +157,7 @@ class Leases:
         return sum(self._rates.values())
 
     @property
-    def rest(self) -> int:
+    def seconds_until_prolonged_expire(self) -> int:
         """How long after a transfer the keys that it has prolonged are gone; 0 if there are none."""
         ttl = max((each.ttl for each in self._awaited), default=0)
         return ttl and self._delay(ttl) + self._spread
@@ -186,7 +186,7 @@ class Leases:
             ttl >= _FAR * seconds or _is_of_kubernetes(group) for ttl, group in self._by_ttl.items()
         )
 
-    def cost(self, in_use: int, quota: int) -> str:
+    def describe_cost(self, in_use: int, quota: int) -> str:
         """Say why a transfer has no room. The text begins in lower case, and has no full stop."""
         told = (
             f"a new leader would delay the expiry of keys by up to {rough_duration(self.delay)}. If they come "

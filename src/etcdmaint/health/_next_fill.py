@@ -45,7 +45,7 @@ ANY_WRITER = "the client that fills etcd"
 
 
 @dataclass(frozen=True, slots=True)
-class Fill:
+class NextFill:
     """The `writes` that an action lets in until NOSPACE, of which `anyway` would come without it.
 
     `copy` is what a rescue then writes beside the file. `goes_on`: the writer is known to be still at work.
@@ -59,7 +59,7 @@ class Fill:
     """Whether the action is an early compaction, and does not end an outage."""
 
     @classmethod
-    def after_rescue(cls, quota: int, live: int = 0, *, goes_on: bool = False) -> Fill:
+    def after_rescue(cls, quota: int, live: int = 0, *, goes_on: bool = False) -> NextFill:
         """Without a size of the `live` data, writes and copy are together as large as they can be."""
         copy = copy_of(live) if live else copy_of(quota) - quota
         return cls(max(0, quota - live), copy=copy, goes_on=goes_on)
@@ -70,7 +70,7 @@ def copy_of(live: int) -> int:
     return disk_need(0, live, 0).copy
 
 
-def what_to_do(found: Overload, writer: str = ANY_WRITER, *, is_full: bool = True) -> str:
+def describe_overload(found: Overload, writer: str = ANY_WRITER, *, is_full: bool = True) -> str:
     """Say why the writer may not go on, and what a person does. It continues a sentence."""
     then = ". Then run `etcdmaint compact --interval=5s`, or `etcdmaint rescue` if etcd is full"
     if is_full:
@@ -94,12 +94,14 @@ def disks_of(volumes: Volumes, seen: Observation) -> dict[int, Disk]:
     return {i: disk for i in ids if (disk := disk_of(volumes, seen.status(i), seen.metrics.get(i)))}
 
 
-def first_overload(volumes: Volumes, seen: Observation, quota: int, fill: Fill) -> Overload | None:
+def first_overload(
+    volumes: Volumes, seen: Observation, quota: int, fill: NextFill
+) -> Overload | None:
     """Return why any member cannot bear a fill. `quota` is the `smallest_quota`."""
     return _first(seen, disks_of(volumes, seen), quota, fill)
 
 
-def overload_at_first_sight(
+def overload_by_one_reading(
     seen: Observation, disks: Mapping[int, Disk], quota: int, *, whole_log: bool = False
 ) -> Overload | None:
     """As `first_overload`, for a command that has not watched the members. NOSPACE alone lets in one quota.
@@ -111,14 +113,14 @@ def overload_at_first_sight(
         log = RaftLog(log.logged, counted=log.logged) if whole_log else log
         return replace(log, let_in=max(0, log.counted - quota))
 
-    return _first(seen, disks, quota, Fill(quota), assume)
+    return _first(seen, disks, quota, NextFill(quota), assume)
 
 
 def _first(
     seen: Observation,
     disks: Mapping[int, Disk],
     quota: int,
-    fill: Fill,
+    fill: NextFill,
     assume: Callable[[RaftLog], RaftLog] = lambda log: log,
 ) -> Overload | None:
     for member in sorted(seen.members, key=str) if quota else ():
@@ -136,12 +138,12 @@ def overload_of(
     """Return why a member cannot bear the `writes` that fill its quota once more, or None."""
     log = (disk.metrics.log if disk.metrics else None) or RaftLog()
     return _overload(
-        status, disk, log, quota, Fill(writes, goes_on=goes_on, is_early=not status.errors)
+        status, disk, log, quota, NextFill(writes, goes_on=goes_on, is_early=not status.errors)
     )
 
 
 def _overload(
-    status: MemberStatus, disk: Disk | None, log: RaftLog, quota: int, fill: Fill
+    status: MemberStatus, disk: Disk | None, log: RaftLog, quota: int, fill: NextFill
 ) -> Overload | None:
     if disk and _fills_volume(disk, _as_measured(disk, log), quota, fill):
         return Overload(
@@ -159,12 +161,12 @@ def _overload(
     return None
 
 
-def _longest(log: RaftLog, fill: Fill) -> float:
+def _longest(log: RaftLog, fill: NextFill) -> float:
     """An early compaction lets in little, and the next one asks again. A rescue needs more certainty."""
     return log.forecast.assumed if fill.is_early else log.forecast.seen
 
 
-def _until_snapshot(log: RaftLog, fill: Fill) -> float:
+def _until_snapshot(log: RaftLog, fill: NextFill) -> float:
     longest = _longest(log, fill)
     return longest - log.forecast.until_purged if longest < math.inf else longest
 
@@ -183,7 +185,7 @@ def _as_measured(disk: Disk, log: RaftLog) -> RaftLog:
     return replace(log, counted=counted, unplaced=0, released=min(log.released, on_disk))
 
 
-def _fills_volume(disk: Disk, log: RaftLog, quota: int, fill: Fill) -> bool:
+def _fills_volume(disk: Disk, log: RaftLog, quota: int, fill: NextFill) -> bool:
     assumed, longest = log.forecast.assumed, _longest(log, fill)
     expected = log.at_most if assumed == math.inf else min(assumed, log.at_most + fill.writes)
     if not (log.piled_up or expected > STEADY_LOG):

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health._compacted import needs_compactor, told_by
+from etcdmaint.health._compacted import compacted_revision_in, needs_compactor
 from etcdmaint.health.result import Check, CheckName, CheckResult
 from etcdmaint.health.survey import Survey
 
@@ -44,4 +44,4 @@ def _awaits_compaction(survey: Survey, checks: Sequence[Check]) -> bool:
     has_passed = any(
         each.name is CheckName.COMPACTION and each.result is CheckResult.PASSED for each in checks
     )
-    return not has_passed and told_by(survey.latest.members.values()) is not None
+    return not has_passed and compacted_revision_in(survey.latest.members.values()) is not None

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd._local_disk import SEGMENT
-from etcdmaint.etcd._log_counter import Count, LogCounters, Pace, SnapshotCount
+from etcdmaint.etcd._log_counter import LogCheckpoint, LogCounters, Pace, SnapshotCount
 from etcdmaint.etcd._raft_log import LogReading
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import Compare, PutOp, format_id
@@ -29,7 +29,7 @@ TTL: Final = 3600
 class StoredCounts:
     """The key as it was read. Its `revision` is 0 if it is absent."""
 
-    counts: Mapping[int, Count] = field(default_factory=dict)
+    counts: Mapping[int, LogCheckpoint] = field(default_factory=dict)
     revision: int = 0
     lease: int = 0
 
@@ -66,7 +66,7 @@ async def with_stored_counts(
 
 async def store_counts(
     client: MemberClient,
-    ours: dict[int, Count],
+    ours: dict[int, LogCheckpoint],
     members: Collection[int],
     stored: StoredCounts,
     timeout: float,
@@ -89,11 +89,11 @@ async def store_counts(
     await client.txn([unchanged], [PutOp(LOG_KEY, value, lease=lease)], timeout=timeout)
 
 
-def _is_later(count: Count, other: Count) -> bool:
+def _is_later(count: LogCheckpoint, other: LogCheckpoint) -> bool:
     return count.is_of(other.reading) and count.reading.logged > other.reading.logged
 
 
-def _is_news(count: Count, stored: Count | None) -> bool:
+def _is_news(count: LogCheckpoint, stored: LogCheckpoint | None) -> bool:
     if stored is None or not stored.is_of(count.reading):
         return max(count.reading.logged, count.counted) >= SEGMENT
     if _is_later(stored, count):
@@ -105,7 +105,7 @@ def _is_news(count: Count, stored: Count | None) -> bool:
     )
 
 
-def _decode(value: bytes) -> dict[int, Count]:
+def _decode(value: bytes) -> dict[int, LogCheckpoint]:
     """Return no counts for another format, or a damaged value."""
     with suppress(
         ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError
@@ -115,9 +115,9 @@ def _decode(value: bytes) -> dict[int, Count]:
     return {}
 
 
-def _count(fields: dict[str, Any]) -> Count:
+def _count(fields: dict[str, Any]) -> LogCheckpoint:
     interval = fields.pop("interval")
-    return Count(
+    return LogCheckpoint(
         LogReading(**_numbers(fields.pop("reading"))),
         SnapshotCount(LogReading(**_numbers(interval.pop("before"))), **_numbers(interval)),
         Pace(**_numbers(fields.pop("pace"))),

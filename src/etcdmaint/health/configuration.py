@@ -5,7 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdmaint.health._compacted import MANY_REVISIONS as MANY_REVISIONS
-from etcdmaint.health._compacted import before_any_seen, judge, judge_reads, judge_watched, told_by
+from etcdmaint.health._compacted import (
+    before_any_seen,
+    compacted_revision_in,
+    judge_by_metrics,
+    judge_by_reads,
+    judge_history,
+)
 from etcdmaint.health.result import Check, CheckName
 from etcdmaint.health.survey import Survey
 from etcdmaint.health.versions import Action, find_data_defects, find_hazards, parse_version
@@ -63,10 +69,10 @@ def compaction(survey: Survey) -> Check:
     metrics = [each for each in survey.latest.members.values() if each]
     compacted = survey.compacted_revision
     if compacted is None:
-        compacted = told_by(metrics)
+        compacted = compacted_revision_in(metrics)
     revision = max((status.header.revision for _, _, status in survey.answers()), default=None)
     if compacted is None and revision is not None and survey.compacted:
-        return judge_reads(survey.compacted, revision)
+        return judge_by_reads(survey.compacted, revision)
     if compacted is None or revision is None:
         return CheckName.COMPACTION.not_checked("no member told how far history is compacted")
     seen_at = max((each.last_compaction or 0 for each in metrics), default=0)
@@ -75,10 +81,12 @@ def compaction(survey: Survey) -> Check:
     keys = max((each.keys or 0 for each in metrics), default=0)
     if survey.compacted:
         gap = survey.compaction_gap
-        check = judge_watched(survey.compacted, revision, survey.latest.at, last, keys, gap)
+        check = judge_by_metrics(survey.compacted, revision, survey.latest.at, last, keys, gap)
     else:
         idle = survey.latest.at - last if last else None
-        check = judge(revision - max(compacted, 0), idle, never=compacted <= 0, keys=keys)
+        check = judge_history(
+            revision - max(compacted, 0), idle, never_compacted=compacted <= 0, keys=keys
+        )
     if compacted <= 0 or seen_at or (survey.compacted and survey.compacted.advanced):
         return check
     return before_any_seen(check, revision - compacted)
@@ -106,7 +114,7 @@ def judge_compaction(kept: int, idle: float | None, *, never: bool, keys: int = 
 
     The revisions that have created the `keys` are no history.
     """
-    return judge(kept, idle, never=never, keys=keys)
+    return judge_history(kept, idle, never_compacted=never, keys=keys)
 
 
 def voters(survey: Survey) -> Check:

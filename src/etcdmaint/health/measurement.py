@@ -13,7 +13,7 @@ from etcdmaint.api.vocabulary import Role
 from etcdmaint.errors import ClusterNotHealthy, EtcdError, EtcdmaintError, SpaceExceeded
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import AlarmKind, Member
-from etcdmaint.health._history import answers_in, earliest_revision
+from etcdmaint.health._restore_detection import answers_in, earliest_revision
 from etcdmaint.health.availability import armed_alarms
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.observation import Observation, judge

@@ -14,7 +14,7 @@ from etcdmaint.errors import ClusterCorrupt, EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Member, MemberStatus
-from etcdmaint.health._compacted import Compacted
+from etcdmaint.health._compacted import CompactionEvidence
 from etcdmaint.health._defragmenting import may_be_blocked
 from etcdmaint.health._disk import Disk, Volumes, disk_of
 from etcdmaint.health._member_room import quota_of
@@ -55,7 +55,7 @@ class Survey:
     reads: Mapping[int, TimedReads] = field(default_factory=dict)
     cache: Comparison = field(default=Comparison(unchecked="no API server was asked"))
     disks: Mapping[int, Disk] = field(default_factory=dict)
-    compacted: Compacted | None = None
+    compacted: CompactionEvidence | None = None
     """What etcd has shown of its compaction over time; None for a single survey."""
     compaction_gap: float = 0.0
     """The seconds that may pass between two compactions at the interval that was asked for; 0 for none."""

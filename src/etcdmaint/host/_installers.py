@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import PurePath
 
-from etcdmaint.diagnosis._model.installer import BYTES, Installer, Server
+from etcdmaint.diagnosis._model.installer import BYTES, EtcdInstaller, Server
 from etcdmaint.host._server_files import Service, config_files, settings_in
 from etcdmaint.host.configuration import HostConfiguration
 from etcdmaint.host.profiles import INSTALLERS, Profile
@@ -36,8 +36,8 @@ def _add_drop_in(config: str, earlier: Iterable[PurePath] = ()) -> str:
     return f"mkdir -p {shlex.quote(folder)} && echo 'etcd-arg+: [{_QUOTA}={BYTES}]' > {file}"
 
 
-def _rancher(name: str, profile: Profile, service: Service) -> Installer:
-    return Installer(
+def _rancher(name: str, profile: Profile, service: Service) -> EtcdInstaller:
+    return EtcdInstaller(
         name=name,
         flags="Give etcd's flags as etcd-arg in config.yaml, without their dashes.",
         quota="add it to etcd-arg, in a file of its own that keeps your other settings",
@@ -52,15 +52,15 @@ def _rancher(name: str, profile: Profile, service: Service) -> Installer:
     )
 
 
-TABLE = {
-    "kubeadm": Installer(
+INSTALLER_BY_PROFILE = {
+    "kubeadm": EtcdInstaller(
         name="kubeadm",
         quota="set that flag in /etc/kubernetes/manifests/etcd.yaml, and the kubelet restarts the member. Also "
         "add it to etcd.local.extraArgs of the ClusterConfiguration, or an upgrade removes it",
     ),
     "k3s": _rancher("k3s", INSTALLERS["k3s"], Service(INSTALLERS["k3s"].service)),
     "rke2": _rancher("RKE2", INSTALLERS["rke2"], Service(INSTALLERS["rke2"].service)),
-    "talos": Installer(
+    "talos": EtcdInstaller(
         name="Talos",
         flags="Give etcd's flags in cluster.etcd.extraArgs, without their dashes. They need a reboot.",
         quota="add it to cluster.etcd.extraArgs",
@@ -72,13 +72,13 @@ TABLE = {
 """By profile, for a host with the installer's usual files."""
 
 
-def installer_on(host: HostConfiguration, member: Settings) -> Installer | None:
+def installer_on(host: HostConfiguration, member: Settings) -> EtcdInstaller | None:
     """Return the row of the host's profile, corrected by the host's files; None if it has no row."""
-    name = next((each for each in TABLE if INSTALLERS[each] == host.profile), "")
+    name = next((each for each in INSTALLER_BY_PROFILE if INSTALLERS[each] == host.profile), "")
     if not (name and host.service):
-        return TABLE.get(name)
+        return INSTALLER_BY_PROFILE.get(name)
     service = host.service
-    found = _rancher(TABLE[name].name, host.profile, service)
+    found = _rancher(INSTALLER_BY_PROFILE[name].name, host.profile, service)
     assert found.server is not None
     # After --cluster-reset, the file has that setting until the next start.
     resets = member.flags.get("--force-new-cluster", "").lower() == "true"
@@ -86,7 +86,9 @@ def installer_on(host: HostConfiguration, member: Settings) -> Installer | None:
     return _with_settings(replace(found, server=server), host, service)
 
 
-def _with_settings(found: Installer, host: HostConfiguration, service: Service) -> Installer:
+def _with_settings(
+    found: EtcdInstaller, host: HostConfiguration, service: Service
+) -> EtcdInstaller:
     """Set the quota where nothing overrides it. The service's command line comes after every file."""
     config = service.likely_config or host.profile.server_config
     first, *drop_ins = config_files(HostRoot(host.root.folder), config)

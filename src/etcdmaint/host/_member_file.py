@@ -23,7 +23,7 @@ def is_own_file(place: KnownPlace, database: Path) -> bool:
     return False
 
 
-def place_of(database: Path, root: Path = Path("/")) -> KnownPlace | None:
+def host_profile_of(database: Path, root: Path = Path("/")) -> KnownPlace | None:
     """Return the installer of this host if the file is that of its main member."""
     with suppress(InvalidInput):
         place = only_place(root)
@@ -31,7 +31,7 @@ def place_of(database: Path, root: Path = Path("/")) -> KnownPlace | None:
     return None
 
 
-def quota_beside(database: Path) -> int | None:
+def quota_in_data_directory(database: Path) -> int | None:
     """Return the quota in the file `config` of its data directory, which k3s and RKE2 write; None without."""
     path = database.absolute()
     if path.parts[-len(DATABASE.parts) :] != DATABASE.parts:

@@ -12,7 +12,12 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import PurePath
 
-from etcdmaint.host._service_command import UNIT_FOLDERS, Start, start_by_openrc, start_by_systemd
+from etcdmaint.host._service_command import (
+    UNIT_FOLDERS,
+    StartCommand,
+    start_by_openrc,
+    start_by_systemd,
+)
 from etcdmaint.host.root import HostRoot
 
 _OPENRC_FOLDER = "/etc/init.d"
@@ -29,7 +34,7 @@ class Service:
     """What starts the server."""
 
     name: str
-    start: Start = field(default=Start((), {}), repr=False)
+    start: StartCommand = field(default=StartCommand((), {}), repr=False)
     is_openrc: bool = False
 
     def command(self, verb: str) -> str:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 
 from etcdmaint._control_plane.probes import Probes, host_probes
-from etcdmaint.diagnosis._model.installer import Installer
+from etcdmaint.diagnosis._model.installer import EtcdInstaller
 from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.host._installers import installer_on
 from etcdmaint.host.configuration import HostConfiguration
@@ -27,7 +27,7 @@ class HostCluster:
     metrics: tuple[Endpoint, ...] = ()
     probes: Probes = field(default_factory=Probes)
     data_dir: Path | None = None
-    installer: Installer | None = None
+    installer: EtcdInstaller | None = None
 
     @property
     def plaintext(self) -> bool:

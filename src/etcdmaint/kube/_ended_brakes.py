@@ -11,7 +11,9 @@ from etcdmaint.kube.client import Conflict, KubeApi, NotFound
 from etcdmaint.kube.resources import ObjectRef
 
 
-def left_over(brakes: Iterable[Brake], policy: BrakePolicy | None, now: datetime) -> list[Brake]:
+def leftover_brakes(
+    brakes: Iterable[Brake], policy: BrakePolicy | None, now: datetime
+) -> list[Brake]:
     """Return the brakes that have ended, and that only a person can delete.
 
     The operator deletes its own while it has that right. It would take another's deletion for a lift.
@@ -33,7 +35,7 @@ async def delete_if_ended(api: KubeApi, name: str) -> bool:
     return True
 
 
-def advice(count: int) -> str:
+def deletion_advice(count: int) -> str:
     """Return the sentences that ask a person to delete so many."""
     ended = "1 EtcdBrake has" if count == 1 else f"{count} EtcdBrakes have"
     return (

@@ -91,7 +91,7 @@ def can_finish(group: str, resource: str) -> bool:
     return (group, resource) in _SIGNS
 
 
-def ending_of(group: str, resource: str, status: Status) -> str:
+def final_state_of(group: str, resource: str, status: Status) -> str:
     """Return the word with which an object has finished, such as Failed. "" if that is not known."""
     try:
         return _SIGNS.get((group, resource), _of_any_kind)(status)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from typing import Final
 
-WORD: Final = r"[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?"
-NAME: Final = rf"([a-z0-9.-]{{1,253}}/)?{WORD}"
-_NAME: Final = re.compile(NAME)
-_VALUE: Final = re.compile(f"({WORD})?")
+LABEL_WORD_PATTERN: Final = r"[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?"
+LABEL_NAME_PATTERN: Final = rf"([a-z0-9.-]{{1,253}}/)?{LABEL_WORD_PATTERN}"
+_NAME: Final = re.compile(LABEL_NAME_PATTERN)
+_VALUE: Final = re.compile(f"({LABEL_WORD_PATTERN})?")
 
 
 def is_label_name(name: object) -> bool:

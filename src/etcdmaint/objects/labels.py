@@ -9,16 +9,16 @@ import re
 from collections.abc import Callable
 
 from etcdmaint.errors import InvalidInput
-from etcdmaint.objects._label_syntax import NAME, WORD
+from etcdmaint.objects._label_syntax import LABEL_NAME_PATTERN, LABEL_WORD_PATTERN
 from etcdmaint.quantities import quoted
 
 LabelCondition = Callable[[dict[str, str]], bool]
 """Whether an object's labels fulfil one part of a selector."""
 
 _CONDITION = re.compile(
-    rf"!\s*(?P<absent>{NAME})|(?P<name>{NAME})"
-    rf"(\s*(?P<is>==?|!=)\s*(?P<value>({WORD})?)"
-    rf"|\s+(?P<in>in|notin)\s*\((?P<values>\s*{WORD}\s*(,\s*({WORD}\s*)?)*)\))?"
+    rf"!\s*(?P<absent>{LABEL_NAME_PATTERN})|(?P<name>{LABEL_NAME_PATTERN})"
+    rf"(\s*(?P<is>==?|!=)\s*(?P<value>({LABEL_WORD_PATTERN})?)"
+    rf"|\s+(?P<in>in|notin)\s*\((?P<values>\s*{LABEL_WORD_PATTERN}\s*(,\s*({LABEL_WORD_PATTERN}\s*)?)*)\))?"
 )
 _COMMA_OUTSIDE_A_SET = re.compile(r",(?![^(]*\))")
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from etcdmaint.api.names import COZYSTACK_GROUP
 from etcdmaint.compression.resources import BUILT_IN, Location, named
-from etcdmaint.objects._finished import can_finish, ending_of
+from etcdmaint.objects._finished import can_finish, final_state_of
 from etcdmaint.objects.paths import Document, part
 
 NAMESPACES: Final = ("", "namespaces")
@@ -125,4 +125,4 @@ def _is_finished(at: Location, status: Document) -> bool:
     resource = (at.group, at.resource)
     # Any other kind that has ended may be a record, which a restore needs.
     is_run = can_finish(*resource) and resource not in RUNTIME_STATE
-    return is_run and bool(ending_of(*resource, status))
+    return is_run and bool(final_state_of(*resource, status))

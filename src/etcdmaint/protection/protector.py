@@ -42,7 +42,7 @@ from etcdmaint.protection._credentials import CredentialCheck
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._early_compaction.prevention import Prevention
 from etcdmaint.protection._floods.late_brake import LateBrake
-from etcdmaint.protection._fuse import Fuse
+from etcdmaint.protection._raft_log_guard import RaftLogGuard
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.protection._rescue.activity import ActivityRecorder, RescueActivity
 from etcdmaint.protection._rescue.dialler import RescueDialler
@@ -185,7 +185,7 @@ class Protector:
         self._restores = self.sampler.restores
         self._volume_warning = ""
         self._healer = Healer(self._deps, self._dialler.connect, self._activity.pause)
-        self._fuse = Fuse(self._clock, self.sampler)
+        self._fuse = RaftLogGuard(self._clock, self.sampler)
         self._obstacles = Obstacles(self._deps, self.sampler, self._fuse)
         self._prevention = Prevention(self._deps, self.sampler, self._fuse)
         self._brake: LateBrake | None = None
@@ -334,7 +334,7 @@ class Protector:
         if self._full_since and allowed.rescue:
             self.incidents = self._refusal.withdraw(self.incidents, self._full_since)
             self._refusal.note_end(now)
-        self.incidents = self._refusal.tell_if_due(self.incidents, now)
+        self.incidents = self._refusal.restore_if_due(self.incidents, now)
 
     async def _prevent(
         self, cluster: ClusterClient, status: MemberStatus, target: Target, allowed: Protection
@@ -462,7 +462,7 @@ class Protector:
         self._healer.recheck()
         sizes = estimate, partial(live.measure, member)
         if hold := await self._fuse.check_when_full(
-            cluster, member, target, sizes, again=again, timeout=self._timeout
+            cluster, member, target, sizes, is_repeated_outage=again, timeout=self._timeout
         ):
             outcome = replace(hold, message=f"Not rescued: {hold.message}.")
         elif allowed.rescue:

@@ -16,8 +16,8 @@ from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes
 from etcdmaint.errors import EtcdError, MemberUnreachable
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._history import RestoreDetector, answers_in
 from etcdmaint.health._outdated import may_have_restarted
+from etcdmaint.health._restore_detection import RestoreDetector, answers_in
 from etcdmaint.health.observation import Observation
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.quantities import format_size

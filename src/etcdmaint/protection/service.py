@@ -18,7 +18,7 @@ from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.protection._floods.flood_watch import FloodWatch
-from etcdmaint.protection._rescue.copies import RoundCheck
+from etcdmaint.protection._rescue.copies import RoundDiskCheck
 from etcdmaint.protection.protector import FindCause, Protection, Protector
 
 # Seconds.
@@ -53,7 +53,7 @@ class ProtectionService:
         self._interval = interval
         self._connection = ClusterConnection(deps.timing.dial_timeout, None, connect)
         self._participant: Participant | None = None
-        self._check = RoundCheck(deps.clock, deps.timing.rpc_timeout)
+        self._check = RoundDiskCheck(deps.clock, deps.timing.rpc_timeout)
         self._refreshed_at = -math.inf
 
     @property

@@ -14,7 +14,7 @@ from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.health.room import QuotaUsage, file_room
 from etcdmaint.quantities import format_count
 from etcdmaint.rollout._batch_plan import is_worth_defragmenting, may_shrink
-from etcdmaint.rollout._worklist import Feed, Worklist, most_that_fit
+from etcdmaint.rollout._worklist import Feed, Worklist, largest_count_that_fits
 from etcdmaint.rollout.plan import PendingValue
 from etcdmaint.storage._portions import Portions
 
@@ -104,7 +104,7 @@ class Batches(Portions[PendingValue]):
     def _fitting(self, items: Sequence[PendingValue]) -> int:
         sizes = list(self._file_sizes(items))
         most = max(1, sum(size <= _MOST_PORTION_BYTES for size in sizes))
-        return most_that_fit(most, lambda number: self._fits(sizes[number - 1], number))
+        return largest_count_that_fits(most, lambda number: self._fits(sizes[number - 1], number))
 
     def _room(self, size: int, items: int) -> float:
         work = self.work

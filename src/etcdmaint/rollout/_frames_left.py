@@ -10,7 +10,7 @@ from typing import Final
 from etcdmaint.api.compression import ApiServerStatus, MigrationStatus, ResourceCount
 from etcdmaint.compression.resources import OTHERS
 from etcdmaint.compression.stored_value import FRAMED
-from etcdmaint.rollout._selected import ANYTHING, either, is_selected, selected_by
+from etcdmaint.rollout._selected import ANYTHING, is_selected, merge_selected, selected_by
 from etcdmaint.rollout.observation import Observation
 from etcdmaint.rollout.plan import EVENTS, group_and_plural
 from etcdmaint.rollout.policy import can_compress
@@ -33,10 +33,10 @@ def ever_selected(seen: Observation) -> dict[str, bool] | None:
         counted = {each.hash for each in seen.stored.api_servers or ()}
         is_new = stored.selected is None or files - counted - {policy.hash}
         if is_new and not any((selected or {}).values()):
-            selected = either(selected, ANYTHING)
+            selected = merge_selected(selected, ANYTHING)
         more = (name for name in seen.fleet.framed if not is_selected(selected, name))
-        selected = either(selected, dict.fromkeys(more, True))
-    return either(selected, selected_by(policy)) if files else selected
+        selected = merge_selected(selected, dict.fromkeys(more, True))
+    return merge_selected(selected, selected_by(policy)) if files else selected
 
 
 def has_old_server(seen: Observation) -> bool:

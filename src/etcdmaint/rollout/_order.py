@@ -15,11 +15,13 @@ from etcdmaint.rollout.plan import ResourcePlan
 
 MANY_OBJECTS: Final = 1000
 """From so many objects on, a resource is large."""
-MOST_COMPANION_BYTES: Final = 64 << 20
+MAX_COMPANION_BYTES: Final = 64 << 20
 """Of all that begin with the next resource. Reading them must not outdate what was checked for that one."""
 
 
-def in_order(rows: Sequence[ResourcePlan], usage: QuotaUsage | None) -> list[ResourcePlan]:
+def in_migration_order(
+    rows: Sequence[ResourcePlan], usage: QuotaUsage | None
+) -> list[ResourcePlan]:
     """Put the largest savings first, as far as they have room together. The others keep their order.
 
     The saving of encrypted values is not known, so their size decides.

@@ -46,7 +46,7 @@ async def old_servers(api: KubeApi, suspects: Collection[str] = ()) -> list[str]
     return found
 
 
-async def probe(
+async def probe_routes(
     checker: RouteChecker, cluster: ClusterClient, names: Sequence[str]
 ) -> dict[str, Routes]:
     """Return the routes of resources that hold frames. Raises EtcdError and KubeError."""
@@ -75,7 +75,7 @@ def faults_of(routes: Collection[Routes]) -> list[str]:
     return bypasses or [each.fault for each in routes if each.fault]
 
 
-def readable(routes: Mapping[str, Routes], old: Collection[str]) -> Condition | None:
+def readable_condition(routes: Mapping[str, Routes], old: Collection[str]) -> Condition | None:
     """Judge the routes of resources that hold frames. None if every API server can read them now."""
     blind = {name: set(each.direct).intersection(old) for name, each in routes.items()}
     if names := [name for name, servers in blind.items() if servers]:

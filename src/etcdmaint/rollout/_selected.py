@@ -31,7 +31,7 @@ def is_selected(selected: Selected | None, name: str) -> bool:
     return next((selected[each] for each in selectors if selected and each in selected), False)
 
 
-def either(one: Selected | None, other: Selected) -> dict[str, bool]:
+def merge_selected(one: Selected | None, other: Selected) -> dict[str, bool]:
     """Return what at least one of the two selects."""
     names = sorted({*(one or ()), *other})
     return {name: is_selected(one, name) or is_selected(other, name) for name in names}
@@ -40,4 +40,6 @@ def either(one: Selected | None, other: Selected) -> dict[str, bool]:
 def selects_less(policy: Policy, selected: Selected | None) -> bool:
     """Whether a policy leaves out anything that was compressed."""
     now = selected_by(policy)
-    return any(was and not is_selected(now, name) for name, was in either(selected, now).items())
+    return any(
+        was and not is_selected(now, name) for name, was in merge_selected(selected, now).items()
+    )

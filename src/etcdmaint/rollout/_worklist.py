@@ -28,7 +28,7 @@ Feed = Callable[[ScanProgress, Callable[[Iterable[KeyValue]], object]], Awaitabl
 """Reads some keys, as `Scanner.feed` does."""
 
 
-def most_that_fit(most: int, fits: Callable[[int], bool]) -> int:
+def largest_count_that_fits(most: int, fits: Callable[[int], bool]) -> int:
     """Return a number up to `most` that fits while the next does not, or 0."""
     if not most or fits(most):
         return most
@@ -123,7 +123,7 @@ class Worklist:
             size = self.new_bytes(first, first + number)
             return size <= self.room(usage, first, first + number, size)
 
-        return first + most_that_fit(len(self.values) - first, fits)
+        return first + largest_count_that_fits(len(self.values) - first, fits)
 
     def fits_at_once(self, usage: QuotaUsage) -> bool:
         """Whether all values can be written without a compaction."""

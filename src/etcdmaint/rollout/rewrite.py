@@ -14,7 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from etcdmaint.clock import Clock
-from etcdmaint.compaction._steps import uncompacted
+from etcdmaint.compaction._steps import read_voter_history
 from etcdmaint.compression.gateway_policy import framed
 from etcdmaint.compression.resources import Keyspace, shown
 from etcdmaint.compression.stored_value import ENCRYPTED_MAGIC
@@ -176,7 +176,7 @@ class Rewriter:
         """Read each value of a pass again, and write it. Raises as `run`."""
         if not found.work.values:
             return
-        history = (await uncompacted(self._cluster)).kept
+        history = (await read_voter_history(self._cluster)).kept
         measure = partial(self._measure, found.progress)
         send = partial(self._send, found)
         with suppress(_PolicyChanged):

@@ -19,7 +19,7 @@ from etcdmaint.compression.stored_value import Content, identify
 from etcdmaint.errors import DecryptionFailed, EncryptionKeyMissing, ObjectDamaged, SchemaUnknown
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.objects import decoding, restoring, unknown_fields
-from etcdmaint.objects._finished import JOBS, PODS, can_finish, ending_of
+from etcdmaint.objects._finished import JOBS, PODS, can_finish, final_state_of
 from etcdmaint.objects.definition import Definition
 from etcdmaint.objects.labels import LabelCondition
 from etcdmaint.objects.manifest import to_manifest
@@ -244,7 +244,9 @@ class Export:
             return None
         self._selected[at] = entry.key
         reasons = restoring.omissions(at, document)
-        has_ended = Omission.FINISHED in reasons or ending_of(*resource, part(document, "status"))
+        has_ended = Omission.FINISHED in reasons or final_state_of(
+            *resource, part(document, "status")
+        )
         is_named = any(target.name for target in targets)
         against = [] if is_named else [each for each in reasons if each not in selection.include]
         if against and (against != [Omission.FINISHED] or resource in (PODS, JOBS)):

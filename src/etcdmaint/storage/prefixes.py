@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Iterable
 from typing import TYPE_CHECKING
 
-from etcdmaint._prefixes import MOST_COUNTED, MOST_REQUESTS
+from etcdmaint._prefixes import MAX_COUNTED_KEYS, MAX_REQUESTS
 from etcdmaint._prefixes import OPENSHIFT_ROOTS as OPENSHIFT_ROOTS
 from etcdmaint._prefixes import detect as detect
 from etcdmaint._prefixes import detect_in as detect_in
@@ -31,7 +31,7 @@ async def nested(client: MemberClient, outer: Iterable[Keyspace]) -> AsyncIterat
         starts, ends = (keyspace.root, *map(prefix_end, known)), (*known, prefix_end(keyspace.root))
         for position, end in zip(starts, ends, strict=True):
             while position < end:
-                if requests >= MOST_REQUESTS or counted >= MOST_COUNTED:
+                if requests >= MAX_REQUESTS or counted >= MAX_COUNTED_KEYS:
                     return
                 answer = await client.range(position, end, limit=1, serializable=True)
                 requests, counted = requests + 1, counted + answer.count

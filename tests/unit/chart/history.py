@@ -6,7 +6,7 @@ A fake of server-side apply, for single fields. tests/cluster/test_connect_value
 from etcdmaint._chart.change import WantedObject, last_applied
 from etcdmaint._chart.decision import decide
 from etcdmaint._chart.fields import flatten, nest
-from etcdmaint._chart.model import CHART_MANAGER, RECORD, ChartValues
+from etcdmaint._chart.model import CHART_MANAGER, RECORD_ANNOTATION, ChartValues
 
 INTERVAL, CRON = "compaction.interval", "schedule.cron"
 EARLY, RESCUE = "quotaProtection.earlyCompaction", "quotaProtection.rescue"
@@ -32,7 +32,7 @@ class Connection:
             {"manager": manager, "operation": "Apply", "fieldsV1": self._fields_of(manager)}
             for manager in sorted(set().union(*self.owners.values()))
         ]
-        metadata = {"managedFields": entries, "annotations": {RECORD: self.record}}
+        metadata = {"managedFields": entries, "annotations": {RECORD_ANNOTATION: self.record}}
         return {"metadata": metadata, "spec": nest(self.fields)} if self.fields else {}
 
     def _fields_of(self, manager):
@@ -41,11 +41,13 @@ class Connection:
 
     def write(self, change):
         for path, who in self.owners.items():
-            who -= {CHART_MANAGER, *change.taken.get(path, ())}
+            who -= {CHART_MANAGER, *change.taken_over.get(path, ())}
         for path, value in change.applied.items():
             shared = self.owners[path] if self.fields.get(path) == value else set()
             self.fields[path], self.owners[path] = value, shared | {CHART_MANAGER}
-        self.owners |= {path: {name for name, _ in who} for path, who in change.returned.items()}
+        self.owners |= {
+            path: {name for name, _ in who} for path, who in change.restored_owners.items()
+        }
         self.fields = {path: value for path, value in self.fields.items() if self.owners[path]}
         self.record = change.record.model_dump_json(exclude_defaults=True)
 

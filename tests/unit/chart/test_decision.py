@@ -168,12 +168,12 @@ def test_the_values_of_a_policy(steps, expected):
 def test_a_patch_after_an_unchanged_value_stays_until_it_is_removed(kind, sync, patched):
     obj = kind(sync, patch(patched))
     check(obj, sync, obj.settings)
-    kept = sync(obj).kept
+    kept = sync(obj).kept_patches
     assert kept
     assert all(path in patched and text.startswith("person has") for path, text in kept.items())
     assert all(obj.owners[path] == {"person"} for path in patched.keys() & obj.fields.keys())
     patch(dict.fromkeys(patched))(obj)
-    assert not sync(obj).kept
+    assert not sync(obj).kept_patches
     assert obj.fields == kind(sync).fields
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from etcdmaint._chart.fields import owners
-from etcdmaint._chart.model import CHART_MANAGER, RECORD
+from etcdmaint._chart.model import CHART_MANAGER, RECORD_ANNOTATION
 from etcdmaint._chart.writes import KINDS
 from etcdmaint.kube.resources import FIELD_MANAGER
 from tests.unit.chart.fake_cluster import CONNECTION, Cluster
@@ -68,7 +68,7 @@ async def turn_off(connection):
     assert cluster.applied[CONNECTION].keys().isdisjoint(ON)
     patch(dict.fromkeys(ON))(connection)
     _, _, body = cluster.writes[-1]
-    connection.record = body["metadata"]["annotations"][RECORD]
+    connection.record = body["metadata"]["annotations"][RECORD_ANNOTATION]
 
 
 @pytest.mark.parametrize("between", ["nothing", "another off", "a Job without the host"])

@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 from etcdmaint.api.brake import BrakeScope
 from etcdmaint.cli import _advice_checks
 from etcdmaint.cli.runs.braking import BrakeRequest
-from etcdmaint.diagnosis._model.calls import Call, Verb
+from etcdmaint.diagnosis._model.calls import AdvisedCall, Verb
 
 
 def test_only_the_brake_itself_prints_its_note_on_helm(capsys):
@@ -18,7 +18,9 @@ def test_only_the_brake_itself_prints_its_note_on_helm(capsys):
     api.get.return_value = {"spec": {"validationActions": ["Deny"]}}
     connection = SimpleNamespace(named_kubernetes=SimpleNamespace(api=lambda: nullcontext(api)))
 
-    assert asyncio.run(_advice_checks._brake(connection, Call(Verb.BRAKE, brake=scope))) == ""
+    assert (
+        asyncio.run(_advice_checks._brake(connection, AdvisedCall(Verb.BRAKE, brake=scope))) == ""
+    )
     assert capsys.readouterr().err == ""
     asyncio.run(BrakeRequest(scope, 60.0).check(api))
     assert "this brake also blocks" in capsys.readouterr().err

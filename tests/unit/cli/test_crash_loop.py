@@ -20,13 +20,16 @@ class Pods:
     """Each runs for `life` seconds from its offset, and backs off for 300. etcd serves only with a majority."""
 
     def __init__(self, life, offsets, turn):
-        self.world, self.life, self.offsets = full(live=True), life, offsets
+        self.world, self.uptime_when_full, self.offsets = full(live=True), life, offsets
         self.statefulset = SimpleNamespace(pods="abc")
         for member in self.world.members.values():
             member.takes = turn
 
     def serves(self, at):
-        running = [(at - each) % (self.life + 300) < self.life for each in self.offsets]
+        running = [
+            (at - each) % (self.uptime_when_full + 300) < self.uptime_when_full
+            for each in self.offsets
+        ]
         return [each and sum(running) > 1 for each in running]
 
     async def kubelet(self, index, member):
@@ -68,7 +71,9 @@ def advised(monkeypatch):
 
     said = []
     monkeypatch.setattr(_crash_loop.CrashLoop, "_answers", answers)
-    monkeypatch.setattr(_crash_loop, "advise", lambda why, *_: said.append(why))
+    monkeypatch.setattr(
+        _crash_loop, "advise_rescue_without_probes", lambda why, *_: said.append(why)
+    )
     return said
 
 

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from etcdmaint import errors
-from etcdmaint.cli._way_advice import another_user, note_ways
+from etcdmaint.cli._source_flag_advice import another_user_advice, remember_source_flags
 from etcdmaint.cli.exits import advice_for, sentence
 from etcdmaint.cli.reports._certificates import for_wrong_name
 from etcdmaint.cli.reports.refusals import NEXT_STEPS, next_step
@@ -54,7 +54,7 @@ def hosting(tmp_path, monkeypatch):
         started.secret("root", {"password": b"outdated", **pair})
         started.statefulset()
         yield started
-    note_ways()
+    remember_source_flags()
 
 
 @pytest.fixture
@@ -92,8 +92,8 @@ def refused(run):
 
 @pytest.mark.parametrize("way", WAYS)
 def test_no_advice_for_any_failure_names_a_refused_flag(refused, way):
-    note_ways(way)
-    hints = [another_user(), for_wrong_name(SET_SERVER_NAME, "")[1], *map(sentence, ERRORS)]
+    remember_source_flags(way)
+    hints = [another_user_advice(), for_wrong_name(SET_SERVER_NAME, "")[1], *map(sentence, ERRORS)]
     hints += [advice_for(error.reason) for error in ERRORS]
     hints += [why.advice_beside(way) for why in Unreachable]
     # Only an EtcdConnection can be paused, and that advice replaces --connection.

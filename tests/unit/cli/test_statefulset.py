@@ -7,8 +7,8 @@ import aiohttp
 import click
 import pytest
 
-from etcdmaint.cli._pod_advice import repeat_flags
-from etcdmaint.cli._way_advice import note_ways
+from etcdmaint.cli._pod_advice import remember_statefulset_flags
+from etcdmaint.cli._source_flag_advice import remember_source_flags
 from etcdmaint.cli.runs._crash_loop import CrashLoop
 from etcdmaint.cli.source.connection import with_connection
 from etcdmaint.defrag._duration.turn_limit import Turn
@@ -16,7 +16,7 @@ from etcdmaint.defrag.record import MemberRow
 from etcdmaint.etcd.access import Login
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube._pods.credentials import name_to_verify
-from etcdmaint.kube._pods.state import life_when_full, state_of
+from etcdmaint.kube._pods.state import state_of, uptime_when_full
 from tests.controlplane.certificates import CertificateAuthority
 from tests.unit.clock import START
 from tests.unit.kube.hosting import BACKING_OFF, FLAG, RUNNING, Hosting, from_secret, variables
@@ -32,8 +32,8 @@ def hosting(tmp_path, monkeypatch):
     with Hosting(tmp_path) as started:
         monkeypatch.setenv("KUBECONFIG", str(started.kubeconfig))
         yield started
-    repeat_flags("")
-    note_ways()
+    remember_statefulset_flags("")
+    remember_source_flags()
 
 
 def reached(*flags, etcd="--statefulset=etcd"):
@@ -321,7 +321,8 @@ def test_only_a_pod_that_will_start_counts_as_restarting(state, stopped, restart
 )
 def test_probes_that_fail_under_nospace_are_known(probe, life):
     assert (
-        life_when_full({"spec": {"containers": [{"name": "etcd", "livenessProbe": probe}]}}) == life
+        uptime_when_full({"spec": {"containers": [{"name": "etcd", "livenessProbe": probe}]}})
+        == life
     )
 
 
@@ -329,7 +330,7 @@ def test_probes_that_fail_under_nospace_are_known(probe, life):
 def test_a_startup_probe_that_fails_holds_back_the_liveness_probe(path, life):
     startup = {"httpGet": {"path": path}, "failureThreshold": 30}
     container = {"name": "etcd", "livenessProbe": HEALTH, "startupProbe": startup}
-    assert life_when_full({"spec": {"containers": [container]}}) == life
+    assert uptime_when_full({"spec": {"containers": [container]}}) == life
 
 
 @pytest.mark.parametrize(

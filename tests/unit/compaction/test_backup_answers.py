@@ -10,7 +10,7 @@ from etcdmaint.cli.runs._stepping import why_steps_cannot_help
 from etcdmaint.cli.runs.compacting import compact_until_now, hold_round
 from etcdmaint.compaction.election import State
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health._backups import Backup, ask_for_backups, backup_of, backup_of_any
+from etcdmaint.health._backups import BackupState, ask_for_backups, backup_of, backup_of_any
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection.protector import Protection
@@ -153,13 +153,17 @@ def test_what_a_caller_does_on_an_answer(monkeypatch, caller, answer):
 @pytest.mark.parametrize(
     ("page", "stale", "after_commit"),
     [
-        (None, Backup.UNKNOWN, Backup.UNKNOWN),
-        (MemberMetrics(snapshot_streams=0, open_reads=3), Backup.NO, Backup.NO),
-        (MemberMetrics(snapshot_streams=1, open_reads=1), Backup.YES, Backup.YES),
-        (MemberMetrics(raft_snapshots_in_flight=1, misses_calls=True), Backup.YES, Backup.YES),
-        (MemberMetrics(misses_calls=True, open_reads=1), Backup.UNKNOWN, Backup.NO),
-        (MemberMetrics(misses_calls=True, open_reads=2), Backup.UNKNOWN, Backup.UNKNOWN),
-        (MemberMetrics(misses_calls=True), Backup.UNKNOWN, Backup.UNKNOWN),
+        (None, BackupState.UNKNOWN, BackupState.UNKNOWN),
+        (MemberMetrics(snapshot_streams=0, open_reads=3), BackupState.NO, BackupState.NO),
+        (MemberMetrics(snapshot_streams=1, open_reads=1), BackupState.YES, BackupState.YES),
+        (
+            MemberMetrics(raft_snapshots_in_flight=1, misses_calls=True),
+            BackupState.YES,
+            BackupState.YES,
+        ),
+        (MemberMetrics(misses_calls=True, open_reads=1), BackupState.UNKNOWN, BackupState.NO),
+        (MemberMetrics(misses_calls=True, open_reads=2), BackupState.UNKNOWN, BackupState.UNKNOWN),
+        (MemberMetrics(misses_calls=True), BackupState.UNKNOWN, BackupState.UNKNOWN),
     ],
 )
 def test_only_a_fresh_commit_lets_open_reads_rule_out_a_backup(page, stale, after_commit):
@@ -167,9 +171,13 @@ def test_only_a_fresh_commit_lets_open_reads_rule_out_a_backup(page, stale, afte
 
 
 def test_a_cluster_has_no_backup_only_if_no_member_may_have_one():
-    assert backup_of_any([Backup.NO, Backup.NO]) is Backup.NO
-    assert backup_of_any([Backup.NO, Backup.UNKNOWN]) is backup_of_any([]) is Backup.UNKNOWN
-    assert backup_of_any([Backup.UNKNOWN, Backup.YES]) is Backup.YES
+    assert backup_of_any([BackupState.NO, BackupState.NO]) is BackupState.NO
+    assert (
+        backup_of_any([BackupState.NO, BackupState.UNKNOWN])
+        is backup_of_any([])
+        is BackupState.UNKNOWN
+    )
+    assert backup_of_any([BackupState.UNKNOWN, BackupState.YES]) is BackupState.YES
 
 
 def test_writes_do_not_hurry_compact_into_a_backup_that_it_waits_for(monkeypatch):
@@ -275,9 +283,9 @@ def test_a_backup_that_begins_between_two_steps_is_found_before_the_next(monkeyp
 @pytest.mark.parametrize(
     ("seconds", "open_reads", "commits", "answer"),
     [
-        (0.01, [2, 2, 2, 2, 1], 4, Backup.NO),
-        (0.01, [2] * 20, 10, Backup.UNKNOWN),
-        (3, [2, 2, 1], 1, Backup.UNKNOWN),
+        (0.01, [2, 2, 2, 2, 1], 4, BackupState.NO),
+        (0.01, [2] * 20, 10, BackupState.UNKNOWN),
+        (3, [2, 2, 1], 1, BackupState.UNKNOWN),
     ],
 )
 def test_commits_are_repeated_only_while_they_are_quick(seconds, open_reads, commits, answer):

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdmaint.compaction._decision import ANY_HISTORY, Limit, Room, decide_room
+from etcdmaint.compaction._decision import ANY_HISTORY, CompactionRoom, RoomLimit, decide_room
 from etcdmaint.compaction._step_size import Backlog
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import Header, Member, MemberStatus
@@ -16,7 +16,7 @@ MIB = 1 << 20
 SMALL, LARGE = ValueSizes.of([(1000, 1000)]), ValueSizes.of([(MIB, 900)])
 HISTORY = Backlog(1000, 1000)
 # Each deleted revision copies three values of 1 MiB.
-TIGHT = Room(free=60 * MIB, in_use=900 * MIB, values=LARGE)
+TIGHT = CompactionRoom(free=60 * MIB, in_use=900 * MIB, values=LARGE)
 STATUS = MemberStatus(Header(1, 1), "3.7.0", 900 * MIB, 900 * MIB, 1, 1, 1, 1)
 
 
@@ -27,18 +27,22 @@ def disks(*free):
 CASES = {
     "no quota is known": ({"free": float("inf"), "in_use": None, "values": None}, 1000, None),
     "all that is in use fits": ({"free": 900 * MIB, "values": None}, 1000, None),
-    "the values are not measured": ({"values": None}, 0, Limit.QUOTA),
+    "the values are not measured": ({"values": None}, 0, RoomLimit.QUOTA),
     "small values": ({"values": SMALL}, 1000, None),
-    "large values": ({}, 20, Limit.QUOTA),
+    "large values": ({}, 20, RoomLimit.QUOTA),
     "they lie elsewhere": ({"beside": SMALL}, 1000, None),
-    "half is left for later": ({"step_share": 0.5}, 10, Limit.QUOTA),
-    "one revision needs more than half": ({"step_share": 0.5, "free": 4 * MIB}, 1, Limit.QUOTA),
-    "one revision is too much": ({"free": 2 * MIB}, 0, Limit.QUOTA),
-    "a snapshot": ({"snapshot_is_read": True}, 0, Limit.SNAPSHOT),
+    "half is left for later": ({"step_share": 0.5}, 10, RoomLimit.QUOTA),
+    "one revision needs more than half": ({"step_share": 0.5, "free": 4 * MIB}, 1, RoomLimit.QUOTA),
+    "one revision is too much": ({"free": 2 * MIB}, 0, RoomLimit.QUOTA),
+    "a snapshot": ({"snapshot_is_read": True}, 0, RoomLimit.SNAPSHOT),
     "a snapshot, and room": ({"snapshot_is_read": True, "values": SMALL}, 1000, None),
     "full": ({"is_full": True, "free": 0}, 1000, None),
     "full, with room on the disks": ({"is_full": True, "disks": disks(1000)}, 1000, None),
-    "full, and one disk is tight": ({"is_full": True, "disks": disks(1000, 900)}, 0, Limit.DISK),
+    "full, and one disk is tight": (
+        {"is_full": True, "disks": disks(1000, 900)},
+        0,
+        RoomLimit.DISK,
+    ),
     "full, with small values": ({"is_full": True, "disks": disks(9), "values": SMALL}, 1000, None),
 }
 
@@ -69,5 +73,5 @@ def test_history_that_is_not_counted_is_not_divided():
 )
 def test_a_disk_without_metrics_needs_room_for_the_copies_beside_a_snapshot(metrics, fits):
     disk = MemberDisk(Member(1, "m"), Disk(STATUS, metrics, 500 * MIB, 0))
-    room = Room(is_full=True, disks=[disk], values=ValueSizes.of([(MIB // 16, 14_400)]))
+    room = CompactionRoom(is_full=True, disks=[disk], values=ValueSizes.of([(MIB // 16, 14_400)]))
     assert decide_room(room, HISTORY).is_all is fits

@@ -3,19 +3,19 @@
 import pytest
 
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction._outcome import Outcome
-from etcdmaint.health._compacted import CompactionWitness
+from etcdmaint.compaction._announcements import AnnouncementTracker
+from etcdmaint.health._compacted import CompactionObserver
 from tests.unit.clock import START
 
 
 @pytest.mark.parametrize(("compacted", "is_done"), [(199, False), (200, True)])
 async def test_an_announcement_is_done_only_when_etcd_is_compacted_that_far(compacted, is_done):
-    outcome = Outcome(SystemClock())
-    witness = CompactionWitness()
-    witness.note(100, 300, 0.0)
+    outcome = AnnouncementTracker(SystemClock())
+    witness = CompactionObserver()
+    witness.record(100, 300, 0.0)
     await outcome.confirm(witness, None, 300.0, 300)
     outcome.announce(200, START)
-    witness.note(compacted, 300, 0.0)
+    witness.record(compacted, 300, 0.0)
     await outcome.confirm(witness, None, 300.0, 300)
     assert (outcome.is_current, outcome.at) == (is_done, START if is_done else None)
     assert outcome.revision == compacted

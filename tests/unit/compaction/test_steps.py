@@ -13,7 +13,7 @@ from etcdmaint.compaction._decision import decide_room
 from etcdmaint.compaction._steps import Backlog, SteppedCompaction
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
-from etcdmaint.storage._beside import ValuesBeside
+from etcdmaint.storage._adjacent_values import AdjacentValues
 from etcdmaint.storage.usage import size_of
 from tests.unit.compression.objects import entry
 
@@ -74,14 +74,14 @@ def large(revision):
 
 @pytest.mark.parametrize(("apart", "at_once"), [(2, 20), (1100, 6), (7000, 1)])
 def test_values_that_lie_far_apart_are_not_copied_at_once(apart, at_once):
-    beside = ValuesBeside(compacted=1, revision=21 * apart)
+    beside = AdjacentValues(compacted=1, revision=21 * apart)
     beside.take(large(n * apart) for n in range(1, 21))
     assert beside.sizes(0).count == 20
     assert beside.densest(0) == at_once * size_of(large(2))
 
 
 def test_only_values_near_a_deleted_revision_count():
-    beside = ValuesBeside(compacted=100, revision=200)
+    beside = AdjacentValues(compacted=100, revision=200)
     beside.take_before(map(large, range(2, 101)))
     # Revisions 151 and 152 deleted the keys of 50 and 150.
     beside.take(large(each) for each in range(2, 201) if each not in (50, 150, 151, 152))
@@ -90,7 +90,7 @@ def test_only_values_near_a_deleted_revision_count():
 
 @pytest.mark.parametrize(("version", "deleted", "count"), [(1, 0, 0), (100, 0, 200), (1, 100, 200)])
 def test_transactions_count_only_if_they_may_have_lost_a_key(version, deleted, count):
-    beside = ValuesBeside(compacted=1, revision=101)
+    beside = AdjacentValues(compacted=1, revision=101)
     beside.take(large(each) for each in range(2, 102) for _ in range(2))
     small = entry(b"s", b"", version=version, revision=101)
     beside.take([small._replace(create_revision=2 if version > 1 else 101)])
@@ -105,7 +105,7 @@ async def test_a_store_is_read_again_only_if_that_is_quick(monkeypatch, quota, r
     history = SimpleNamespace(revision=1701, compacted_revision=1, kept=1700)
     store = AsyncMock(**{"usage.return_value": usage, "read_beside.return_value": values})
     monkeypatch.setattr(_steps, "ask_any", AsyncMock(return_value=(None, [])))
-    monkeypatch.setattr(_steps, "uncompacted", AsyncMock(return_value=history))
+    monkeypatch.setattr(_steps, "read_voter_history", AsyncMock(return_value=history))
     monkeypatch.setattr(_steps, "wait_for_compaction", AsyncMock())
     member = AsyncMock(**{"range.return_value.count": 1700})
 

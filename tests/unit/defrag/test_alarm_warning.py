@@ -6,7 +6,7 @@ import pytest
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.defrag import alarms
-from etcdmaint.defrag._alarm_warning import AlarmLeft, Kept, warning
+from etcdmaint.defrag._alarm_warning import AlarmLeft, Blocker, alarm_warning
 from etcdmaint.defrag._locking.tickets import HOLD_MARK
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.errors import KubeError, MemberUnreachable
@@ -130,7 +130,7 @@ def test_what_a_member_says_at_the_end_decides_the_step(third, learner, step):
     )
     quotas = dict.fromkeys((1, 2, 3), 1000 * MIB)
     (found,) = alarms._obstacles((), seen, quotas, "", 0, HEADROOM_LIMIT)
-    assert step in warning(AlarmLeft(found.cause, found.text), REFERENCE)
+    assert step in alarm_warning(AlarmLeft(found.cause, found.text), REFERENCE)
 
 
 def test_a_full_disk_comes_before_the_size_of_the_file(scene):
@@ -169,9 +169,9 @@ def test_a_failure_without_the_alarm_and_the_command_line_do_not_warn(scene, ful
     assert scene.warnings == []
 
 
-@pytest.mark.parametrize("cause", Kept)
+@pytest.mark.parametrize("cause", Blocker)
 def test_each_cause_has_a_step_and_an_etcd_cluster_gets_no_connection_flag(cause):
-    told = warning(AlarmLeft(cause, "Armed"), "ns/EtcdCluster/etcd")
+    told = alarm_warning(AlarmLeft(cause, "Armed"), "ns/EtcdCluster/etcd")
     assert len(told) > len("Armed. ")
     assert "--connection" not in told
 

@@ -7,12 +7,12 @@ import pytest
 
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.result import Verdict
-from etcdmaint.defrag._cluster.inputs import FileGrowth, Inputs
+from etcdmaint.defrag._cluster.inputs import FileGrowth, MemberInputs
 from etcdmaint.defrag._presence import Presence
 from etcdmaint.defrag.rule import MemberSizes, Rule
 from etcdmaint.defrag.run import LeaderTransfer
 from etcdmaint.defrag.sweep import Sweep
-from etcdmaint.health._leases import Leases
+from etcdmaint.health._leases import LeaseSample
 
 from .pretended import MIB, QUOTA, PretendedCluster, Process, World, now, timeless
 
@@ -196,7 +196,7 @@ def test_a_short_turn_keeps_leadership_once_a_backup_is_ruled_out(
     monkeypatch, reads, nospace, transfers
 ):
     # As leases do that outlast the turn, and not a backup.
-    monkeypatch.setattr(Leases, "outlast", lambda leases, _: leases.snapshots_seen)
+    monkeypatch.setattr(LeaseSample, "outlast", lambda leases, _: leases.snapshots_seen)
     scene = Uncounted(reads, nospace=nospace)
     scene.world.resize(100 * MIB, 10 * MIB)
     state = scene.run(leader_transfer=LeaderTransfer.AUTO, rule=Rule(all=True))
@@ -214,8 +214,10 @@ def test_nospace_ends_the_wait():
 @pytest.mark.parametrize(("rate", "verdict"), [(0.1, Verdict.WAIT), (1, Verdict.GO)])
 def test_a_file_that_would_fill_meanwhile_ends_the_wait(rate, verdict):
     file = FileGrowth(100 * MIB, 900 * MIB, rate * MIB)
-    it = Inputs(name="m", sizes=MemberSizes(QUOTA - 100 * MIB, 1000 * MIB, QUOTA), files=(file,))
-    assert quota.open_read(it, 200).verdict is verdict
+    it = MemberInputs(
+        name="m", sizes=MemberSizes(QUOTA - 100 * MIB, 1000 * MIB, QUOTA), files=(file,)
+    )
+    assert quota.check_open_read(it, 200).verdict is verdict
 
 
 def test_the_waits_cost_no_member_its_turn_before_the_deadline():
@@ -237,8 +239,10 @@ def test_its_own_read_is_followed_to_its_end_at_either_listener(counted, calls):
 
 
 def test_a_long_turn_is_judged_without_a_backup_once_that_is_ruled_out(monkeypatch):
-    judged, judge = [], quota.leader
-    monkeypatch.setattr(quota, "leader", lambda it, by: judged.append(by.leases) or judge(it, by))
+    judged, judge = [], quota.check_leader
+    monkeypatch.setattr(
+        quota, "check_leader", lambda it, by: judged.append(by.leases) or judge(it, by)
+    )
     scene = Uncounted({}, takes=8.0)
     scene.world.resize(1700 * MIB, 1200 * MIB)
     scene.run(leader_transfer=LeaderTransfer.AUTO, rule=Rule(all=True))

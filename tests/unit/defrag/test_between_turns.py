@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.defrag.record import Ending
 from etcdmaint.health._lease_sample import TRANSFER_KEY
-from etcdmaint.health._leases import Leases
+from etcdmaint.health._leases import LeaseSample
 
 from . import pretended
 from .interference import Scene
@@ -50,7 +50,7 @@ def test_a_member_is_judged_by_its_sizes_after_a_compaction():
 
 def test_a_transfer_that_prolongs_keys_is_recorded_before_it_is_asked_for(monkeypatch):
     """D31: later runs must not prolong them again."""
-    monkeypatch.setattr(Leases, "rest", 3600)
+    monkeypatch.setattr(LeaseSample, "seconds_until_prolonged_expire", 3600)
     scene = Scene()
     scene.before("move leader", when=lambda: TRANSFER_KEY in scene.world.keys)
     scene.run()

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdmaint.defrag._member.compactions import Compactions
+from etcdmaint.defrag._member.compactions import CompactionWaits
 from etcdmaint.defrag.run import Timing
 from etcdmaint.etcd.metrics import MemberMetrics
 from tests.unit.clock import FakeClock
@@ -16,7 +16,7 @@ async def left_after(looks):
     """Look at a member every ten seconds, and return how much longer the last may be waited for."""
     clock = FakeClock(stepped=True)
     timing = Timing(settle_limit=300.0)
-    compactions = Compactions(Mock(clock=clock, timing=timing, is_rescue=False), view=None)
+    compactions = CompactionWaits(Mock(clock=clock, timing=timing, is_rescue=False), view=None)
     for member_id, busy in looks:
         if (member_id, busy) == BEGINS:
             compactions.stop_waiting()

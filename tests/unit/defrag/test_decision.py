@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.defrag._checks import quota as rules
-from etcdmaint.defrag._cluster.inputs import FileGrowth, Inputs, Transfer
-from etcdmaint.health._leases import Lease, Leases
+from etcdmaint.defrag._cluster.inputs import FileGrowth, MemberInputs, TransferInputs
+from etcdmaint.health._leases import Lease, LeaseSample
 from tests.unit.defrag.steps import POINT, QUOTA, YOUNG, action_of, sizes
 
 
@@ -21,26 +21,30 @@ def events(points, *others, **changes):
     """A steady flow that expires after an hour."""
     size = points * POINT / 60
     flow = (Lease(ttl=3600, age=60 * n + 30, size=size, of_kubernetes=True) for n in range(60))
-    return Leases((*flow, *others), 60, **changes)
+    return LeaseSample((*flow, *others), 60, **changes)
 
 
 def leader(leases, **more):
-    return {"transfer": Transfer(leases=leases, blocked=20, **more)}
+    return {"transfer": TransferInputs(leases=leases, blocked=20, **more)}
 
 
 def decide(transfer=None, **observed):
     """Ask the rule that the scene is about."""
-    inputs = Inputs(name="m1", **observed)
+    inputs = MemberInputs(name="m1", **observed)
     if transfer:
-        return rules.leader(inputs, transfer)
-    return rules.writes(inputs) if inputs.compaction_wait is None else rules.compaction(inputs)
+        return rules.check_leader(inputs, transfer)
+    return (
+        rules.check_writes(inputs)
+        if inputs.compaction_wait is None
+        else rules.check_compaction(inputs)
+    )
 
 
 PERSON, BURST, COMPACTS = {"of_policy": False}, {"burst": True}, {"compaction_wait": 200}
 MIGRATION = PERSON | {"waits_for_writes": True}
 PATRONI = Lease(ttl=30, age=4, size=200, renewed_at=10)
 API_SERVER = Lease(ttl=15, age=4, size=200, of_kubernetes=True)
-BEGUN = Leases(events(60).sample[:10])
+BEGUN = LeaseSample(events(60).sample[:10])
 # The action, its reason, and the reasons of the warnings.
 TABLE = {
     "quiet": ({}, "BEGIN"),
@@ -72,7 +76,7 @@ TABLE = {
         COMPACTS | sizes(100, 50) | {"full": True, "due": False},
         "WAIT Compacting",
     ),
-    "no leases": (leader(Leases()), "MOVE_LEADER"),
+    "no leases": (leader(LeaseSample()), "MOVE_LEADER"),
     "leases unread": (leader(None), "MOVE_LEADER"),
     "Events with room": (leader(events(30)), "MOVE_LEADER"),
     "Events with room, Auto": (leader(events(30), may_stay=True), "MOVE_LEADER"),
@@ -145,9 +149,12 @@ TABLE = {
         "MOVE_LEADER ExpiringKeys !ExpiringKeys",
     ),
     "prolonged, a person": (PERSON | leader(events(5, moved_ago=600)), "MOVE_LEADER"),
-    "perhaps kept alive": (leader(Leases((YOUNG,)), watched=15), "WAIT WatchingLeader"),
-    "never renewed": (leader(Leases((YOUNG,)), watched=math.inf), "SKIP ExpiringKeys"),
-    "kept alive": (leader(Leases((replace(YOUNG, renewed_at=20),), moved_ago=5)), "MOVE_LEADER"),
+    "perhaps kept alive": (leader(LeaseSample((YOUNG,)), watched=15), "WAIT WatchingLeader"),
+    "never renewed": (leader(LeaseSample((YOUNG,)), watched=math.inf), "SKIP ExpiringKeys"),
+    "kept alive": (
+        leader(LeaseSample((replace(YOUNG, renewed_at=20),), moved_ago=5)),
+        "MOVE_LEADER",
+    ),
 }
 
 

@@ -10,7 +10,7 @@ from etcdmaint.defrag.record import Ending
 from etcdmaint.errors import ConnectionLost, RPCTimeout
 from etcdmaint.etcd.metrics import Durations
 from etcdmaint.health._lease_sample import LeaseSampler
-from etcdmaint.health._leases import Lease, Leases
+from etcdmaint.health._leases import Lease, LeaseSample
 from tests.unit.health.observations import MIB, with_status
 
 from .pretended import PretendedClient, PretendedCluster, Process, World, now, timeless
@@ -96,7 +96,9 @@ def test_a_policy_does_not_wait_for_the_keys_that_its_first_attempt_has_prolonge
     scene, monkeypatch
 ):
     async def sample(*_):
-        return Leases((Lease(ttl=3600, age=1, size=100),), moved_ago=1 if scene.targets else None)
+        return LeaseSample(
+            (Lease(ttl=3600, age=1, size=100),), moved_ago=1 if scene.targets else None
+        )
 
     monkeypatch.setattr(LeaseSampler, "sample", sample)
     assert scene.run(RETURNS, waits_for_room=True).state.defragmented == 3
@@ -122,10 +124,10 @@ def test_auto_stays_for_a_short_block_only_if_no_lease_is_at_risk(
     async def sample(*_):
         if leases is None:
             raise TIMEOUT
-        return Leases(tuple(leases))
+        return LeaseSample(tuple(leases))
 
     monkeypatch.setattr(LeaseSampler, "sample", sample)
-    monkeypatch.setattr(LeaseSampler, "look_again", sample)
+    monkeypatch.setattr(LeaseSampler, "check_renewals", sample)
     for member in scene.world.members.values():
         member.takes = seconds
     assert scene.run(leader_transfer=LeaderTransfer.AUTO).state.defragmented == 3

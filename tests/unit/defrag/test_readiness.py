@@ -8,9 +8,9 @@ import pytest
 
 from etcdmaint.defrag._checks.checklist import READY
 from etcdmaint.defrag._checks.context import Candidate, run_checks
-from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
+from etcdmaint.defrag._cluster.inputs import MemberInputs, TransferInputs
 from etcdmaint.defrag.record import Outcome, Role
-from etcdmaint.health._leases import Leases
+from etcdmaint.health._leases import LeaseSample
 from tests.unit.defrag.steps import POINT, YOUNG, action_of, sizes
 from tests.unit.health.observations import with_status
 
@@ -23,13 +23,15 @@ async def watch(lease=YOUNG, renewed_after=math.inf, stopped=False, **moment):
         assert now() < 60, "the leases are watched without end"
         await scene.sleep(0.01)
         seen = replace(lease, renewed_at=20) if now() >= renewed_after else lease
-        return Transfer(leases=Leases((seen,)), blocked=20, watched=now())
+        return TransferInputs(leases=LeaseSample((seen,)), blocked=20, watched=now())
 
     scene = Scene()
     scene.world.stopping = stopped
     lock = Mock(deps=scene.dependencies())
     lock.view.first = None
-    lock.view.load.inputs.return_value = Inputs(name="m1", expected=20, **sizes(83, 55), **moment)
+    lock.view.load.inputs.return_value = MemberInputs(
+        name="m1", expected=20, **sizes(83, 55), **moment
+    )
     it = Candidate(lock, turns=None)
     it.leadership.observe = observe
     it.compactions.wait_left = AsyncMock(return_value=None)

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.defrag._duration.turn_limit import Probe, Probes
-from etcdmaint.defrag._member.control_plane import ControlPlane
+from etcdmaint.defrag._member.control_plane import ControlPlaneFinder
 from etcdmaint.errors import ConnectionLost
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.target import Controllers
@@ -126,6 +126,6 @@ def test_the_outcome_is_saved_before_controllers_are_looked_for(monkeypatch):
         saved.append(world.state.defragmented)
         return True
 
-    monkeypatch.setattr(ControlPlane, "is_stored", is_stored)
+    monkeypatch.setattr(ControlPlaneFinder, "is_stored", is_stored)
     state = timeless(Process(world, "1", liveness=Probes()).sweep().run()).state
     assert (saved, EXITED in state.message) == ([1], True)

@@ -2,7 +2,7 @@
 
 from etcdmaint.compaction.manual import History
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._model.pace import Signs, Watch, pace_of
+from etcdmaint.diagnosis._model.pace import GrowthSigns, TurnoverActivity, pace_of
 from etcdmaint.diagnosis.summary import ClusterSummary
 from etcdmaint.diagnosis.time_left import _deadline
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -25,7 +25,7 @@ def seen(
     put=0, rounds=1000, timed=True, defragmented=0, **facts,
 ):  # fmt: skip
     """Diagnose 500 MiB of live data and `old` MiB, while `rate` MiB a second replace values."""
-    now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
+    now = TurnoverActivity(clock := Stopwatch(), Keyspace(), lambda *_: None)
     value = bytes(int(rate * MIB // 10))
     now.add(KeyValue(b"/a/b", value, 2, 1, 10**6 + n) for n in range(50))
     clock.seconds = 5.0
@@ -44,7 +44,7 @@ def seen(
         process_start=NOW - uptime, last_compaction=NOW - ago if count and timed else None,
         compactions=count, put_bytes=round(put * MIB), defrag_count=defragmented,
     )  # fmt: skip
-    signs = Signs(
+    signs = GrowthSigns(
         before=metrics, after=metrics, at=NOW, live=500 * MIB, old=old * MIB, kubernetes=kubernetes,
         may_be_protected=facts.get("protected", False) is not False,
     )  # fmt: skip

@@ -71,9 +71,9 @@ MOMENT = (
 
 STEPS = {
     "cures._prevention": ["Its callers are listed."],
-    "cures.compaction": [API_SERVER, filling("--auto-compaction-retention=")],
-    "cures.of_history": [filling()],
-    "cures.quota": [Followed("test_a_quota_that_a_file_does_not_tell_is_doubled", "double their")],
+    "cures.regular_compaction_step": [API_SERVER, filling("--auto-compaction-retention=")],
+    "cures.history_steps": [filling()],
+    "cures.raise_quota_step": [Followed("test_a_quota_that_a_file_does_not_tell_is_doubled", "double their")],
     "cures._setting_quota": [
         Followed(filling().test.replace("history", "new keys"), r"raise --quota-backend-bytes to \d+"),
     ],
@@ -81,7 +81,7 @@ STEPS = {
         LOOK, API_SERVER, "It is `connect`, which tests/node runs, and then the patch before it.",
         "It is the patch before it, in words.", protected("Turn on.*If it no longer runs"),
     ],
-    "cures.policy": [
+    "cures.defrag_policy_step": [
         LOOK,
         Followed("test_with_a_policy_it_is_looked_after_and_to_renew_changes_nothing_of_that"),
     ],
@@ -89,11 +89,11 @@ STEPS = {
         "It states a cost of the next step, so there is nothing to carry out.",
         *[Followed("test_the_advice_of_diagnose_keeps_the_leader")] * 2,
     ],
-    "membership.voters": [
+    "membership.voter_findings": [
         Followed("test_a_learner_is_promoted_where_that_gives_an_odd_number", "member promote")
     ],
-    "membership.distant_leader": [NETWORK],
-    "membership.strays": [removed("leave it out"), removed("To bring it back")],
+    "membership.distant_leader_findings": [NETWORK],
+    "membership.stray_endpoint_findings": [removed("leave it out"), removed("To bring it back")],
     "brake.brake_now": [WARNING, flood("helm upgrade"), flood("etcdmaint brake")],
     "brake.brake_in_rescue": [flood("rescue --brake")],
     "conclusions._failed_checks": ["See TABLES."],
@@ -186,7 +186,7 @@ STEPS = {
         Followed("test_a_rescue_waits_for_pods_that_all_back_off_at_its_start_and_in_its_middle"),
         LOOK,
     ],
-    "no_etcd.none_found": [
+    "no_etcd.no_etcd_finding": [
         AGAIN,
         Followed("test_where_etcd_is_out_of_reach_the_api_server_tells_what_it_knows"),
         "It needs the provider of a managed cluster.",
@@ -194,8 +194,8 @@ STEPS = {
     ],
     "reclaim._defragmentation": [learner("etcdmaint defrag")],
     "space_steps.while_writable": [leak("etcdmaint top")],
-    "reclaim.compaction": [AGAIN, HISTORY],
-    "snapshots.ending": [backup("stop the backup"), AGAIN],
+    "reclaim.compact_once_step": [AGAIN, HISTORY],
+    "snapshots.steps_to_end_snapshot": [backup("stop the backup"), AGAIN],
     "members.before_restart": ["It says why the step before it comes first."],
     "causes._READ_SNAPSHOT": [
         Followed("test_bytes_that_no_key_explains_are_called_so_and_a_snapshot_explains_them")
@@ -204,14 +204,14 @@ STEPS = {
     "findings.Facts": ["Its callers are listed."],
     "writers.stop_before_rescue": ["It is the next step, before the rescue."] * 3,
     "writers.stop_while_full": [CLIENT, CLIENT],
-    "writers.stop": [
+    "writers.stop_writer_step": [
         Followed("test_a_watch_that_misses_the_writer_blames_nobody_and_top_finds_it"),
         flood("Stop scanner"),
     ],
     "purge_steps._deletion": [leak("Have the application"), CLIENT],
     "purge_steps._purge": [Followed("test_helms_history_is_deleted_and_its_release_stays", "superseded")],
     "deletion._lasting": [CLIENT, CLIENT],
-    "deletion.request_limit": [CLIENT],
+    "deletion.certificate_request_limit_steps": [CLIENT],
     "space_steps._pruning": [CLIENT],
     "deletion._EVENT_TTL": [CLIENT],
     "deletion._HISTORY_MAX": [CLIENT],
@@ -227,7 +227,9 @@ STEPS = {
     "volume._enlarge": [volume("Enlarge the volume")],
     "volume._delete_leftovers": [volume("Delete .*db.tmp")],
     "volume.after_failed_copy": ["It joins the two steps above, which are followed."],
-    "volume.of_directory": ["It is _volume._delete_leftovers for a member that has stopped.", MACHINE],
+    "volume.data_directory_findings": [
+        "It is _volume._delete_leftovers for a member that has stopped.", MACHINE,
+    ],
     "volume.on_full_directory": [MACHINE],
     "values._KEEP": [WARNING],
     "values._SAME_FILE": [LOOK],

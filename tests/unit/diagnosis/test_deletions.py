@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint._purge.disposal import disposal_by_references
-from etcdmaint._purge.kin import Kin, Traits
+from etcdmaint._purge.kin import Kin, SampledObject
 from etcdmaint._purge.outline import outline_of
 from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.compression.resources import Keyspace, Location
@@ -168,7 +168,7 @@ def request(number, certificate):
             "conditions": [{"type": "Ready", "status": "True", "reason": "Issued"}],
         },
     }
-    return Traits(at, 1000, outline_of(at, json.dumps(value).encode()))
+    return SampledObject(at, 1000, outline_of(at, json.dumps(value).encode()))
 
 
 @pytest.mark.parametrize(("certificates", "is_named"), [(3, True), (30, False)])

@@ -13,7 +13,7 @@ import pytest
 from etcdmaint import diagnosis
 from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.defrag.rule import MemberSizes, Rule, evaluate
-from etcdmaint.diagnosis._model.calls import SPARSE, Verb
+from etcdmaint.diagnosis._model.calls import ADVISED_DEFRAG_RULE, Verb
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis._model.route import GUEST_KUBECONFIG, UNPROVEN
 from etcdmaint.diagnosis.findings import Facts, Role, State
@@ -393,7 +393,7 @@ def all_is_printed_only_where_the_rule_may_skip_a_member(case):
             in_use = min(in_use, 4 * kept)
         sizes = MemberSizes(member.db_size, in_use, member.quota)
         yield evaluate(rule, sizes)[0]
-        yield rule.all is not evaluate(SPARSE, sizes)[0]
+        yield rule.all is not evaluate(ADVISED_DEFRAG_RULE, sizes)[0]
 
 
 def commands(case):

@@ -8,7 +8,7 @@ import pytest
 
 from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.cli.reports.html_report import render
-from etcdmaint.diagnosis._model.pace import HOUR, Kept, Pace
+from etcdmaint.diagnosis._model.pace import HOUR, Pace, RetentionEstimate
 from etcdmaint.diagnosis.findings import Evidence, Role, State
 from etcdmaint.health.result import CheckName
 from tests.unit.diagnosis.diagnosing import EVENTS, FULL, MIB, etcd
@@ -17,7 +17,7 @@ from tests.unit.health.volumes import volume
 
 READINGS = Evidence("/gauges/", "", "/gauges/host-*", "", 60, 1160 * MIB, 100)
 REPORTS = Evidence("reports.example.com", "policy", "report-*", "warden", 40, 60 * MIB, 85)
-A_WEEK = Kept(168 * HOUR, 169 * HOUR, "it is compacted about every 1h", regular=True)
+A_WEEK = RetentionEstimate(168 * HOUR, 169 * HOUR, "it is compacted about every 1h", regular=True)
 
 
 def pace(rate, kept):
@@ -46,7 +46,7 @@ def test_a_week_of_history_stays_if_a_defragmentation_makes_room():
         {"copy_is_too_large": True},
         {"kubernetes": True},
         {"never_compacted": 900_000},
-        {"pace": pace(MIB // 8, Kept(0, 4 * HOUR, "its last compaction was 2h ago"))},
+        {"pace": pace(MIB // 8, RetentionEstimate(0, 4 * HOUR, "its last compaction was 2h ago"))},
     ],
     ids=["a tight disk", "a tight probe", "controllers", "never compacted", "writes refill it"],
 )

@@ -19,7 +19,7 @@ from etcdmaint.etcd.snapshot.data_directory import MemberFiles
 from etcdmaint.etcd.snapshot.wal import WriteAheadLog
 from etcdmaint.etcd.types import Member
 from etcdmaint.health.quota import is_full
-from etcdmaint.host._installers import TABLE
+from etcdmaint.host._installers import INSTALLER_BY_PROFILE
 from tests.unit.diagnosis.diagnosing import FULL, MIB, down, member
 
 GIB = 1 << 30
@@ -44,7 +44,7 @@ def file_of(profile="k3s", contents="events", servers=1, free=100 * GIB, size=20
         directory_disk=MeasuredDisk(free, wal=400 * MIB),
         flags=f"--profile={profile}",
         profile=profile,
-        installer=TABLE.get(profile),
+        installer=INSTALLER_BY_PROFILE.get(profile),
         kubernetes=True,
         deletable_in_etcd={"events": "/registry"},
         **CONTENTS[contents],
@@ -97,13 +97,13 @@ def test_a_quota_is_raised_only_as_far_as_the_disk_holds_the_file_twice(free, qu
 
 @pytest.mark.parametrize("free", [100, 6], ids=["roomy disk", "tight disk"])
 def test_a_larger_quota_that_waits_for_a_restart_is_not_lowered(free):
-    installer = replace(TABLE["k3s"], pending_quota=8 * GIB)
+    installer = replace(INSTALLER_BY_PROFILE["k3s"], pending_quota=8 * GIB)
     facts = replace(file_of(free=free * GIB), installer=installer)
     assert f"quota-backend-bytes={8 * GIB}]" in commands(facts)
 
 
 def test_a_running_member_keeps_a_larger_quota_that_waits_for_a_restart():
-    installer = replace(TABLE["k3s"], pending_quota=8 * GIB)
+    installer = replace(INSTALLER_BY_PROFILE["k3s"], pending_quota=8 * GIB)
     facts = replace(file_of(contents="reports"), file=None, installer=installer)
     assert f"quota-backend-bytes={8 * GIB}]" in commands(facts)
 
@@ -140,7 +140,7 @@ def test_a_rescue_that_may_find_no_alarm_says_what_to_do_then(profile, is_stored
 
 
 def test_no_etcd_is_run_without_a_safe_configuration():
-    row = TABLE["k3s"]
+    row = INSTALLER_BY_PROFILE["k3s"]
     facts = replace(file_of(), installer=replace(row, server=replace(row.server, etcd_config="")))
     assert not re.search("--config-file|systemctl stop", commands(facts))
 
@@ -153,7 +153,7 @@ def test_what_is_not_disposable_is_only_shown():
 @pytest.mark.parametrize("profile", ["k3s", "rke2", "talos"])
 def test_a_running_etcd_gets_its_installers_words_too(profile):
     first = steps(replace(file_of(profile, "reports"), file=None, directory_disk=None))[0]
-    row = TABLE[profile]
+    row = INSTALLER_BY_PROFILE[profile]
     assert row.words_for(4 * GIB) in first.text
     assert (row.restart in first.notes[0], first.command) == (True, row.command_for(4 * GIB))
 
@@ -161,11 +161,14 @@ def test_a_running_etcd_gets_its_installers_words_too(profile):
 def without_majority(profile):
     gone = (replace(down(name), unreachable=Unreachable.REFUSED) for name in ("m1", "m2"))
     return Facts(
-        members=(member(), *gone), majority=False, profile=profile, installer=TABLE.get(profile)
+        members=(member(), *gone),
+        majority=False,
+        profile=profile,
+        installer=INSTALLER_BY_PROFILE.get(profile),
     )
 
 
-@pytest.mark.parametrize("profile", [*TABLE, "k0s"])
+@pytest.mark.parametrize("profile", [*INSTALLER_BY_PROFILE, "k0s"])
 @pytest.mark.parametrize(("size", "state"), [(2048, State.READ_ONLY), (500, State.NO_MAJORITY)])
 def test_a_reset_is_offered_only_if_the_file_has_room(profile, size, state):
     asked = without_majority(profile)
@@ -191,7 +194,7 @@ def test_an_old_alarm_in_a_file_with_room_says_nothing_of_a_cluster_that_works()
     assert with_file(told, asked, file_of(servers=3, size=500))[0] is told
 
 
-@pytest.mark.parametrize("profile", TABLE)
+@pytest.mark.parametrize("profile", INSTALLER_BY_PROFILE)
 def test_a_full_file_does_not_hide_that_members_are_missing(profile):
     asked = without_majority(profile)
     told = conclude(asked, 1.0)
@@ -207,7 +210,9 @@ def test_the_quota_of_a_member_that_answers_is_not_lowered():
 
 def test_the_quota_of_a_member_that_answers_does_not_lower_one_that_waits_for_a_restart():
     asked = replace(without_majority("k3s"), members=(member("m1", quota=4096), down("m2")))
-    file = replace(file_of(servers=3), installer=replace(TABLE["k3s"], pending_quota=8 * GIB))
+    file = replace(
+        file_of(servers=3), installer=replace(INSTALLER_BY_PROFILE["k3s"], pending_quota=8 * GIB)
+    )
     found, _ = with_file(conclude(asked, 1.0), asked, file)
     assert f"quota-backend-bytes={8 * GIB}]" in found.plan.steps[0].command
 
@@ -233,14 +238,14 @@ def test_the_file_of_a_removed_member_says_nothing_of_the_clusters_space():
         assert not any(each.command for each in found.plan.steps)
 
 
-@pytest.mark.parametrize("profile", TABLE)
+@pytest.mark.parametrize("profile", INSTALLER_BY_PROFILE)
 @pytest.mark.parametrize("servers", [1, 3])
 def test_the_others_are_asked_before_anything_is_done_for_one_file(profile, servers):
     first = steps(file_of(profile, servers=servers))[0]
     assert (f"etcdmaint status --profile={profile}" in str(first.warnings)) is (servers > 1)
 
 
-@pytest.mark.parametrize("profile", [*TABLE, ""])
+@pytest.mark.parametrize("profile", [*INSTALLER_BY_PROFILE, ""])
 def test_a_new_cluster_is_never_forced_from_a_file(profile):
     (step,) = (each for each in steps(without_majority(profile)) if "--force-new" in each.text)
     assert ("never in a configuration file" in step.text, step.notes) == (True, ())

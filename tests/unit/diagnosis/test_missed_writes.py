@@ -6,9 +6,13 @@ import pytest
 
 from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._meaning.missed_writes import Measured, what_was_missed, without_bystanders
+from etcdmaint.diagnosis._meaning.missed_writes import (
+    MeasuredWrites,
+    what_was_missed,
+    without_minor_writers,
+)
 from etcdmaint.diagnosis._model.growth import MemberGrowth
-from etcdmaint.diagnosis._model.pace import Kept, Pace, Watch
+from etcdmaint.diagnosis._model.pace import Pace, RetentionEstimate, TurnoverActivity
 from etcdmaint.diagnosis.evidence import with_writers
 from etcdmaint.etcd.types import KeyValue
 from tests.unit.diagnosis.diagnosing import MIB, etcd
@@ -20,17 +24,21 @@ SIZE = 1000
 
 def watched(*, skipped, put, in_use, **facts):
     """Watch 1,000 writes of agents in five seconds. `put` and `in_use` are the measured MiB."""
-    watch = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
+    watch = TurnoverActivity(clock := Stopwatch(), Keyspace(), lambda *_: None)
     keys = (b"/fleet/%d" % (n % 10) for n in range(1000))
     watch.add(KeyValue(key, bytes(SIZE - 8), 2, 1, n) for n, key in enumerate(keys, start=2))
     watch.skip_to(watch.last + skipped)
     clock.seconds = 5.0
     pace = Pace(
-        1900 * MIB, 0, in_use * MIB / 5, 0, Kept(3600, 3600, "nothing has compacted it yet")
+        1900 * MIB,
+        0,
+        in_use * MIB / 5,
+        0,
+        RetentionEstimate(3600, 3600, "nothing has compacted it yet"),
     )
     seen = with_writers(etcd(148, 148, 100, 48, pace=pace, **facts), watch)
-    measured = Measured(seconds=5.0, put=put and put * MIB, in_use=in_use * MIB)
-    found = without_bystanders(seen, watch, measured)
+    measured = MeasuredWrites(seconds=5.0, put=put and put * MIB, in_use=in_use * MIB)
+    found = without_minor_writers(seen, watch, measured)
     return replace(found, unknown=tuple(what_was_missed(found, watch)))
 
 

@@ -6,7 +6,13 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._model.pace import Kept, Pace, Signs, Watch, pace_of
+from etcdmaint.diagnosis._model.pace import (
+    GrowthSigns,
+    Pace,
+    RetentionEstimate,
+    TurnoverActivity,
+    pace_of,
+)
 from etcdmaint.diagnosis._remedies import cures
 from etcdmaint.diagnosis.examination import _by_bytes
 from etcdmaint.diagnosis.findings import Facts, State
@@ -52,7 +58,7 @@ def test_a_long_retention_may_not_have_had_its_first_round():
 
 @pytest.mark.parametrize(("minutes", "doubt"), [(15, False), (180, True)])
 def test_the_writer_of_a_leak_is_named(minutes, doubt):
-    pace = Pace(1500 * MIB, 25 * MIB / minutes, 0, 0, Kept(600, 600, ""))
+    pace = Pace(1500 * MIB, 25 * MIB / minutes, 0, 0, RetentionEstimate(600, 600, ""))
     found = diagnosed(
         member(size=548, in_use=548),
         live=540 * MIB,
@@ -166,10 +172,10 @@ def test_new_keys_alone_leave_no_history():
         history=None, compacted_at=None, compaction="",
     )  # fmt: skip
     for count in range(90, 110):
-        now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
+        now = TurnoverActivity(clock := Stopwatch(), Keyspace(), lambda *_: None)
         now.add(KeyValue(b"/a/%d" % n, b"x" * 900, 1, n, n) for n in range(1, count))
         clock.seconds = 5.003
-        pace = pace_of(report, now, Signs())
+        pace = pace_of(report, now, GrowthSigns())
         assert pace.live_rate > 0 == pace.history_rate
 
 
@@ -179,13 +185,13 @@ def watched(entries):
         cluster_id=1, members=(member(size=1024, in_use=1024),), alarms=(), lock=None, lock_error=None,
         read_error=None, history=None, compacted_at=None, compaction="",
     )  # fmt: skip
-    now = Watch(clock := Stopwatch(), Keyspace(), lambda *_: None)
+    now = TurnoverActivity(clock := Stopwatch(), Keyspace(), lambda *_: None)
     now.add(
         KeyValue(key, bytes(size), version, n, n, lease)
         for n, (key, size, version, lease) in enumerate(entries, 1)
     )
     clock.seconds = 5.0
-    return pace_of(report, now, Signs())
+    return pace_of(report, now, GrowthSigns())
 
 
 @pytest.mark.parametrize("key", [b"/jobs/%d/result", b"/app/jobs/%d/result", b"app/jobs/%d/result"])
@@ -212,7 +218,7 @@ def test_an_api_server_that_has_held_no_round_is_not_expected_to_compact():
 
 
 def test_a_shorter_retention_is_kept_also_where_the_keys_were_not_counted():
-    assert "this or less already" in cures.compaction(Facts(members=(member(),))).text
+    assert "this or less already" in cures.regular_compaction_step(Facts(members=(member(),))).text
 
 
 def test_a_long_retention_that_fits_is_kept():
@@ -230,9 +236,11 @@ def test_a_shorter_setting_is_kept_where_a_full_etcd_has_stopped_compacting(kube
 
 
 def test_the_retention_does_not_drop_to_the_shortest_beside_much_live_data():
-    pace = Pace(room=0, live_rate=0, history_rate=20_000, history=0, kept=Kept(0, DAY, ""))
+    pace = Pace(
+        room=0, live_rate=0, history_rate=20_000, history=0, kept=RetentionEstimate(0, DAY, "")
+    )
     facts = Facts(members=(member(),), live=1645 * MIB, pace=pace)
-    assert "retention=5m." in cures.compaction(facts).text
+    assert "retention=5m." in cures.regular_compaction_step(facts).text
 
 
 def test_a_new_member_does_not_vote_before_it_runs():
@@ -243,7 +251,7 @@ def test_a_new_member_does_not_vote_before_it_runs():
 @pytest.mark.parametrize(("writes", "doubted"), [(2, True), (50, False)])
 def test_a_deadline_from_a_handful_of_writes_is_doubted_first(writes, doubted):
     """Either way, 1000 KiB of new objects in five seconds leave 45 minutes."""
-    pace = Pace(540 * MIB, 200 * 1024, 0, 5 * MIB, Kept(300, 600, "", regular=True))
+    pace = Pace(540 * MIB, 200 * 1024, 0, 5 * MIB, RetentionEstimate(300, 600, "", regular=True))
     found = diagnosed(
         member(size=1510, in_use=1505), live=1500 * MIB, old=5 * MIB, growing=(EVENTS,),
         pace=pace, full_in=pace.full_in(600), writes_per_second=writes / 5,

@@ -26,7 +26,9 @@ def report(minutes, generation=1, healthy="LastRunSucceeded", hint=""):
 
 def test_the_step_has_the_message_of_each_policy_with_its_age():
     reports = report(11), report(11, healthy="LastRunFailed")
-    step = cures.policy(Facts(members=(), defrag_policy="nightly", policy_reports=reports))
+    step = cures.defrag_policy_step(
+        Facts(members=(), defrag_policy="nightly", policy_reports=reports)
+    )
     lead = "EtcdDefragPolicy nightly, as of 11m ago:"
     assert step.text == f"{lead} It rests. {lead} Its run is over. It rests."
 

@@ -12,7 +12,7 @@ from etcdmaint.cli.options import Kubernetes, ObjectName
 from etcdmaint.cli.reports.conclusions import conclude
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.compression.resources import Keyspace
-from etcdmaint.diagnosis._meaning.no_etcd import none_found
+from etcdmaint.diagnosis._meaning.no_etcd import no_etcd_finding
 from etcdmaint.diagnosis._measuring.reported import with_reported
 from etcdmaint.diagnosis._model.pace import Pace
 from etcdmaint.diagnosis.findings import Evidence, Facts
@@ -69,7 +69,7 @@ def test_words_are_quoted_and_helm_has_its_own_flag():
 
 
 def test_without_an_etcd_a_deletion_goes_to_the_cluster_that_was_scanned():
-    assert "`kubectl delete --context=eks`" in str(none_found("", ["--context=eks"]).steps)
+    assert "`kubectl delete --context=eks`" in str(no_etcd_finding("", ["--context=eks"]).steps)
 
 
 def joined(connection, prefix=b"/registry"):

@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.cli.commands.defrag import defrag
 from etcdmaint.cli.runs.run_options import rule_from
 from etcdmaint.defrag.rule import Rule
-from etcdmaint.diagnosis._model.calls import SPARSE, Call, Verb
+from etcdmaint.diagnosis._model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
 from etcdmaint.diagnosis._model.growth import MemberGrowth
 from etcdmaint.diagnosis.findings import State
 from tests.unit.diagnosis.diagnosing import FULL, MIB, commands, diagnosed, member
@@ -65,17 +65,17 @@ def test_a_file_that_grows_is_never_said_not_to_fill():
 
 
 def test_an_obstacle_stands_before_its_command():
-    found = diagnosed(member(size=900), obstacles={Call(Verb.DEFRAG): "It is held."})
+    found = diagnosed(member(size=900), obstacles={AdvisedCall(Verb.DEFRAG): "It is held."})
     first, second, *_ = found.document()["findings"][0]["steps"]
     assert first == {"text": "It is held.", "command": "", "role": "warning"}
     assert second["command"] == "etcdmaint defrag --profile=kubeadm"
 
 
 @pytest.mark.parametrize(
-    "rule", [Rule(), SPARSE, Rule(all=True), Rule(all=True, members=frozenset("ab"))]
+    "rule", [Rule(), ADVISED_DEFRAG_RULE, Rule(all=True), Rule(all=True, members=frozenset("ab"))]
 )
 def test_the_printed_flags_give_the_rule_that_was_checked(rule):
-    given = defrag.make_context("defrag", Call(Verb.DEFRAG, rule).run_flags).params
+    given = defrag.make_context("defrag", AdvisedCall(Verb.DEFRAG, rule).run_flags).params
     assert rule_from(**{name: given[name] for name in rule_from.__kwdefaults__}) == rule
 
 

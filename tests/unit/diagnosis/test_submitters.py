@@ -16,7 +16,7 @@ from etcdmaint.clock import SystemClock
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.diagnosis import evidence
 from etcdmaint.diagnosis._measuring.contents import ContentsReader
-from etcdmaint.diagnosis._model.pace import Kept, Pace, Watch
+from etcdmaint.diagnosis._model.pace import Pace, RetentionEstimate, TurnoverActivity
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health._identity import ClusterIdentity
@@ -107,7 +107,7 @@ def examined(etcdmaint, monkeypatch):
         largest = (replace(each, bytes=each.percent * MIB) for each in found.largest)
         found = replace(found, live=99 * MIB, live_range=None, old=0, largest=tuple(largest))
         if written:
-            watch = Watch(SystemClock(), *READING)
+            watch = TurnoverActivity(SystemClock(), *READING)
             watch.add(written)
             found = replace(
                 found,
@@ -117,7 +117,7 @@ def examined(etcdmaint, monkeypatch):
                 growing=evidence.with_writers(found, watch).growing,
                 bytes_per_second=MIB,
                 full_in=70.0,
-                pace=Pace(70 * MIB, MIB, 0, 0, Kept(300, 600, "", regular=True)),
+                pace=Pace(70 * MIB, MIB, 0, 0, RetentionEstimate(300, 600, "", regular=True)),
             )
         found = plane.loop.run_until_complete(reader.with_submitters(found))
         assert unknown == []
@@ -498,7 +498,7 @@ def test_what_goes_on_filling_etcd_is_stopped_before_a_purge(examined, is_delete
     entries = flood("PipelineRun", creator="eventlistenersink", labels=LISTENER)
     gone = [each._replace(value=b"", version=0) for each in entries]
     facts = nearly_full(examined(entries, gone if is_deleted_by_us else entries))
-    pace = Pace(15 * MIB, 0, MIB / 6, 0, Kept(600, 600, ""))
+    pace = Pace(15 * MIB, 0, MIB / 6, 0, RetentionEstimate(600, 600, ""))
     texts = [each.text for each in steps_of(replace(facts, pace=pace, full_in=90.0))]
     assert texts[0].startswith("Stop EventListener/github") is not is_deleted_by_us
     assert not any("(deleted)" in each for each in texts)

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from etcdmaint.cli.source._failed_copies import failed_copies
-from etcdmaint.diagnosis._model.pace import Kept, Pace
+from etcdmaint.diagnosis._model.pace import Pace, RetentionEstimate
 from etcdmaint.diagnosis.findings import State
 from etcdmaint.etcd._local_disk import MeasuredDisk, measure_directory
 from etcdmaint.etcd.metrics import MemberMetrics
@@ -23,7 +23,7 @@ def steps(diagnosis):
 
 
 def pace(rate):
-    return Pace(100 * MIB, rate, 0, 0, Kept(600, 600, ""))
+    return Pace(100 * MIB, rate, 0, 0, RetentionEstimate(600, 600, ""))
 
 
 @pytest.mark.parametrize(("free", "by_volume"), [(10, True), (500, True), (9000, False)])

@@ -12,9 +12,9 @@ from weakref import WeakSet
 import pytest
 
 from etcdmaint.errors import MemberUnreachable, NotEtcd, RPCTimeout
-from etcdmaint.etcd import _kept_pages
-from etcdmaint.etcd._kept_pages import KEPT, MOST_KEPT, KeptPages
-from etcdmaint.etcd._page_request import LARGEST_PAGE, Answer, request_page
+from etcdmaint.etcd import _metrics_connections
+from etcdmaint.etcd._metrics_connections import KEPT, MOST_KEPT, MetricsConnections
+from etcdmaint.etcd._metrics_request import LARGEST_PAGE, MetricsResponse, request_metrics
 from etcdmaint.etcd.access import Access
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.endpoint import Endpoint
@@ -43,12 +43,12 @@ def compressed(body):
 
 @pytest.fixture(autouse=True)
 def _no_connections_of_other_tests(monkeypatch):
-    monkeypatch.setattr(_kept_pages, "_ALL_UNUSED", WeakSet())
+    monkeypatch.setattr(_metrics_connections, "_ALL_UNUSED", WeakSet())
 
 
 async def answered(raw, *, piece=1 << 16, ends=True):
     reader = asyncio.StreamReader()
-    reading = asyncio.ensure_future(request_page((reader, Mock()), "etcd"))
+    reading = asyncio.ensure_future(request_metrics((reader, Mock()), "etcd"))
     for start in range(0, len(raw), piece):
         reader.feed_data(raw[start : start + piece])
         await asyncio.sleep(0)
@@ -73,12 +73,14 @@ async def answered(raw, *, piece=1 << 16, ends=True):
     ],
 )
 async def test_a_page_that_comes_in_small_pieces_is_read_whole(raw, reusable):
-    assert await answered(raw, piece=1) == Answer(b"page", reusable)
+    assert await answered(raw, piece=1) == MetricsResponse(b"page", reusable)
 
 
 @pytest.mark.parametrize("status", [b"404 Not Found", b"2000 OK"])
 async def test_another_status_is_no_page(status):
-    assert await answered(b"HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n" % status) == Answer(None)
+    assert await answered(b"HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n" % status) == MetricsResponse(
+        None
+    )
 
 
 @pytest.mark.parametrize(
@@ -154,7 +156,7 @@ class WebServer:
 
 @pytest.fixture
 async def server(monkeypatch):
-    monkeypatch.setattr(_kept_pages, "KEPT", 600)
+    monkeypatch.setattr(_metrics_connections, "KEPT", 600)
     server = WebServer()
     await server.start()
     yield server
@@ -163,7 +165,7 @@ async def server(monkeypatch):
 
 @pytest.fixture
 async def access():
-    with contextlib.closing(KeptPages()) as pages:
+    with contextlib.closing(MetricsConnections()) as pages:
         yield Access(kept_pages=pages)
 
 
@@ -299,7 +301,7 @@ def network(monkeypatch):
 
 def test_after_a_connection_has_died_silently_a_new_one_has_the_whole_timeout(network):
     async def main():
-        access = Access(kept_pages=KeptPages())
+        access = Access(kept_pages=MetricsConnections())
         await counts(AT, access, 2)
         network.dead, network.seconds = {1}, 1.99
         assert await counts(AT, access, 1, timeout=2) == [4]
@@ -310,7 +312,7 @@ def test_after_a_connection_has_died_silently_a_new_one_has_the_whole_timeout(ne
 
 def test_a_member_that_hangs_is_a_timeout_and_its_page_stays_readable(network):
     async def main():
-        access, now = Access(kept_pages=KeptPages()), asyncio.get_running_loop().time
+        access, now = Access(kept_pages=MetricsConnections()), asyncio.get_running_loop().time
         finder = MetricsFinder(access, None)
         for _ in range(2):
             assert await finder.read(1, [AT], 2)
@@ -328,13 +330,18 @@ def test_a_member_that_hangs_is_a_timeout_and_its_page_stays_readable(network):
 
 def test_a_slow_member_is_asked_once_for_each_reading(network):
     network.seconds = 0.6
-    assert timeless(counts(AT, Access(kept_pages=KeptPages()), 4, timeout=2)) == [1, 2, 3, 4]
+    assert timeless(counts(AT, Access(kept_pages=MetricsConnections()), 4, timeout=2)) == [
+        1,
+        2,
+        3,
+        4,
+    ]
 
 
 @pytest.mark.parametrize(("pause", "asked"), [(KEPT - 1, [0, 1, 1, 1]), (KEPT + 1, [0, 1, 2, 3])])
 def test_a_connection_stays_only_while_its_page_is_read_often(network, pause, asked):
     async def main():
-        access, were_open = Access(kept_pages=KeptPages()), set()
+        access, were_open = Access(kept_pages=MetricsConnections()), set()
         for _ in range(4):
             await asyncio.sleep(pause)
             await counts(AT, access, 1)
@@ -348,7 +355,7 @@ def test_a_connection_stays_only_while_its_page_is_read_often(network, pause, as
 
 def test_all_clients_together_keep_only_so_many_connections(network):
     async def main():
-        clients = [Access(kept_pages=KeptPages()) for _ in range(MOST_KEPT + 2)]
+        clients = [Access(kept_pages=MetricsConnections()) for _ in range(MOST_KEPT + 2)]
         for each in clients:
             await counts(AT, each, 2)
         assert len(network.open) == MOST_KEPT

@@ -16,8 +16,8 @@ from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.compression.migration import Migration
 from etcdmaint.kube.brakes import BrakePolicy
 from etcdmaint.kube.client import NotFound, Unavailable
+from etcdmaint.protection._floods.brake_testing import TEST_BRAKE_REASON
 from etcdmaint.protection._floods.braking import automatic_brake
-from etcdmaint.protection._floods.trial import TRIAL_REASON
 from etcdmaint.rollout.decision import Action
 from tests.unit.clock import START
 from tests.unit.handlers.defrags import House
@@ -94,7 +94,7 @@ async def test_without_the_admission_policy_only_the_records_go(deps):
     brakes.store.assert_awaited_once_with(())
 
 
-@pytest.mark.parametrize(("reason", "renewed"), [("", 1), (TRIAL_REASON, 0)])
+@pytest.mark.parametrize(("reason", "renewed"), [("", 1), (TEST_BRAKE_REASON, 0)])
 async def test_a_trial_is_not_renewed(deps, reason, renewed):
     assert len(await brakes_of(deps, 590, reason=reason).tidy(needed=True, calm=[])) == renewed
 

@@ -44,7 +44,7 @@ async def test_policies_that_wait_for_a_rescue_keep_no_place_from_a_full_etcd():
         precedence.is_rescuing = lambda: True
         precedence.is_urgent = CLUSTER.key.__eq__
         for _ in range(3):
-            precedence.note_beat(0.1)
+            precedence.record_heartbeat(0.1)
         for ticket in others:
             queue.leave(ticket)
         world.policies.on_measured(CLUSTER, full(), compacted=True)

@@ -14,7 +14,7 @@ from etcdmaint.defrag.record import Phase, RunState
 from etcdmaint.defrag.rule import Rule
 from etcdmaint.handlers.runtime.status import read_state
 from etcdmaint.health._lease_sample import LeaseSampler
-from etcdmaint.health._leases import Lease, Leases
+from etcdmaint.health._leases import Lease, LeaseSample
 from etcdmaint.rollout.migrations import defragmentation
 from etcdmaint.target import Controllers
 from tests.unit.defrag.pretended import Process, World, timeless
@@ -80,7 +80,7 @@ def test_the_leader_transfer_is_changed_where_the_run_came_from(run, source, mon
         flow = (
             Lease(ttl=3600, age=60 * n + 30, size=100 * MIB, of_kubernetes=True) for n in range(60)
         )
-        return Leases(tuple(flow), 60)
+        return LeaseSample(tuple(flow), 60)
 
     monkeypatch.setattr(LeaseSampler, "sample", more_events_than_fit_twice)
     text = status_text(run, waits_for_room=run is OF_POLICY, dry_run=True)

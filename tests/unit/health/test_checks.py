@@ -13,7 +13,7 @@ from etcdmaint.diagnosis.summary import summarize
 from etcdmaint.errors import NoLeader, RPCTimeout
 from etcdmaint.etcd.metrics import LoadMetrics
 from etcdmaint.etcd.types import Header
-from etcdmaint.health._compacted import Compacted
+from etcdmaint.health._compacted import CompactionEvidence
 from etcdmaint.health.checks import run_checks
 from etcdmaint.health.consistency import Comparison, Difference
 from etcdmaint.health.load import raft_log_bytes
@@ -68,7 +68,7 @@ def restarted(watched=None, **changes):
     return replace(seen, latest=Scrape(NOW, pages), compacted=watched)
 
 
-WATCHED = Compacted(revision=50, kept=50, since=NOW - 300, head=40_000)
+WATCHED = CompactionEvidence(revision=50, kept=50, since=NOW - 300, head=40_000)
 TABLE = [
     ("SameData", "urgent", replace(survey(), data=DIFFER)),
     ("SameData", "not checked", replace(survey(), data=Comparison(unchecked="no rights"))),

@@ -3,7 +3,7 @@
 import pytest
 
 from etcdmaint.health._lease_sample import strata
-from etcdmaint.health._leases import Lease, LeasedKey, Leases
+from etcdmaint.health._leases import Lease, LeasedKey, LeaseSample
 
 
 def flow(first, last, per_minute=100):
@@ -24,7 +24,7 @@ def flow(first, last, per_minute=100):
     ],
 )
 def test_a_transfer_adds_one_ttl_of_the_flow_and_at_least_what_there_is(sample, growth):
-    assert Leases(tuple(sample)).growth == pytest.approx(growth, rel=0.05)
+    assert LeaseSample(tuple(sample)).growth == pytest.approx(growth, rel=0.05)
 
 
 def written(minutes_ago, *keys):
@@ -36,7 +36,7 @@ def written(minutes_ago, *keys):
 @pytest.mark.parametrize("new", [0, 100])
 def test_events_that_are_repeated_add_nothing(new):
     sample = (written(n, (new, n), (9000 * (n < 5), 500)) for n in range(60))
-    assert Leases(tuple(sample)).growth == pytest.approx(60 * new)
+    assert LeaseSample(tuple(sample)).growth == pytest.approx(60 * new)
 
 
 def test_new_events_count_although_each_is_repeated_at_first():
@@ -44,60 +44,64 @@ def test_new_events_count_although_each_is_repeated_at_first():
         written(0, (100, 0), (100, 1), (100, 2)),
         *(written(n, (100, n + 2)) for n in range(1, 20)),
     ]
-    assert Leases(tuple(sample)).growth == pytest.approx(6000)
+    assert LeaseSample(tuple(sample)).growth == pytest.approx(6000)
 
 
 @pytest.mark.parametrize("ago", [5, 20, 40, 600])
 @pytest.mark.parametrize("interrupted", [False, True])
 def test_the_ends_that_a_new_leader_has_spread_are_no_flow(ago, interrupted):
     sample = tuple(Lease(ttl=3600, age=max(0, ago - n), size=100) for n in range(40))
-    assert Leases(sample, count=40 * 750, interrupted=interrupted).growth == 4000
+    assert LeaseSample(sample, count=40 * 750, interrupted=interrupted).growth == 4000
 
 
 @pytest.mark.parametrize("trickle", [0, 1])
 def test_a_batch_that_has_ended_is_no_flow(trickle):
     batch = (Lease(ttl=3600, age=360 - 3 * n, size=100) for n in range(20))
-    assert Leases((*batch, *flow(0, 5, trickle))).growth == 2000 + 5 * trickle
+    assert LeaseSample((*batch, *flow(0, 5, trickle))).growth == 2000 + 5 * trickle
 
 
 def test_the_first_seconds_after_a_restart_do_not_stand_for_an_hour():
     burst = (Lease(ttl=3600, age=n, size=100) for n in range(3))
-    assert Leases((*burst, Lease(ttl=3600, age=15, size=6000))).growth == 6300
+    assert LeaseSample((*burst, Lease(ttl=3600, age=15, size=6000))).growth == 6300
 
 
 @pytest.mark.parametrize(("days", "of_kubernetes"), [(7, False), (7, True), (30, True)])
 def test_events_with_a_long_ttl_are_waited_for(days, of_kubernetes):
     lease = Lease(ttl=days * 86400 + 60, age=86400, size=1, of_kubernetes=of_kubernetes)
-    leases = Leases((lease,), moved_ago=86400)
+    leases = LeaseSample((lease,), moved_ago=86400)
     assert leases.are_prolonged
-    assert leases.rest >= lease.ttl
+    assert leases.seconds_until_prolonged_expire >= lease.ttl
 
 
 def test_a_flow_that_nospace_has_stopped_counts_as_going_on():
-    assert Leases(tuple(flow(30, 60)), interrupted=True).growth == pytest.approx(6000, rel=0.05)
+    assert LeaseSample(tuple(flow(30, 60)), interrupted=True).growth == pytest.approx(
+        6000, rel=0.05
+    )
 
 
 def test_a_renewal_speaks_for_the_other_leases_of_its_ttl_unless_one_is_overdue():
     renewed = Lease(ttl=3600, age=1199, size=100, renewed_at=1200)
-    assert Leases((renewed, *flow(0, 20))).growth == 0
-    assert Leases((renewed, *flow(0, 60))).growth == pytest.approx(6000)
+    assert LeaseSample((renewed, *flow(0, 20))).growth == 0
+    assert LeaseSample((renewed, *flow(0, 60))).growth == pytest.approx(6000)
 
 
 def test_only_keys_from_before_a_transfer_are_prolonged():
-    assert Leases(tuple(flow(0, 10)), moved_ago=571).are_prolonged
-    assert not Leases(tuple(flow(0, 9)), moved_ago=571).are_prolonged
-    assert not Leases((Lease(ttl=10**9, age=571, size=1),), moved_ago=571).are_prolonged
+    assert LeaseSample(tuple(flow(0, 10)), moved_ago=571).are_prolonged
+    assert not LeaseSample(tuple(flow(0, 9)), moved_ago=571).are_prolonged
+    assert not LeaseSample((Lease(ttl=10**9, age=571, size=1),), moved_ago=571).are_prolonged
 
 
 def test_a_leader_whose_snapshots_cannot_be_seen_may_block_for_long():
     sample = (Lease(ttl=120, age=1),)
-    assert Leases(sample).outlast(1)
-    assert not Leases(sample, snapshots_seen=False).outlast(1)
+    assert LeaseSample(sample).outlast(1)
+    assert not LeaseSample(sample, snapshots_seen=False).outlast(1)
 
 
 @pytest.mark.parametrize(("ttl", "named"), [(3600, True), (150, False)])
 def test_checkpoints_are_named_where_they_shorten_the_delay(ttl, named):
-    assert ("checkpoints" in Leases((Lease(ttl=ttl, age=1, size=60),)).cost(60, 100)) == named
+    assert (
+        "checkpoints" in LeaseSample((Lease(ttl=ttl, age=1, size=60),)).describe_cost(60, 100)
+    ) == named
 
 
 @pytest.mark.parametrize("count", [0, 1, 5, 24, 25, 61, 1000, 10**6])

@@ -2,12 +2,12 @@
 
 import pytest
 
-from etcdmaint.health._compacted import Compacted, needs_compactor
+from etcdmaint.health._compacted import CompactionEvidence, needs_compactor
 from etcdmaint.health.result import CheckName
 
 
 @pytest.mark.parametrize("urgent", [False, True])
 def test_a_long_retention_is_not_advised_to_set_an_interval(urgent):
-    seen = Compacted(revision=5, kept=5, since=0.0, head=900_000)
+    seen = CompactionEvidence(revision=5, kept=5, since=0.0, head=900_000)
     check = CheckName.COMPACTION.failed("many revisions are kept", urgent=urgent)
     assert needs_compactor(seen, [check], api_server=False) is urgent

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcdmaint.host._installers import TABLE
-from etcdmaint.host._member_file import place_of
+from etcdmaint.host._installers import INSTALLER_BY_PROFILE
+from etcdmaint.host._member_file import host_profile_of
 from etcdmaint.host.clusters import main_cluster
 from etcdmaint.host.configuration import HostConfiguration
 from etcdmaint.host.profiles import INSTALLERS
@@ -391,16 +391,16 @@ def test_only_the_members_own_file_leads_to_its_installer(tmp_path):
     names = ("server-ca.crt", "client.crt", "client.key")
     certificates = (f"var/lib/rancher/k3s/server/tls/etcd/{each}" for each in names)
     host_with(tmp_path, dict.fromkeys((own, copy, *certificates), "x"))
-    assert place_of(tmp_path / own, tmp_path).profile == "k3s"
-    assert place_of(tmp_path / copy, tmp_path) is None
+    assert host_profile_of(tmp_path / own, tmp_path).profile == "k3s"
+    assert host_profile_of(tmp_path / copy, tmp_path) is None
 
 
 def test_the_patch_for_talos_has_only_the_quota_and_as_a_string():
-    patch = json.loads(shlex.split(TABLE["talos"].command_for(SIZE))[-1])
+    patch = json.loads(shlex.split(INSTALLER_BY_PROFILE["talos"].command_for(SIZE))[-1])
     assert patch == {"cluster": {"etcd": {"extraArgs": {"quota-backend-bytes": str(SIZE)}}}}
 
 
-@pytest.mark.parametrize("row", TABLE.values(), ids=TABLE)
+@pytest.mark.parametrize("row", INSTALLER_BY_PROFILE.values(), ids=INSTALLER_BY_PROFILE)
 def test_the_manual_has_each_row_of_the_table(row):
     page = (Path(__file__).parents[3] / "docs/how-to/raise-the-quota.md").read_text()
     section = page.partition(f"\n### {row.name}\n")[2].partition("\n##")[0]

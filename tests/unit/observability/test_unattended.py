@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from etcdmaint.defrag._cluster import late_pages
+from etcdmaint.defrag._cluster import metrics_retries
 from etcdmaint.defrag._duration.turn_limit import DOUBTED_FOR
 from etcdmaint.defrag.run import Timing
 from etcdmaint.defrag.scheduling import _back_off
@@ -137,7 +137,10 @@ STATES = {
         Ends("`PossibleBackup`", TIMING.settle_limit)
     ],
     "MetricsTimedOut": [
-        Ends("`MetricsTimedOut`", late_pages._TRIES * late_pages._LONGER * TIMING.metrics_timeout)
+        Ends(
+            "`MetricsTimedOut`",
+            metrics_retries._TRIES * metrics_retries._LONGER * TIMING.metrics_timeout,
+        )
     ],
     "the member in flight stays away": [STUCK, DEADLINE],
     "other runs have every place": [DEADLINE, BACKSTOP],

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock, Mock
 from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag._locking.tickets import Tickets
 from etcdmaint.defrag.run import Timing
-from etcdmaint.protection import _fuse, protector
+from etcdmaint.protection import _raft_log_guard, protector
 from etcdmaint.protection._rescue import obstacles
 from etcdmaint.protection.sampler import Sampler
 from tests.unit.clock import FakeClock
@@ -38,7 +38,7 @@ class FullMember(Ranges):
 async def judge_of(monkeypatch, in_use, target=TARGET, probes=None):
     """Return the obstacles of a full member with a quota of 8 GiB, and its cluster."""
     monkeypatch.setattr(obstacles, "read_turns", AsyncMock(return_value=()))
-    monkeypatch.setattr(_fuse, "read_tickets", AsyncMock(return_value=Tickets()))
+    monkeypatch.setattr(_raft_log_guard, "read_tickets", AsyncMock(return_value=Tickets()))
     sizes = {"db_size": 8 * GIB, "db_size_in_use": int(in_use * GIB), "db_size_quota": 8 * GIB}
     cluster = cluster_of(using(0, errors=("memberID:1 alarm:NOSPACE ",), **sizes))
     environment = Mock(probes=AsyncMock(return_value=probes or Probes()))

@@ -7,14 +7,14 @@ from datetime import UTC, datetime
 import pytest
 
 from etcdmaint.api.brake import Brake, BrakeScope
-from etcdmaint.protection._floods.decision import Action, Observation, decide
+from etcdmaint.protection._floods.brake_testing import TEST_BRAKE_REASON, BrakeTestResult
+from etcdmaint.protection._floods.decision import BrakeAction, BrakeInputs, decide
 from etcdmaint.protection._floods.flood import Flood, Source
-from etcdmaint.protection._floods.trial import TRIAL_REASON, Result
 from etcdmaint.storage.footprint import ByteRange
 
 PERCENT, REPORTS = 1000, "reports.example.com"
-WAIT, FIND_USER, TRY, SET, RENEW, WITHDRAW = Action
-RUNNING, WENT_ON, STOPPED, CAME_BACK = Result
+WAIT, FIND_USER, TRY, SET, RENEW, WITHDRAW = BrakeAction
+RUNNING, WENT_ON, STOPPED, CAME_BACK = BrakeTestResult
 NARROW = BrakeScope(REPORTS, "scanner", manager="trivy")
 WIDE = replace(NARROW, namespace="")
 SECRETS = Source("secrets", "scanner")
@@ -30,7 +30,7 @@ def seen(live=86, stranded=0, *, doubt=0, rate=0.2, added=20, source=None, brake
     end, automatic = datetime.now(UTC), more.pop("automatic", True)
     brakes = [Brake("b", scope, end, automatic=automatic) for scope in braked]
     given = {"flood": flood, "is_growing": True, "brakes": brakes, "takeover": 163} | more
-    return Observation(
+    return BrakeInputs(
         quota, ByteRange(0, most - doubt * PERCENT, most), stranded * PERCENT, **given
     )
 
@@ -97,7 +97,7 @@ AS_NARROW_AS_THE_EVIDENCE = {
     "so is an unknown one": (moved("", None), FIND_USER, BrakeScope(REPORTS, "b")),
     "or else the next namespace is braked": (moved("", ()), SET, BrakeScope(REPORTS, "b")),
     "a user who has moved on is tried in all": (
-        secrets(users=USERS, trials={replace(SYNC, namespace="a"): STOPPED}),
+        secrets(users=USERS, test_results={replace(SYNC, namespace="a"): STOPPED}),
         TRY,
         replace(SYNC, namespace=""),
     ),
@@ -126,16 +126,17 @@ A_USER_IS_AN_EXPERIMENT = {
     ),
     "they are not tried ahead of time": (secrets(76, users=USERS), WAIT, "need the room"),
     "the likeliest is tried": (secrets(users=USERS), TRY, SYNC),
-    "one at a time": (secrets(users=USERS, trials={WRITER: RUNNING}), WAIT, "tries"),
+    "one at a time": (secrets(users=USERS, test_results={WRITER: RUNNING}), WAIT, "tries"),
     "also if an earlier leader has begun it": (
         secrets(
-            users=USERS, brakes=[Brake("b", SYNC, datetime.now(UTC), TRIAL_REASON, automatic=True)]
+            users=USERS,
+            brakes=[Brake("b", SYNC, datetime.now(UTC), TEST_BRAKE_REASON, automatic=True)],
         ),
         WAIT,
         "tries",
     ),
     "it is withdrawn if the flood goes on": (
-        secrets(braked=[SYNC], trials={SYNC: WENT_ON}),
+        secrets(braked=[SYNC], test_results={SYNC: WENT_ON}),
         WITHDRAW,
         SYNC,
     ),
@@ -147,13 +148,17 @@ A_USER_IS_AN_EXPERIMENT = {
         WRITER,
     ),
     "a flood that has stopped proves nothing": (
-        secrets(users=USERS, trials={SYNC: STOPPED}),
+        secrets(users=USERS, test_results={SYNC: STOPPED}),
         WAIT,
         "tries",
     ),
-    "one that comes back does": (secrets(users=USERS[1:], trials={WRITER: CAME_BACK}), SET, WRITER),
+    "one that comes back does": (
+        secrets(users=USERS[1:], test_results={WRITER: CAME_BACK}),
+        SET,
+        WRITER,
+    ),
     "but not against a flood of another user": (
-        secrets(users=USERS[:1], trials={WRITER: CAME_BACK}),
+        secrets(users=USERS[:1], test_results={WRITER: CAME_BACK}),
         TRY,
         SYNC,
     ),
@@ -191,5 +196,5 @@ def test_large_objects_are_braked_while_their_compaction_has_room(size, live, ac
     """At 2 GiB, one compaction grows the file by 5 % of the quota at 200 KB, and by up to 17 % at 1 MB."""
     quota, used = 2 << 30, int(live * (2 << 30))
     flood = Flood(Source(REPORTS, "scanner", "trivy"), 10**6, used, quota, used / 2, mean=size)
-    observed = Observation(quota, ByteRange(used, used, used), flood=flood, is_growing=True)
+    observed = BrakeInputs(quota, ByteRange(used, used, used), flood=flood, is_growing=True)
     assert decide(observed).action is action

@@ -3,7 +3,7 @@
 import pytest
 
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._early_compaction.decision import Hold, Observation, decide
+from etcdmaint.protection._early_compaction.decision import CompactionInputs, SkipReason, decide
 from etcdmaint.protection._early_compaction.growth import Growth, Retention
 from tests.unit.protection.planning import DEFAULT, QUOTA, status
 
@@ -18,30 +18,30 @@ UNKNOWN = BETWEEN | {"snapshots_seen": False, "has_freed": False}
 GOAL, PART = "to the goal", "a part of the way"
 
 CASES = {
-    "below 80 %": (0.7, FAST, {}, Hold.NOT_DUE),
+    "below 80 %": (0.7, FAST, {}, SkipReason.NOT_DUE),
     "nothing in the way": (0.85, FAST, {}, GOAL),
-    "all must be kept": (0.85, FAST, {"retention": Retention(2000, 2000)}, Hold.TOO_YOUNG),
-    "compacted just now": (0.85, FAST, {"compacted": 1000}, Hold.TOO_YOUNG),
-    "the regular round comes in time": (0.85, SLOW, KEY, Hold.OTHERS_TURN),
+    "all must be kept": (0.85, FAST, {"retention": Retention(2000, 2000)}, SkipReason.TOO_YOUNG),
+    "compacted just now": (0.85, FAST, {"compacted": 1000}, SkipReason.TOO_YOUNG),
+    "the regular round comes in time": (0.85, SLOW, KEY, SkipReason.OTHERS_TURN),
     "it comes too late": (0.85, FAST, KEY, GOAL),
     "steps follow each other": (0.85, SLOW, KEY | {"is_stepping": True}, GOAL),
-    "another client has just won": (0.85, FAST, KEY | {"announced": 500}, Hold.OTHERS_TURN),
+    "another client has just won": (0.85, FAST, KEY | {"announced": 500}, SkipReason.OTHERS_TURN),
     "that winner has died": (0.85, FAST, KEY | {"announced": 500, "key_revision": 900}, GOAL),
-    "a snapshot, with time": (0.85, FAST, {"snapshot_wait": 250}, Hold.SNAPSHOT),
+    "a snapshot, with time": (0.85, FAST, {"snapshot_wait": 250}, SkipReason.SNAPSHOT),
     "a snapshot, without": (0.85, FAST, {"snapshot_wait": 4}, GOAL),
     "no snapshot is read": (0.9, FAST, BETWEEN, GOAL),
     "that is not known": (0.9, FAST, UNKNOWN, PART),
     "a step has just shown it": (0.9, FAST, UNKNOWN | {"has_freed": True}, GOAL),
     "there is no time to find out": (0.995, FAST, UNKNOWN, GOAL),
     "large values": (0.85, FAST, {"values": ValueSizes.of([(10**6, 500)])}, PART),
-    "a bulk deletion is next": (0.85, SLOW / 2, BULK, Hold.NO_ROOM),
+    "a bulk deletion is next": (0.85, SLOW / 2, BULK, SkipReason.NO_ROOM),
     "history piles up behind it": (0.85, 2 * SLOW, BULK, GOAL),
     "it has to be passed soon": (0.85, FAST, BULK, PART),
-    "it lies in a flood": (0.85, FAST, BULK | {"gains_little": True}, Hold.NO_ROOM),
+    "it lies in a flood": (0.85, FAST, BULK | {"gains_little": True}, SkipReason.NO_ROOM),
     "it is passed": (0.85, FAST, BULK | {"gains_little": True, "compacted": 2}, PART),
-    "no step fits": (0.85, FAST, HUGE, Hold.NO_ROOM),
+    "no step fits": (0.85, FAST, HUGE, SkipReason.NO_ROOM),
     "etcd fills anyway": (0.95, FAST, HUGE, GOAL),
-    "new objects fill it": (0.95, FAST, HUGE | {"gains_little": True}, Hold.NO_ROOM),
+    "new objects fill it": (0.95, FAST, HUGE | {"gains_little": True}, SkipReason.NO_ROOM),
 }
 
 
@@ -50,8 +50,8 @@ def test_the_decision(share, pace, seen, expected):
     growth = Growth()
     for at in range(0, 1001, 10):
         growth.add(at, status(2 + at, (share - (1000 - at) * pace) * QUOTA), QUOTA)
-    found = decide(growth, Observation(**{"retention": DEFAULT} | seen))
-    if not isinstance(found, Hold):
+    found = decide(growth, CompactionInputs(**{"retention": DEFAULT} | seen))
+    if not isinstance(found, SkipReason):
         assert 1 < found.revision <= found.goal.revision <= 1002 - DEFAULT.keep_when_critical
         found = GOAL if found.revision == found.goal.revision else PART
     assert found == expected

@@ -47,7 +47,7 @@ async def test_values_are_counted_unless_all_bytes_in_use_fit(
 ):
     seen = await copies.read_members(full(2 * GIB, snapshot_streams=snapshots), 5)
     target, count = replace(TARGET, volume_size=volume * GIB), AsyncMock(return_value=values)
-    lacking = await copies.lacking_for_copies(target, seen, count)
+    lacking = await copies.why_disk_may_fill(target, seen, count)
     assert (count.called, not lacking) == (counted, fits)
 
 
@@ -77,7 +77,7 @@ def test_a_regular_round_counts_again_only_after_deletions(monkeypatch):
     monkeypatch.setattr(copies, "read_compacted", AsyncMock(return_value=0))
     member = FullMember((b"/app/flood/%d" % n, 200_000) for n in range(100))
     scene = full(20 * MIB), replace(TARGET, volume_size=30 * MIB), member
-    check = copies.RoundCheck(FakeClock(), 5)
+    check = copies.RoundDiskCheck(FakeClock(), 5)
 
     async def main():
         for _ in range(2):
@@ -96,7 +96,7 @@ async def test_a_regular_round_does_not_take_silence_for_room(monkeypatch):
     cluster, target = full(GIB), replace(TARGET, volume_size=2 * GIB)
     cluster.statuses = AsyncMock(return_value={1: RPCTimeout("busy")})
     with pytest.raises(RPCTimeout):
-        await copies.RoundCheck(FakeClock(), 5).require_room(cluster, target, Mock(), 5)
+        await copies.RoundDiskCheck(FakeClock(), 5).require_room(cluster, target, Mock(), 5)
 
 
 @pytest.mark.parametrize(("nospace", "result"), [(False, Result.WON), (True, Result.ERROR)])

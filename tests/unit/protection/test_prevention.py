@@ -7,7 +7,7 @@ import pytest
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.health._backups import Backup
+from etcdmaint.health._backups import BackupState
 from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.growth import Retention
 from etcdmaint.protection._early_compaction.prevention import Prevention
@@ -111,7 +111,7 @@ def test_a_compaction_rules_out_a_snapshot_if_it_has_just_freed_pages_of_every_m
 
 @pytest.mark.parametrize(
     ("before", "now", "answer"),
-    [([], [], Backup.UNKNOWN), ([1], [1], Backup.NO), ([1, 2], [1], Backup.UNKNOWN)],
+    [([], [], BackupState.UNKNOWN), ([1], [1], BackupState.NO), ([1, 2], [1], BackupState.UNKNOWN)],
     ids=["no page", "only the host's own", "a lost page"],
 )
 async def test_only_members_that_have_shown_a_page_size_the_steps(before, now, answer):

@@ -5,11 +5,16 @@ from dataclasses import replace
 import pytest
 
 from etcdmaint.api.brake import Brake, BrakeScope
+from etcdmaint.protection._floods.brake_testing import (
+    TEST_BRAKE_REASON,
+    BrakeTest,
+    BrakeTestResult,
+    is_test_brake,
+)
 from etcdmaint.protection._floods.flood import Flood, Source
-from etcdmaint.protection._floods.trial import TRIAL_REASON, Result, Trial, is_trial
 from tests.unit.clock import START
 
-RUNNING, WENT_ON, STOPPED, CAME_BACK = Result
+RUNNING, WENT_ON, STOPPED, CAME_BACK = BrakeTestResult
 HOLDS, LAPSED, ENDED = (True, True), (True, False), (False, False)
 CASES = {
     "a short pause proves nothing": ([(9, 0, HOLDS)], RUNNING),
@@ -27,14 +32,14 @@ CASES = {
 @pytest.mark.parametrize("case", CASES)
 def test_the_result(case):
     looks, result = CASES[case]
-    trial = Trial(Flood(Source("secrets"), 30, 0, 10_000), 0, 0)
+    trial = BrakeTest(Flood(Source("secrets"), 30, 0, 10_000), 0, 0)
     for now, gained, (braked, enforced) in looks:
-        trial.look(now, gained, braked=braked, enforced=enforced)
+        trial.update(now, gained, braked=braked, enforced=enforced)
     assert trial.result is result
 
 
 def test_only_the_operators_first_brake_is_a_trial():
-    brake = Brake("a", BrakeScope("secrets"), START, TRIAL_REASON, automatic=True)
-    assert is_trial(brake)
-    assert not is_trial(replace(brake, automatic=False))
-    assert not is_trial(replace(brake, reason=""))
+    brake = Brake("a", BrakeScope("secrets"), START, TEST_BRAKE_REASON, automatic=True)
+    assert is_test_brake(brake)
+    assert not is_test_brake(replace(brake, automatic=False))
+    assert not is_test_brake(replace(brake, reason=""))

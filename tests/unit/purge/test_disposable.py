@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from etcdmaint._purge import disposable
-from etcdmaint._purge.disposable import Ancestor, Missing, Reason
+from etcdmaint._purge.disposable import Ancestor, MissingOwner, Reason
 from etcdmaint._purge.disposal import certificates_of, disposal_by_references
-from etcdmaint._purge.kin import Traits
+from etcdmaint._purge.kin import SampledObject
 from etcdmaint._purge.origin import LAST_APPLIED, TRACKING_ID
 from etcdmaint._purge.outline import Owner
 from etcdmaint.compression.resources import Location
@@ -74,10 +74,10 @@ PENDING = {"conditions": [{"type": "Ready", "status": "False", "reason": "Pendin
 @pytest.mark.parametrize(
     ("status", "certificate", "why"),
     [
-        (ISSUED, Missing.GONE, None),
-        (FAILED, Missing.GONE, None),
-        (PENDING, Missing.GONE, Reason.NOT_FINISHED),
-        (ISSUED, Missing.UNKNOWN, Reason.NOT_SUPERSEDED),
+        (ISSUED, MissingOwner.GONE, None),
+        (FAILED, MissingOwner.GONE, None),
+        (PENDING, MissingOwner.GONE, Reason.NOT_FINISHED),
+        (ISSUED, MissingOwner.UNKNOWN, Reason.NOT_SUPERSEDED),
         (ISSUED, Ancestor(False), Reason.NOT_SUPERSEDED),
     ],
 )
@@ -90,7 +90,7 @@ def test_a_finished_request_goes_once_its_certificate_is_known_to_be_gone(status
 def test_a_request_that_the_garbage_collector_would_keep_stays(kinds):
     owners = [{"apiVersion": "cert-manager.io/v1", "kind": each, "name": "o"} for each in kinds]
     request = stored(REQUESTS, status=ISSUED, ownerReferences=owners)
-    assert reason(request, Certificate=Missing.GONE) is Reason.NOT_SUPERSEDED
+    assert reason(request, Certificate=MissingOwner.GONE) is Reason.NOT_SUPERSEDED
 
 
 @pytest.mark.parametrize(
@@ -102,7 +102,7 @@ def test_a_files_requests_are_judged_by_their_certificate(certificate, percent):
         marks = {"cert-manager.io/certificate-revision": str(number)}
         owner = "cert-manager.io/Certificate"
         at, outline = stored(REQUESTS, f"o-{number}", ISSUED, owner, annotations=marks)
-        return Traits(at, 1, outline)
+        return SampledObject(at, 1, outline)
 
     sample = [request(number) for number in range(1, 11)]
     at, outline = stored("cert-manager.io/certificates", "o", certificate)
@@ -126,8 +126,8 @@ def below(group, kind):
         ("batch/Job", {"Job": below("batch", "CronJob")}, None),
         ("batch/Job", {"Job": below("batch", "Job")}, None),
         ("batch/Job", {"Job": below("a.io", "Chart"), "Chart": Ancestor(True)}, Reason.CONTROLLED),
-        ("batch/Job", {"Job": below("a.io", "Chart"), "Chart": Missing.GONE}, None),
-        ("batch/Job", {"Job": Missing.UNKNOWN}, Reason.OWNER_UNREADABLE),
+        ("batch/Job", {"Job": below("a.io", "Chart"), "Chart": MissingOwner.GONE}, None),
+        ("batch/Job", {"Job": MissingOwner.UNKNOWN}, Reason.OWNER_UNREADABLE),
         ("other.io/CronJob", {"CronJob": Ancestor(False)}, Reason.CONTROLLED),
         ("argoproj.io/Workflow", {"Workflow": below("argoproj.io", "CronWorkflow")}, None),
         (

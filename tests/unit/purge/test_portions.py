@@ -5,7 +5,7 @@ import math
 
 import pytest
 
-from etcdmaint._purge.duration import CompactionTime, HeldBack, compaction_time
+from etcdmaint._purge.duration import CompactionTime, DeletionsNeedingRoom, compaction_time
 from etcdmaint._purge.neighbors import Neighbors
 from etcdmaint._purge.portions import PendingDeletion, PortionedPurge, PurgeEnd
 from etcdmaint.health.room import QuotaUsage, ValueSizes, tombstones_need_portions
@@ -139,7 +139,7 @@ def test_the_copies_of_a_round_fit_without_the_pages_that_earlier_rounds_have_fr
 def test_the_estimate_is_near_the_compactions_that_the_purge_makes(mib, share, are_between):
     store = Among(mib << 20, share, are_between=are_between)
     number = len(store.objects)
-    held = HeldBack(number, number * SIZE, number * SIZE)
+    held = DeletionsNeedingRoom(number, number * SIZE, number * SIZE)
     time = compaction_time(asyncio.run(store.usage()), held, history=DAY)
     store.purge()
     estimate = (time.most if are_between else time.least) / DAY
@@ -151,7 +151,7 @@ def test_the_longest_time_is_near_what_the_steps_of_a_real_etcd_took():
     pods, pod, run = 14_904, 18_434, 14_336
     values = ValueSizes.of([(pod, pods), (run, pods)])
     usage = QuotaUsage(468 << 20, 512 << 20, 35 << 20, values)
-    time = compaction_time(usage, HeldBack(pods, pods * pod, pods * pod), history=10)
+    time = compaction_time(usage, DeletionsNeedingRoom(pods, pods * pod, pods * pod), history=10)
     assert time.least < 746
     assert time.most == pytest.approx(746, rel=0.15)
 
@@ -160,28 +160,33 @@ def test_a_few_large_values_add_no_steps_to_the_estimate():
     def time(large):
         values = ValueSizes.of([(18_000, 60_000), (4000, 245_000), (1 << 20, large)])
         usage = QuotaUsage(1966 << 20, 2048 << 20, 82 << 20, values)
-        return compaction_time(usage, HeldBack(60_000, 60_000 * 18_000, 60_000 * 18_000), 10)
+        return compaction_time(
+            usage, DeletionsNeedingRoom(60_000, 60_000 * 18_000, 60_000 * 18_000), 10
+        )
 
     assert time(20).most == pytest.approx(time(0).most, rel=0.1)
 
 
 def test_history_costs_one_compaction_and_lies_beside_no_object():
     usage = QuotaUsage(930 * SIZE, 1000 * SIZE, 70 * SIZE, ValueSizes.of([(SIZE, 200)]))
-    time = compaction_time(usage, HeldBack(200, 200 * SIZE, 200 * SIZE), history=DAY)
+    time = compaction_time(usage, DeletionsNeedingRoom(200, 200 * SIZE, 200 * SIZE), history=DAY)
     assert round(time.most / DAY) == 1
 
 
 def test_the_longest_time_does_not_count_on_the_free_pages_of_the_beginning():
     def most(in_use):
         usage = QuotaUsage(in_use * SIZE, 4000 * SIZE, 560 * SIZE, ValueSizes.of([(SIZE, in_use)]))
-        return compaction_time(usage, HeldBack(1700, 1700 * SIZE, 1700 * SIZE), DAY).most / DAY
+        return (
+            compaction_time(usage, DeletionsNeedingRoom(1700, 1700 * SIZE, 1700 * SIZE), DAY).most
+            / DAY
+        )
 
     assert most(3200) >= 0.8 * most(3440)
 
 
 def test_no_end_is_announced_where_nothing_fits():
     usage = QuotaUsage(995, 1000, 5, ValueSizes.of([(100, 9.95)]))
-    time = compaction_time(usage, HeldBack(9, 900, 900, are_owners=True), history=10)
+    time = compaction_time(usage, DeletionsNeedingRoom(9, 900, 900, are_owners=True), history=10)
     assert time.in_words(120) == "at least 2m"
 
 

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from etcdmaint._purge.disposable import KINDS, ROWS, TABLE, Ancestor, Missing, Reason
+from etcdmaint._purge.disposable import KINDS, ROWS, TABLE, Ancestor, MissingOwner, Reason
 from etcdmaint.objects._finished import can_finish
 from tests.unit.purge.objects import manager, reason, stored
 
@@ -142,8 +142,8 @@ def test_each_run_has_a_sign_of_its_end(resource):
         ({"managedFields": [manager("other")]}, None, Reason.OTHER_CREATOR),
         ({"managedFields": []}, None, Reason.UNKNOWN_CREATOR),
         ({"owner": "a.io/Chart"}, Ancestor(True), Reason.CONTROLLED),
-        ({"owner": "a.io/Chart"}, Missing.UNKNOWN, Reason.OWNER_UNREADABLE),
-        ({"owner": "a.io/Chart"}, Missing.GONE, None),
+        ({"owner": "a.io/Chart"}, MissingOwner.UNKNOWN, Reason.OWNER_UNREADABLE),
+        ({"owner": "a.io/Chart"}, MissingOwner.GONE, None),
     ],
 )
 def test_a_finished_run_stays_if_anything_may_run_it_again(resource, changes, chart, why):

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from etcdmaint._purge.picks import Picks
+from etcdmaint._purge.picks import ValueSample
 from etcdmaint._purge.undeletable import Undeletable, orphaned_keys
 from etcdmaint.compression.resources import Keyspace
 from tests.unit.storage.fake_etcd import FakeEtcd
@@ -19,7 +19,7 @@ async def verdict(services, definitions=()):
     """Judge the reports in an etcd that also has these APIServices and CRDs."""
     etcd = FakeEtcd()
     etcd.write(b"/registry/example.com/reports/shop/a", b'{"kind": "Report"}')
-    picks = Picks(etcd.in_use, Keyspace(), lambda *_: None)
+    picks = ValueSample(etcd.in_use, Keyspace(), lambda *_: None)
     picks.add(etcd.entries.values())
     for name, service in services.items():
         key = f"/registry/apiregistration.k8s.io/apiservices/{name}"

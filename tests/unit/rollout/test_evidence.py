@@ -14,7 +14,7 @@ from etcdmaint.api.conditions import Condition, set_conditions
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.kube.api_servers import Routes
 from etcdmaint.rollout._frames_left import may_have_frames
-from etcdmaint.rollout._readers import readable
+from etcdmaint.rollout._readers import readable_condition
 from etcdmaint.rollout._selected import selects_less
 from etcdmaint.rollout.decision import Action
 from etcdmaint.rollout.fleet import Fleet, FleetServer, LoadedPolicy, converged
@@ -101,7 +101,7 @@ async def test_survives_upgrade_is_unknown_without_the_settings_of_kubeadm():
     ],
 )
 def test_frames_are_readable_only_if_every_api_server_is_new_or_behind_a_gateway(routes, ready):
-    facts = GOOD | {"readable": readable({"pods": routes}, ["old"])}
+    facts = GOOD | {"readable": readable_condition({"pods": routes}, ["old"])}
     assert decided(facts).report.conditions["Ready"].status is ready
 
 

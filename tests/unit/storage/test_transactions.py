@@ -4,7 +4,7 @@ import pytest
 
 from etcdmaint._purge.neighbors import Neighbors
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage._beside import ValuesBeside
+from etcdmaint.storage._adjacent_values import AdjacentValues
 from etcdmaint.storage.usage import size_of
 
 
@@ -16,7 +16,7 @@ def test_a_round_leaves_the_room_that_its_compaction_asks_for(deleted):
     objects = [each for place, each in enumerate(store) if place % 11]
     planned = Neighbors(each.mod_revision for each in objects)
     planned.take(store)
-    asked = ValuesBeside(50, 50 + deleted)
+    asked = AdjacentValues(50, 50 + deleted)
     asked.take_before(store)
     asked.take(set(store) - set(objects[:deleted]))
     between = deleted // 10 * size_of(store[0])

@@ -8,13 +8,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from etcdmaint._purge.count import UNKNOWN, Count, Deletions, count_labels
+from etcdmaint._purge.count import UNKNOWN, Count, ObjectsToDelete, count_labels
 from etcdmaint._purge.disposable import ROWS, Reason, Resource
 from etcdmaint._purge.duration import CompactionTime
-from etcdmaint._purge.label_counts import Division
+from etcdmaint._purge.label_counts import LabelBreakdown
 from etcdmaint.cli import console
 from etcdmaint.cli._purge.request import PurgeRequest
-from etcdmaint.cli._purge.result import NAMES, name_of
+from etcdmaint.cli._purge.result import NAME_FORMAT, name_of
 from etcdmaint.compression.resources import Location, named
 from etcdmaint.quantities import format_count, format_duration, format_list
 
@@ -37,7 +37,9 @@ _LAST_GOOD_REVISION: Final = (
 class Preview:
     """The description of the objects that are `going`, which a count has found."""
 
-    def __init__(self, request: PurgeRequest, count: Count, going: Sequence[Deletions]) -> None:
+    def __init__(
+        self, request: PurgeRequest, count: Count, going: Sequence[ObjectsToDelete]
+    ) -> None:
         self._request = request
         self._result = request.result
         self._count = count
@@ -66,15 +68,15 @@ class Preview:
         """Write the result of a dry run, or of a purge that can delete nothing. Return the exit code."""
         request = self._request
         result = self._result
-        if request.style == NAMES:
+        if request.style == NAME_FORMAT:
             self._list_names()
         elif request.is_for_people and request.has_preview:
-            result.tell_count()
+            result.print_count()
             if result.to_delete:
                 more = ", …" if result.to_delete > len(result.examples) else ""
                 console.print_detail(f"Names: {', '.join(result.examples)}{more}")
             self._describe()
-            result.tell_the_rest()
+            result.print_other_outcomes()
             for line in self._next_steps():
                 console.print_line(line)
         else:
@@ -186,11 +188,11 @@ class Preview:
         if self._selectors and len(self._states) > 1 and not self._request.selection.fields:
             field = self._selectors.most_common(1)[0][0].partition("=")[0]
             flags.insert(0, f"--field-selector={field}=STATE")
-        yield f"To narrow this, add {' or '.join(flags)}. To list every name, add -o {NAMES}."
+        yield f"To narrow this, add {' or '.join(flags)}. To list every name, add -o {NAME_FORMAT}."
         if result.to_delete > result.failed.total():
             yield "If none of them is needed, delete them by the same command without --dry-run."
 
-    def _locations(self, *found: Deletions) -> Iterator[Location]:
+    def _locations(self, *found: ObjectsToDelete) -> Iterator[Location]:
         for each in found:
             yield from each.locations(self._request.scope.keyspace)
 
@@ -205,7 +207,7 @@ def question(deleting: float, compacting: CompactionTime) -> str:
     )
 
 
-def _divided(label: Division) -> str:
+def _divided(label: LabelBreakdown) -> str:
     parts = [f"{number} {value or 'with an empty value'}" for value, number in label.values]
     if label.others:
         parts.append(f"{label.others} with other values")

@@ -12,7 +12,7 @@ from etcdmaint.compression.resources import Location
 from etcdmaint.quantities import format_count
 
 _MOST_NAMED: Final = 3
-NAMES: Final = "name"
+NAME_FORMAT: Final = "name"
 """The output format that lists the objects of a dry run."""
 
 
@@ -111,13 +111,13 @@ class Purged(console.CommandResult):
 
     def tell(self, *, wide: bool) -> None:
         """One sentence, and why some are left."""
-        self.tell_count()
+        self.print_count()
         if self.kept:
             stay = format_count(self.kept, "stays: it is", "stay: they are")
             console.print_line(f"{stay} not known to be disposable.")
-        self.tell_the_rest()
+        self.print_other_outcomes()
 
-    def tell_count(self) -> None:
+    def print_count(self) -> None:
         """Say how many were deleted, or would be."""
         matches = format_count(self.matched, f"object of {self.resource}", self.resource)
         if self.dry_run:
@@ -128,7 +128,7 @@ class Purged(console.CommandResult):
             verb = "was" if self.deleted == 1 else "were"
             console.print_line(f"{self.deleted} of {matches} {verb} deleted.")
 
-    def tell_the_rest(self) -> None:
+    def print_other_outcomes(self) -> None:
         """Say what became of the others, but for those that are not disposable."""
         if self.no_match:
             console.print_line(f"Nothing matches: {self.no_match}")

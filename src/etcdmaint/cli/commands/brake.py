@@ -162,17 +162,17 @@ def brake(
 
 
 def _offer_deletion(api: KubeApi, brakes: list[Brake], policy: BrakePolicy | None) -> None:
-    from etcdmaint.kube._ended_brakes import advice, left_over
+    from etcdmaint.kube._ended_brakes import deletion_advice, leftover_brakes
 
-    if policy and (ended := left_over(brakes, policy, api.server_now())):
-        console.print_note(advice(len(ended)))
+    if policy and (ended := leftover_brakes(brakes, policy, api.server_now())):
+        console.print_note(deletion_advice(len(ended)))
 
 
 async def _delete_ended(api: KubeApi, *, dry_run: bool) -> Brakes:
-    from etcdmaint.kube._ended_brakes import delete_if_ended, left_over
+    from etcdmaint.kube._ended_brakes import delete_if_ended, leftover_brakes
     from etcdmaint.kube.brakes import list_brakes, read_policy
 
-    ended = left_over(await list_brakes(api), await read_policy(api), api.server_now())
+    ended = leftover_brakes(await list_brakes(api), await read_policy(api), api.server_now())
     if not dry_run:
         ended = [each for each in ended if await delete_if_ended(api, each.name)]
     state, done = ("DryRun", "would be") if dry_run else ("Lifted", "is")

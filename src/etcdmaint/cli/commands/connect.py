@@ -20,7 +20,7 @@ from etcdmaint.api.names import (
     ETCDMAINT_VERSION,
 )
 from etcdmaint.cli import console
-from etcdmaint.cli._way_advice import note_ways
+from etcdmaint.cli._source_flag_advice import remember_source_flags
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import KEYSPACE, SIZE, TEXT, output_option
 from etcdmaint.cli.signals import run
@@ -162,7 +162,7 @@ def connect(
         raise InvalidInput(
             "--user", "is not written into Kubernetes: make the EtcdConnection yourself"
         )
-    note_ways("connect", connection.way)
+    remember_source_flags("connect", connection.way)
     place = connection.place
     if place and place.denied and (advice := advice_in_pod(place.profile)):
         console.print_note(f"warning: this Pod may not read the host's configuration. {advice}")
@@ -316,10 +316,10 @@ async def _begin_job(connection: ConnectionOptions, values: ChartValues) -> bool
     """Do what must not depend on etcd. Returns whether the Job goes on."""
     from etcdmaint._chart.model import ConnectMode
     from etcdmaint._chart.off import turn_off
-    from etcdmaint._chart.revision import is_present
+    from etcdmaint._chart.revision import is_release_at_job_revision
 
     async with connection.kubernetes.api() as api:
-        if not await is_present(api, console, values):
+        if not await is_release_at_job_revision(api, console, values):
             return False
         if values.mode is ConnectMode.OFF:
             await turn_off(api, console, values, [*_unreached(NAME), *_unreached(EVENTS_NAME)])

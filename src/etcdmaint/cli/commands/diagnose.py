@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING
 import click
 
 from etcdmaint.cli import console
-from etcdmaint.cli._pod_advice import OF_RESTARTS
+from etcdmaint.cli._pod_advice import RESTART_REASONS
 from etcdmaint.cli.exits import ExitCode
 from etcdmaint.cli.options import DURATION, FILE, SIZE, grouped, output_option
 from etcdmaint.cli.progress import working
 from etcdmaint.cli.signals import run
-from etcdmaint.cli.source._unnamed import nothing_listens
+from etcdmaint.cli.source._default_endpoint import nothing_listens
 from etcdmaint.cli.source.connection import ConnectionOptions, with_connection
 from etcdmaint.cli.source.scanning import (
     FileReading,
@@ -193,7 +193,7 @@ class _DiagnoseCommand:
     async def _diagnose_error(self, error: EtcdError | ClusterNotHealthy) -> Diagnosis:
         """Return the diagnosis that follows from the error of the connection."""
         from etcdmaint.cli.reports.conclusions import without_connection
-        from etcdmaint.diagnosis._meaning.no_etcd import none_found
+        from etcdmaint.diagnosis._meaning.no_etcd import no_etcd_finding
         from etcdmaint.diagnosis.majority import has_no_leader
 
         connection = self.connection
@@ -210,7 +210,7 @@ class _DiagnoseCommand:
         # Only the default address was tried, so there may be no etcd here at all.
         if connection.unnamed and nothing_listens(error):
             flags = [each for each in shlex.split(connection.flags) if each.startswith(_OF_API)]
-            return replace(diagnosis, findings=(none_found(f"{error}.", flags),))
+            return replace(diagnosis, findings=(no_etcd_finding(f"{error}.", flags),))
         return diagnosis
 
     async def _find_crash_loop(self, error: EtcdError | ClusterNotHealthy) -> Finding | None:
@@ -218,7 +218,7 @@ class _DiagnoseCommand:
         from etcdmaint.diagnosis._meaning.stopped_pods import crash_looping
 
         connection = self.connection
-        pods = connection.pods if error.reason in OF_RESTARTS else None
+        pods = connection.pods if error.reason in RESTART_REASONS else None
         if not (pods and (stopped := await pods.stopped_by_probes())):
             return None
         logs = f"logs --previous {min(stopped)} --container={pods.container}"

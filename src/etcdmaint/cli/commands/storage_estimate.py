@@ -320,11 +320,11 @@ def _saved(framed: Saving, whole: int) -> tuple[int, int, int]:
 
 async def _history(etcd: Reading) -> int:
     """Count the revisions that are not compacted; 0 for a file, or if etcd does not tell."""
-    from etcdmaint.compaction._steps import uncompacted
+    from etcdmaint.compaction._steps import read_voter_history
 
     if isinstance(etcd, ClusterReading):
         with suppress(EtcdError):
-            return (await uncompacted(etcd.cluster, etcd.timeout)).kept
+            return (await read_voter_history(etcd.cluster, etcd.timeout)).kept
     return 0
 
 

@@ -11,7 +11,7 @@ from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import ClusterReading, Scope, watched
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction._steps import uncompacted
+from etcdmaint.compaction._steps import read_voter_history
 from etcdmaint.etcd.types import KeyValue
 from etcdmaint.health.room import QuotaUsage
 from etcdmaint.quantities import format_count
@@ -49,7 +49,7 @@ async def measure_for_forecast(
     """Measure etcd, and read the other keys if the forecast needs them. Raises EtcdmaintError."""
     sampler = ValueSizeSampler(SystemClock())
     usage = await sampler.usage(etcd.cluster, connection.target.quota_bytes, scope.keyspace)
-    usage = replace(usage, history=(await uncompacted(etcd.cluster)).kept)
+    usage = replace(usage, history=(await read_voter_history(etcd.cluster)).kept)
     if not work.fits_at_once(usage):
         await work.read_other_keys(partial(_feed, etcd))
     return usage

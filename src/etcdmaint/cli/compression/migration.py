@@ -28,7 +28,7 @@ from etcdmaint.cli.compression.rewriting import request_audit
 from etcdmaint.cli.runs.compacting import compact_until_now
 from etcdmaint.cli.source.scanning import ClusterReading, reading_cluster
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction._steps import uncompacted
+from etcdmaint.compaction._steps import read_voter_history
 from etcdmaint.errors import ClusterNotHealthy
 from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.client import Json
@@ -237,7 +237,7 @@ class Follower:
             line = console.ProgressLine(
                 lambda: f"{sum(o.sent for o in objects.values())} of {what}"
             )
-            history = (await uncompacted(etcd.cluster)).kept
+            history = (await read_voter_history(etcd.cluster)).kept
             try:
                 async with line.shown():
                     await Batches(work, writer.usage, writer.write, maker, history).run()

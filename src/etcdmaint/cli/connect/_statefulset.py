@@ -23,7 +23,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube._pods.credentials import Credential, name_to_verify
 from etcdmaint.kube._pods.pod import EtcdPod, etcd_container
-from etcdmaint.kube._pods.reader import KeyRef, needing
+from etcdmaint.kube._pods.reader import KeyRef, naming_missing_right
 from etcdmaint.kube._pods.statefulset import StatefulSet
 from etcdmaint.kube.client import Json, KubeApi, NotFound
 from etcdmaint.kube.resources import FIELD_MANAGER, SECRETS
@@ -90,8 +90,11 @@ def _spec(connection: ConnectionOptions, pods: EtcdInPods, members: Sequence[Mem
             keys = {"certificateKey": certificate.key, "privateKeyKey": key.key}
             is_usual = (certificate.key, key.key) == ("tls.crt", "tls.key")
             tls["clientCertSecretRef"] = {"name": key.name, **({} if is_usual else keys)}
-        if any(name_to_verify(url.host, pods.certified[n]) != url.host for n, url in urls.items()):
-            if not (common := set.intersection(*map(set, pods.certified.values()))):
+        if any(
+            name_to_verify(url.host, pods.certificate_names[n]) != url.host
+            for n, url in urls.items()
+        ):
+            if not (common := set.intersection(*map(set, pods.certificate_names.values()))):
                 raise click.ClickException(
                     "the members' certificates have neither their Pods' names nor a name in common, so "
                     "the operator could not verify them"
@@ -195,7 +198,7 @@ async def _other_defragmenters(api: KubeApi, found: StatefulSet) -> list[str]:
     sidecars += [each for each in containers_of(pod) if each != etcd_container(pod)]
     others = {f"container {each['name']}": [each] for each in sidecars}
     try:
-        with needing("list", CRON_JOBS.plural, found.namespace):
+        with naming_missing_right("list", CRON_JOBS.plural, found.namespace):
             for job in await api.list(CRON_JOBS, found.namespace):
                 if not job["spec"].get("suspend"):
                     template = part_of(job, "spec", "jobTemplate", "spec", "template")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdmaint.cli._way_advice import is_way
+from etcdmaint.cli._source_flag_advice import is_source_flag
 from etcdmaint.etcd.reachability import SET_SERVER_NAME
 
 
@@ -10,9 +10,9 @@ def for_wrong_name(message: str, step: str) -> tuple[str, str]:
     """Return the message and the next step. Both stay as they are for any other fault."""
     if SET_SERVER_NAME not in message:
         return message, step
-    if is_way("--connection"):
+    if is_source_flag("--connection"):
         step = "set the EtcdConnection's spec.tls.serverName to a name that the certificate has"
-    elif is_way("--statefulset"):
+    elif is_source_flag("--statefulset"):
         step = "issue a certificate for the member's advertised name"
     else:
         step = "list every member in --endpoints by a name that its certificate has"

@@ -9,7 +9,7 @@ from itertools import accumulate
 from typing import Any
 
 from etcdmaint.cli import console
-from etcdmaint.diagnosis._planning.plan import CALM, Part, Plan, plan_of
+from etcdmaint.diagnosis._planning.plan import CALM_STATES, Plan, PlanPart, plan_of
 from etcdmaint.diagnosis.conclusions import findings_of, unknown_of
 from etcdmaint.diagnosis.findings import Evidence, Facts, Finding, State
 from etcdmaint.diagnosis.members import not_connected
@@ -134,7 +134,7 @@ def _only_lists_contents(finding: Finding) -> bool:
     return finding.of_space and finding.state in (State.WORKS, State.CHECKED)
 
 
-def _tell_finding(part: Part, *, wide: bool) -> None:
+def _tell_finding(part: PlanPart, *, wide: bool) -> None:
     if (finding := part.finding) is None:
         return
     console.print_line(f"{part.label}: {finding.summary}")
@@ -146,7 +146,7 @@ def _tell_finding(part: Part, *, wide: bool) -> None:
             console.print_detail(str(each))
 
 
-def _tell_steps(part: Part) -> None:
+def _tell_steps(part: PlanPart) -> None:
     for text in part.do_not:
         console.print_line(text)
     for section in part.sections:
@@ -172,7 +172,7 @@ def conclude(facts: Facts, seconds: float) -> Diagnosis:
         unknown = (*unknown, where)
     space = account(facts, facts.fullest) if facts.fullest else {}
     # An urgent finding names its own cause.
-    tells_history = found[0].state in CALM and space.get(OLD, 0) > space.get(LIVE, 0)
+    tells_history = found[0].state in CALM_STATES and space.get(OLD, 0) > space.get(LIVE, 0)
     return Diagnosis(
         found[0].state,
         found,

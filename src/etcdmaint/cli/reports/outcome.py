@@ -7,7 +7,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import Any
 
-from etcdmaint.cli._way_advice import another_user
+from etcdmaint.cli._source_flag_advice import another_user_advice
 from etcdmaint.cli.console import CommandResult, document_of, print_line, print_note, print_table
 from etcdmaint.cli.exits import ExitCode, advice_for
 from etcdmaint.cli.reports._certificates import for_wrong_name
@@ -191,7 +191,7 @@ def _trouble(result: RunResult, *, waited: bool) -> str:
     elif state.reason in DIFFERENCES or (state.reason in _LASTING and ending is Ending.DEFERRED):
         advice = next_step(state.reason)
     elif state.reason == PermissionDenied.reason:
-        advice = f"or {another_user()}"  # The message begins with the role.
+        advice = f"or {another_user_advice()}"  # The message begins with the role.
     text, advice = for_wrong_name(text, advice)
     return f"{text.rstrip('.')}; {advice}" if advice else text
 

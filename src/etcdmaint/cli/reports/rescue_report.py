@@ -22,7 +22,7 @@ from etcdmaint.cli.reports.refusals import BREAK_LOCK, next_step
 from etcdmaint.diagnosis._meaning.quotas import Files, raised_quota, shared_has_room, shared_quota
 from etcdmaint.diagnosis._remedies.cures import where_flags_are
 from etcdmaint.health.quota import HEADROOM_LIMIT
-from etcdmaint.host._installers import TABLE
+from etcdmaint.host._installers import INSTALLER_BY_PROFILE
 from etcdmaint.quantities import format_count, format_duration, format_size
 
 if TYPE_CHECKING:
@@ -240,10 +240,10 @@ def _files(rescued: Rescued) -> Files:
 
 def _other_cause_advice(rescued: Rescued) -> str:
     """Say what to do if something other than live data keeps NOSPACE armed; else ""."""
-    from etcdmaint.defrag._presence import CUT_OFF_CURE
+    from etcdmaint.defrag._presence import CUT_OFF_REMEDY
 
     if rescued.cut_off:
-        return f"{CUT_OFF_CURE.lower()}, then run this again"
+        return f"{CUT_OFF_REMEDY.lower()}, then run this again"
     full = _full_files(rescued)
     if rescued.sweeps and (last := rescued.sweeps[-1].state).rows and not full:
         if last.noted("LearnerFull"):
@@ -270,7 +270,7 @@ def _live_data_advice(rescued: Rescued, profile: str, *, with_brake: bool, kuber
         f"live data fills the quota: raise --quota-backend-bytes{larger}, or delete what is not needed, "
         "then run this again. `etcdmaint diagnose` has the steps"
     )
-    if where := where_flags_are(TABLE.get(profile)):
+    if where := where_flags_are(INSTALLER_BY_PROFILE.get(profile)):
         advice += f". {where[:-1]}"
     if (left := min((quota - size for size, quota in full), default=0)) > 0:
         advice += ". `etcdctl alarm disarm --endpoints=URL` lets etcd use the last "

@@ -7,8 +7,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from etcdmaint.cli._pod_advice import OF_RESTARTS
-from etcdmaint.cli.runs._without_probes import advise
+from etcdmaint.cli._pod_advice import RESTART_REASONS
+from etcdmaint.cli.runs._without_probes import advise_rescue_without_probes
 from etcdmaint.cli.runs.terminal import TerminalRun
 from etcdmaint.cli.source._statefulset import EtcdInPods
 from etcdmaint.cli.source.connection import ConnectionOptions
@@ -53,7 +53,7 @@ class CrashLoop:
         if not await self._restarting():
             return deps
         cycle, presence = self._cycle, deps.presence
-        if self.pods.life and presence is None:
+        if self.pods.uptime_when_full and presence is None:
             # All may never run together, so each has its turn while it runs. Only the disarm waits for all.
             presence = Presence(deps.clock, cycle, grace=0.0)
             presence.seen = {each.header.member_id: each for each in self._met}
@@ -80,7 +80,7 @@ class CrashLoop:
                 return False  # The next cycle has the same order.
             # The first restarts have no back-off, so the members may be back already.
             return await self._comes_back(terminal) or (
-                reason in OF_RESTARTS
+                reason in RESTART_REASONS
                 and not has_waited
                 and bool(await self._restarting(unready=True))
             )
@@ -96,7 +96,7 @@ class CrashLoop:
                     error.ending in _PASSING if isinstance(error, RunOver) else error.retryable
                 )
                 if not (passing and left and await is_worth_repeating(error.reason, began)):
-                    if error.reason in OF_RESTARTS:
+                    if error.reason in RESTART_REASONS:
                         self.advise_of_restarts()
                     raise
             else:
@@ -148,7 +148,7 @@ class CrashLoop:
     async def _restarting(self, *, unready: bool = False) -> dict[str, PodState]:
         # A Pod is still Running for a while after a probe has ended its container.
         found = await self.pods.restarting(
-            self.accept_down, unready=unready and bool(self.pods.life)
+            self.accept_down, unready=unready and bool(self.pods.uptime_when_full)
         )
         self._seen |= any(each.restarting and not each.out_of_memory for each in found.values())
         return found
@@ -156,11 +156,11 @@ class CrashLoop:
     @property
     def _cycle(self) -> float:
         """The longest silence of a member. After its back-off, it answers only when a majority runs."""
-        return BACK_OFF + min(self.pods.life or 0.0, BACK_OFF)
+        return BACK_OFF + min(self.pods.uptime_when_full or 0.0, BACK_OFF)
 
     async def recorded_turns(self) -> tuple[Turn, ...]:
         """Read the defragmentations that give the rate of the disk, if a probe limits the rescue's time."""
-        if self.pods.life:
+        if self.pods.uptime_when_full:
             with suppress(EtcdmaintError):
                 async with await self.connection.open() as cluster:
                     return await read_turns_for_advice(cluster, SystemClock().now())
@@ -172,7 +172,7 @@ class CrashLoop:
             RESERVE * predict(row.member_id, row.db_size_in_use_before or 0, (), recorded).seconds
             for row in rows
         ]
-        life, limit = self.pods.life, self.pods.probe_limit
+        life, limit = self.pods.uptime_when_full, self.pods.probe_limit
         if life and (_CHECKS + sum(turns) > life or any(each > (limit or life) for each in turns)):
             self._advise(
                 f"warning: a probe may restart each member {rough_duration(life)} after its start. "
@@ -183,13 +183,13 @@ class CrashLoop:
         """Say how to relax the probes, if they may be what holds up the rescue."""
         if too_long and self.pods.probe_limit:
             self._advise("the liveness probe leaves too little time for a defragmentation")
-        elif self._seen and self.pods.life:
+        elif self._seen and self.pods.uptime_when_full:
             self._advise(
                 "if etcd is full, a probe may restart each member "
-                f"{rough_duration(self.pods.life)} after its start"
+                f"{rough_duration(self.pods.uptime_when_full)} after its start"
             )
 
     def _advise(self, why: str) -> None:
         if not self._advised:
             self._advised = True
-            advise(why, self.connection, self.pods, self.accept_down)
+            advise_rescue_without_probes(why, self.connection, self.pods, self.accept_down)

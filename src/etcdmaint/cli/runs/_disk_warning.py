@@ -11,7 +11,7 @@ from etcdmaint.errors import EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient, ask_any
 from etcdmaint.health._member_room import read_members
 from etcdmaint.health.room import ValueSizes
-from etcdmaint.protection._rescue.copies import lacking_for_copies
+from etcdmaint.protection._rescue.copies import why_disk_may_fill
 from etcdmaint.protection._rescue.live_data import LiveData
 from etcdmaint.target import Target
 
@@ -22,7 +22,11 @@ _LOCAL_SECONDS = 1.0
 
 
 async def disk_warning(
-    cluster: ClusterClient, target: Target, timeout: float, *, counting: float = _COUNTING_SECONDS
+    cluster: ClusterClient,
+    target: Target,
+    timeout: float,
+    *,
+    counting_seconds: float = _COUNTING_SECONDS,
 ) -> str:
     """Return why a compaction could fill a known volume of a full etcd, or "". Times are in seconds."""
     seen = await read_members(cluster, timeout if target.volume_size else _LOCAL_SECONDS)
@@ -31,9 +35,9 @@ async def disk_warning(
 
     async def count() -> ValueSizes | None:
         with suppress(EtcdmaintError, TimeoutError), working("measuring what a compaction copies"):
-            async with asyncio.timeout(counting):
+            async with asyncio.timeout(counting_seconds):
                 member, _ = await ask_any(cluster, lambda voter: voter.status(timeout=timeout))
                 return await LiveData(SystemClock(), timeout).count_values(member)
         return None
 
-    return await lacking_for_copies(target, seen, count)
+    return await why_disk_may_fill(target, seen, count)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health._member_room import read_members
-from etcdmaint.health._next_fill import disks_of, overload_at_first_sight, smallest_quota
+from etcdmaint.health._next_fill import disks_of, overload_by_one_reading, smallest_quota
 from etcdmaint.health._stored_log import with_stored_counts
 from etcdmaint.target import Target
 
@@ -33,9 +33,9 @@ async def log_warning(
     answering = (each.id for each in seen.members if seen.status(each.id))
     quota = smallest_quota(member_sizes(target, seen, each).quota for each in answering)
     disks = disks_of(target, seen)
-    if found := overload_at_first_sight(seen, disks, quota):
+    if found := overload_by_one_reading(seen, disks, quota):
         return f"{_FIRST} If it fills etcd once more, {found.member} {found.why}"
-    if is_held or (is_protected and overload_at_first_sight(seen, disks, quota, whole_log=True)):
+    if is_held or (is_protected and overload_by_one_reading(seen, disks, quota, whole_log=True)):
         return (
             f"{_FIRST} Quota protection {'has' if is_held else 'may have'} left etcd full, "
             "because the log of further writes would fill a member's disk or memory"

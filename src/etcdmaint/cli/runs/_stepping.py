@@ -15,7 +15,7 @@ from etcdmaint.cli.runs._disk_warning import disk_warning
 from etcdmaint.cli.source.connection import ConnectionOptions
 from etcdmaint.cli.source.scanning import Scope, reading_cluster, watched
 from etcdmaint.clock import SystemClock
-from etcdmaint.compaction._steps import SteppedCompaction, needs_no_steps, uncompacted
+from etcdmaint.compaction._steps import SteppedCompaction, needs_no_steps, read_voter_history
 from etcdmaint.compaction.election import State
 from etcdmaint.compression.resources import Keyspace
 from etcdmaint.defrag._locking.lock import ClusterLockObserver
@@ -24,7 +24,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.health.consistency import MembersDiffer, require_same_data
 from etcdmaint.health.room import QuotaUsage, ValueSizes, copied_by_compaction
 from etcdmaint.quantities import format_count, format_duration
-from etcdmaint.storage._beside import ValuesBeside
+from etcdmaint.storage._adjacent_values import AdjacentValues
 from etcdmaint.storage._read_rate import DEFAULT_BYTES_PER_SECOND
 from etcdmaint.storage.quota_usage import quota_usage
 from etcdmaint.storage.scan import MOST_FAILURES, PASSING, ScanProgress
@@ -49,7 +49,7 @@ async def compact_after(
     clock = SystemClock()
     store = _Store(connection, cluster, bytes_per_second=bytes_per_second)
     await require_same_data(cluster, timeout=timeout, thorough=False)
-    revision = (await uncompacted(cluster, timeout)).revision
+    revision = (await read_voter_history(cluster, timeout)).revision
     due = clock.monotonic() + interval
     if warning := await disk_warning(cluster, connection.target, timeout):
         print_note(f"warning: {warning}")
@@ -81,7 +81,7 @@ async def compact_after(
             await clock.sleep(1.0)
 
 
-def may_fill(reason: str) -> str:
+def describe_fill_risk(reason: str) -> str:
     """Return the words that follow the name of a compaction whose copies may not fit."""
     return (
         f"may fill the quota, because {reason}. etcd then refuses writes until it is defragmented"
@@ -89,7 +89,7 @@ def may_fill(reason: str) -> str:
 
 
 async def _warn_of_slow_steps(compaction: SteppedCompaction, revision: int) -> None:
-    if await compaction.is_full() or (slow := await compaction.foresee_slow_steps()) is None:
+    if await compaction.is_full() or (slow := await compaction.predict_slow_steps()) is None:
         return
     duration = format_duration(60 * round(slow.seconds / 60))
     doubt = (
@@ -161,7 +161,7 @@ class StepsBeforeRound:
                     f"compacted to revision {self.compacted} in {took}, to stay within the quota"
                 )
         if reason:
-            print_note(f"warning: this compaction {may_fill(reason)}")
+            print_note(f"warning: this compaction {describe_fill_risk(reason)}")
 
     async def _approach(self) -> str:
         compaction, failures = self._compaction, 0
@@ -171,7 +171,7 @@ class StepsBeforeRound:
                 if failures:
                     await self._cluster.refresh()
                     await require_same_data(self._cluster, timeout=self._timeout)
-                return await compaction.approach(self._state.version)
+                return await compaction.take_all_but_last_step(self._state.version)
             except MembersDiffer:
                 raise
             except PASSING:
@@ -221,7 +221,7 @@ class _Store:
         await asyncio.sleep(_POLL_SECONDS)
 
     async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
-        found = ValuesBeside(compacted, revision)
+        found = AdjacentValues(compacted, revision)
         scope = Scope(self._keyspace, bytes_per_second=self._bytes_per_second)
         for at, take in ((compacted, found.take_before), (revision, found.take)):
             progress = ScanProgress(revisions=[at])
@@ -232,7 +232,7 @@ class _Store:
                 await etcd.scanner.feed(progress, take, exact=True)
         return await asyncio.to_thread(self._copied, found, deleted_keys)
 
-    def _copied(self, found: ValuesBeside, deleted_keys: float) -> ValueSizes:
+    def _copied(self, found: AdjacentValues, deleted_keys: float) -> ValueSizes:
         return found.sizes(deleted_keys)
 
 
@@ -279,7 +279,7 @@ class _HurriedStore(_Store):
             await asyncio.gather(reading, return_exceptions=True)
         return await self._sampler.read(self._cluster, self._keyspace)
 
-    def _copied(self, found: ValuesBeside, deleted_keys: float) -> ValueSizes:
+    def _copied(self, found: AdjacentValues, deleted_keys: float) -> ValueSizes:
         """Large values that are spread over a long history fit at once, and would take thousands of steps."""
         values, densest = found.sizes(deleted_keys), found.densest(deleted_keys)
         is_spread = 0 < densest < copied_by_compaction(values, math.inf)

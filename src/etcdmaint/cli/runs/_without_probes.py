@@ -24,7 +24,7 @@ _MILVUS = re.compile(r"(.*/)?milvusdb/etcd([:@](?!.*debian).*)?")
 _EMPTY = re.compile(r"(.*/)?milvusdb/etcd:3\.5\.(0-r[1-7]|5-r[24]|14-r[1-3]|(1|4|15|16)-r1)")
 
 
-def advise(
+def advise_rescue_without_probes(
     why: str, connection: ConnectionOptions, pods: EtcdInPods, down: Collection[str]
 ) -> None:
     """Print the commands, or what speaks against them."""

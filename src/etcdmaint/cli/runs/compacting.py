@@ -85,7 +85,7 @@ def _after_steps(result: CompactResult, compacted: int) -> CompactResult:
 async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:
     """Wait for each voter that answers, and warn of the others. etcd frees the pages in the background."""
     from etcdmaint.compaction.election import PHYSICAL_TIMEOUT, wait_for_compaction
-    from etcdmaint.health._backups import Backup, backup_of
+    from etcdmaint.health._backups import BackupState, backup_of
 
     async def wait_for(member: Member) -> None:
         try:
@@ -96,7 +96,7 @@ async def _wait_until_freed(cluster: ClusterClient, timeout: float) -> None:
             print_note(f"warning: etcd member {member} may not have freed the pages yet: {error}")
             return
         page = await cluster.metrics(member.id, timeout)
-        if backup_of(page) is Backup.YES:
+        if backup_of(page) is BackupState.YES:
             print_note(f"warning: etcd member {member} frees no page while its snapshot is read")
         if page and 0 < (page.quota or 0) <= (page.file_bytes or 0):
             print_note(

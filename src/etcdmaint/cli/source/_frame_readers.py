@@ -75,13 +75,13 @@ async def _judge(
     api: KubeApi, cluster: ClusterClient, prefix: str, framed: dict[str, bool], old: list[str]
 ) -> Condition | None:
     from etcdmaint.kube.api_servers import Routes
-    from etcdmaint.rollout._readers import probe, readable
+    from etcdmaint.rollout._readers import probe_routes, readable_condition
     from etcdmaint.rollout.routes import RouteChecker
 
     # No gateway helps with a frame inside the encryption.
     hidden = {name: Routes(direct=tuple(old)) for name, encrypted in framed.items() if encrypted}
     checker = RouteChecker(api, SystemClock(), prefix, 0)
-    return readable(hidden or await probe(checker, cluster, sorted(framed)), old)
+    return readable_condition(hidden or await probe_routes(checker, cluster, sorted(framed)), old)
 
 
 async def _missed_by_sample(

@@ -16,7 +16,7 @@ from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.discovery import endpoint_faults
 from etcdmaint.etcd.reachability import Unreachable, why_unreachable
-from etcdmaint.host._member_file import DATABASE, place_of, quota_beside
+from etcdmaint.host._member_file import DATABASE, host_profile_of, quota_in_data_directory
 from etcdmaint.host.clusters import HostCluster
 from etcdmaint.host.profiles import INSTALLERS
 from etcdmaint.host.root import exists
@@ -102,8 +102,12 @@ async def examine_member(
 
 def with_host_of(connection: ConnectionOptions, database: Path) -> ConnectionOptions:
     """Add the installer and the quota that belong to the database of --file. A given quota stays."""
-    if connection.place is None and (place := place_of(database)):
+    if connection.place is None and (place := host_profile_of(database)):
         connection = replace(connection, place=place, flags=f"--profile={place.profile}")
     cluster = host_cluster(connection)
-    quota = connection.target.quota_bytes or quota_beside(database) or (cluster and cluster.quota)
+    quota = (
+        connection.target.quota_bytes
+        or quota_in_data_directory(database)
+        or (cluster and cluster.quota)
+    )
     return replace(connection, target=replace(connection.target, quota_bytes=quota or None))

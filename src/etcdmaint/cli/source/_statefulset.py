@@ -28,9 +28,9 @@ from etcdmaint.kube._pods.credentials import (
     name_to_verify,
 )
 from etcdmaint.kube._pods.pod import EtcdPod, etcd_container
-from etcdmaint.kube._pods.reader import Reader
-from etcdmaint.kube._pods.state import PodState, life_when_full, probes_of
-from etcdmaint.kube._pods.statefulset import StatefulSet, find
+from etcdmaint.kube._pods.reader import NamespaceReader
+from etcdmaint.kube._pods.state import PodState, probes_of, uptime_when_full
+from etcdmaint.kube._pods.statefulset import StatefulSet, read_statefulset
 from etcdmaint.kube._pods.tunnels import PodTunnels
 from etcdmaint.kube._pods.volume import data_volume, volume_size
 from etcdmaint.kube.client import Forbidden
@@ -42,12 +42,12 @@ _DEFAULT_QUOTA = 2 << 30
 
 @dataclass(frozen=True, slots=True)
 class EtcdInPods:
-    """What a command knows of the Pods. `certified` has the names in each one's server certificate."""
+    """What a command knows of the Pods. `certificate_names` has the names in each one's server certificate."""
 
     statefulset: StatefulSet
     tunnels: PodTunnels
     credentials: Credentials
-    certified: Mapping[str, Sequence[str]]
+    certificate_names: Mapping[str, Sequence[str]]
 
     @property
     def probe_limit(self) -> float | None:
@@ -56,9 +56,9 @@ class EtcdInPods:
         return min((each.budget for each in found if each and not each.connects_only), default=None)
 
     @property
-    def life(self) -> float | None:
+    def uptime_when_full(self) -> float | None:
         """The seconds for which a full etcd runs, if a probe may restart it."""
-        lives = (life_when_full(pod.obj) for pod in self.statefulset.pods)
+        lives = (uptime_when_full(pod.obj) for pod in self.statefulset.pods)
         return min(filter(None, lives), default=None)
 
     @property
@@ -77,7 +77,7 @@ class EtcdInPods:
 
     async def stopped_by_probes(self) -> dict[str, str]:
         """Read the states of the Pods that a probe may have stopped, if the others are no majority."""
-        found = await self.restarting(self.tunnels.broken) if self.life else {}
+        found = await self.restarting(self.tunnels.broken) if self.uptime_when_full else {}
         ended = {n: it.text for n, it in found.items() if it.backs_off and not it.out_of_memory}
         return ended if 2 * len(ended) >= len(self.statefulset.pods) else {}
 
@@ -143,14 +143,14 @@ def given_credentials(flags: Mapping[str, Any]) -> Credentials:
     )
 
 
-async def reach(
+async def open_statefulset(
     name: ObjectName, kubernetes: Kubernetes, credentials: Credentials, client_secret: str | None
 ) -> tuple[Target, EtcdInPods]:
     """Read the StatefulSet, and start tunnels that end with the command. Raises EtcdmaintError."""
     api_access, context = await kubernetes.access(), click.get_current_context()
     async with kubernetes.api() as api:
-        reader = Reader(api, name.namespace or api_access.namespace)
-        found = await find(reader, name.name)
+        reader = NamespaceReader(api, name.namespace or api_access.namespace)
+        found = await read_statefulset(reader, name.name)
         # The template may be newer than the Pods that run.
         pod = min(found.pods, key=lambda each: "status" not in each.obj)
         for why in dict.fromkeys(pod.unread):
@@ -204,7 +204,7 @@ def _sources(pods: EtcdInPods, server: str, size: int | None, size_source: str) 
     yield from (f"{what}: from {each.source}" for what, each in used.items() if each)
     yield f"Volume size: {format_size(size) if size else 'unknown'} ({size_source})"
     if limit := pods.probe_limit:
-        full = ", and may restart a full etcd" if pods.life else ""
+        full = ", and may restart a full etcd" if pods.uptime_when_full else ""
         yield f"The liveness probe allows {format_duration(limit)} without an answer{full}"
 
 

@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.core import ParameterSource
 
-from etcdmaint.cli._pod_advice import repeat_flags
-from etcdmaint.cli._way_advice import note_ways
+from etcdmaint.cli._pod_advice import remember_statefulset_flags
+from etcdmaint.cli._source_flag_advice import remember_source_flags
 from etcdmaint.cli.console import print_note
 from etcdmaint.cli.options import (
     ADDRESS_MAP,
@@ -37,7 +37,7 @@ from etcdmaint.cli.options import (
     grouped,
     option,
 )
-from etcdmaint.cli.source._unnamed import explained, naming_flags
+from etcdmaint.cli.source._default_endpoint import explaining_default_endpoint, list_source_flags
 from etcdmaint.cli.source.file_input import FILE_OPTIONS, checking_file
 from etcdmaint.errors import AuthNotEnabled, InvalidInput
 from etcdmaint.host.known_places import DEFAULT_ENDPOINT as DEFAULT_ENDPOINT
@@ -328,7 +328,7 @@ def with_connection(
 
     @functools.wraps(command)
     def collected(*arguments: Any, connection: ConnectionOptions, **keywords: Any) -> Any:
-        note_ways(connection.way)
+        remember_source_flags(connection.way)
         source = click.get_current_context().get_parameter_source
         if source("keyspace") is ParameterSource.DEFAULT:
             from etcdmaint.cli.source.storage_prefix import detected
@@ -339,7 +339,7 @@ def with_connection(
                 keyspace = detected(keyspace, connection.file, connection.open)
             keywords["keyspace"] = keyspace
         advice = connection.pods.explained if connection.pods else nullcontext
-        with explained() if connection.unnamed else advice():
+        with explaining_default_endpoint() if connection.unnamed else advice():
             return command(*arguments, connection=connection, **keywords)
 
     options = [option for option in CONNECTION_OPTIONS if option.name not in without.split()]
@@ -378,17 +378,19 @@ def _in_pods(
         if context.params.get(flag):
             raise InvalidInput(f"--{flag.replace('_', '-')}", _HOSTING)
     from etcdmaint.cli.signals import run
-    from etcdmaint.cli.source._statefulset import given_credentials, reach
+    from etcdmaint.cli.source._statefulset import given_credentials, open_statefulset
 
     # etcdctl's variables are about another way to etcd, except for the password of a typed user.
     taken = typed | {"password"} if "user" in typed and ":" not in values["user"] else typed
     credentials = given_credentials({each: values[each] for each in taken & _ETCDCTL})
     kube = Kubernetes(values["kubeconfig"], values["context"])
-    target, pods = run(reach(name, kube, credentials, client_secret), doing="reading the Pods")
+    target, pods = run(
+        open_statefulset(name, kube, credentials, client_secret), doing="reading the Pods"
+    )
     is_default = context.get_parameter_source("dial_timeout") is ParameterSource.DEFAULT
     dial = _TUNNEL_DIAL_SECONDS if is_default else values["dial_timeout"]
     flags = f"--statefulset={pods.statefulset} {_flags(typed - {'statefulset'})}".strip()
-    repeat_flags(flags)
+    remember_statefulset_flags(flags)
     return ConnectionOptions(target, dial, values["command_timeout"], kube, flags=flags, pods=pods)
 
 
@@ -431,7 +433,7 @@ def _chosen(
     elif all(values[name] in (None, ()) for name in _ETCDCTL):
         if changes:
             raise click.UsageError(
-                f"say which etcd is meant, by {naming_flags()}: this command changes it"
+                f"say which etcd is meant, by {list_source_flags()}: this command changes it"
             )
         place = only_place(Path(root or "/"))
         unnamed = place is None

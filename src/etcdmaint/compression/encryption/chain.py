@@ -153,7 +153,7 @@ class ResourceChain:
 
     def _failure(self, stored: bytes, errors: list[EncryptionError]) -> EncryptionError:
         if not errors:
-            return missing_key(stored, alone=self._links == (_IDENTITY,))
+            return missing_key(stored, identity_only=self._links == (_IDENTITY,))
         worst = min(errors, key=lambda error: _WORST.index(type(error)))
         worst.args = ("; ".join(dict.fromkeys(map(str, errors))),)
         return worst

@@ -14,17 +14,24 @@ One `Candidate` serves all members of a run. A field that is read before it is s
 """
 
 from etcdmaint.defrag._checks import cluster, duration, last_moment, member
-from etcdmaint.defrag._checks.context import Candidate, Checks, Context, Intent, only_if, run_checks
-from etcdmaint.defrag._checks.result import Result, Verdict
+from etcdmaint.defrag._checks.context import (
+    Candidate,
+    CheckContext,
+    Checks,
+    PendingCall,
+    only_if,
+    run_checks,
+)
+from etcdmaint.defrag._checks.result import RunCheckResult, Verdict
 from etcdmaint.defrag.record import MemberRow
 
-HEALTH: Checks[Context] = (
+HEALTH: Checks[CheckContext] = (
     cluster.not_paused,  # or wait
     cluster.healthy,  # or wait: no leader, or a member is silent, corrupt, busy or behind
     cluster.same_data,  # or wait
     cluster.safe_release,  # or fail
     cluster.not_left_to_a_person,  # or wait
-    cluster.note_passed,  # never refuses; `is_outdated` counts from here
+    cluster.record_passed_check,  # never refuses; `is_outdated` counts from here
 )
 GATE = (*HEALTH, cluster.no_other_defragmenter)  # or fail
 
@@ -34,9 +41,9 @@ BEFORE_RUN = (*GATE, cluster.room_for_run, cluster.time_for_run)  # or wait; or 
 BEFORE_MEMBER = (cluster.caught_up, *GATE, cluster.pages_read)  # or wait; or fail
 # A run then waits for its read of a file (`Reading`), and chooses a member.
 # It skips one that is accepted as down, and fails if one was removed.
-WITH_PLACE: Checks[Context] = (cluster.before_deadline,)  # or fail
+WITH_SLOT: Checks[CheckContext] = (cluster.before_deadline,)  # or fail
 # A run that has made way takes the lock again after these.
-# One that lacked room passes HEALTH and `quota.writes`.
+# One that lacked room passes HEALTH and `quota.check_writes`.
 BEFORE_RETURN = (cluster.caught_up, *HEALTH)  # or wait; or fail
 
 DUE: Checks[Candidate] = (
@@ -57,12 +64,12 @@ READY: Checks[Candidate] = (
 )
 
 # Checked again at the last moment. Each call also checks the operator's Lease and a ticket's age as it is sent.
-BEFORE_MOVE_LEADER: Checks[Intent] = (
+BEFORE_MOVE_LEADER: Checks[PendingCall] = (
     last_moment.not_stopped,  # or stop
     only_if(last_moment.is_outdated, *GATE),
     last_moment.still_leads,  # or choose again; `Leadership.move` then checks the lock
 )
-BEFORE_DEFRAGMENT: Checks[Intent] = (
+BEFORE_DEFRAGMENT: Checks[PendingCall] = (
     last_moment.not_stopped,  # or stop
     only_if(last_moment.is_outdated_or_unlocked, last_moment.try_lock, *GATE, cluster.pages_read),
     last_moment.same_role,  # or choose again: it was elected, or removed
@@ -71,7 +78,7 @@ BEFORE_DEFRAGMENT: Checks[Intent] = (
 )
 
 
-async def check_member(it: Candidate, row: MemberRow) -> Result:
+async def check_member(it: Candidate, row: MemberRow) -> RunCheckResult:
     """Decide about one member, and report the warnings. `it.row` then has its sizes, and a skip."""
     it.row, it.expected = row, 0.0
     due = await run_checks(DUE, it)

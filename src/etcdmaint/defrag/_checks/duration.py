@@ -9,8 +9,8 @@ import math
 from dataclasses import replace
 
 from etcdmaint.defrag._checks.context import Candidate
-from etcdmaint.defrag._checks.reading import reads_first
-from etcdmaint.defrag._checks.result import GO, Result
+from etcdmaint.defrag._checks.reading import should_warm_cache
+from etcdmaint.defrag._checks.result import GO, RunCheckResult
 from etcdmaint.defrag._copy_room import unknown_disks
 from etcdmaint.defrag._duration import turn_limit
 from etcdmaint.defrag._duration.turn_limit import Budget, Prediction, Probes, unread
@@ -18,19 +18,19 @@ from etcdmaint.defrag._member.control_plane import GUIDE
 from etcdmaint.quantities import rough_duration
 
 
-async def within_time_limit(it: Candidate) -> Result:
+async def within_time_limit(it: Candidate) -> RunCheckResult:
     """The turn is expected to end before anything restarts the member."""
     turns, member_id, size = it.turns, it.row.member_id, it.row.db_size_in_use_before or 0
     probes = await turns.prepare(member_id, full=it.seen.is_full)
     budget, kept = turns.budget(probes), turns.relevant(it.earlier_turns, probes)
-    if it.deps.is_rescue or turns.full or reads_first(it):
+    if it.deps.is_rescue or turns.full or should_warm_cache(it):
         prediction = turn_limit.predict(member_id, size, turns.own, kept)
     else:
         prediction = turn_limit.predict(member_id, size, unread(turns.own), unread(kept))
     _note_unchecked(it, budget)
     restart, presence = turn_limit.restart_of(member_id, kept), it.deps.presence
     ends = turn_limit.doubt_ends(restart) if restart else None
-    if presence and presence.is_harmed(member_id):
+    if presence and presence.is_harmed_by_turn(member_id):
         restart = replace(presence.restarts[member_id], doubtful=True)
         ends = None
     field = it.view.target.fields.max_turn
@@ -87,7 +87,11 @@ async def _warn_of_controllers(it: Candidate, probes: Probes, prediction: Predic
         return
     waits = f"kube-controller-manager waits {rough_duration(deadline)}"
     times = f"for about {rough_duration(it.expected)}, and {waits}"
-    if stated or probes.api_server or await it.control_plane.is_beside(it.row.member_id):
+    if (
+        stated
+        or probes.api_server
+        or await it.control_plane.has_api_server_on_host(it.row.member_id)
+    ):
         why = f"the API server beside {name} does not answer {times}. On k3s, etcd exits with it"
     elif await it.control_plane.is_stored():
         why = f"API servers keep sending requests to {name}. It does not answer {times} by default"

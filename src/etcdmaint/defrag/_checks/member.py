@@ -9,8 +9,8 @@ from etcdmaint.api.vocabulary import LeaderTransfer
 from etcdmaint.clock import wait_for_event
 from etcdmaint.defrag._checks import quota
 from etcdmaint.defrag._checks.context import Candidate
-from etcdmaint.defrag._checks.result import GO, Result, Verdict
-from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
+from etcdmaint.defrag._checks.result import GO, RunCheckResult, Verdict
+from etcdmaint.defrag._cluster.inputs import MemberInputs, TransferInputs
 from etcdmaint.defrag._copy_room import why_copy_does_not_fit
 from etcdmaint.defrag._duration.turn_limit import RUNBOOK, restart_of
 from etcdmaint.defrag._member.turns import TURNS_KEY
@@ -18,7 +18,7 @@ from etcdmaint.defrag.members import judge_member, member_sizes, why_leadership_
 from etcdmaint.defrag.record import Outcome, Role
 from etcdmaint.errors import NoDiskSpace
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health._backups import Backup, backup_of
+from etcdmaint.health._backups import BackupState, backup_of
 from etcdmaint.health.versions import parse_version
 from etcdmaint.quantities import format_size
 from etcdmaint.target import Target
@@ -28,30 +28,30 @@ _NEVER_DUE = frozenset({"NotSelected", "Learner", "RestartCountTooHigh"})
 _WATCH_LEASES = 5.0
 
 
-def selected_by_rule(it: Candidate) -> Result:
+def selected_by_rule(it: Candidate) -> RunCheckResult:
     """The member is a voter with enough to give back (D18, D20)."""
     target = replace(it.view.target, volume_size=None, measure_disk=None)
     row = it.row = judge_member(it.deps.request.rule, target, it.seen, it.row, it.deps.clock.now())
     return GO if row.outcome is Outcome.PENDING else it.skip(row.reason, row.message)
 
 
-def room_on_disk(it: Candidate) -> Result:
+def room_on_disk(it: Candidate) -> RunCheckResult:
     """Its volume has room for the copy, if it is stated or can be measured (D24)."""
     return _copy_fits(it, it.view.target)
 
 
-def defragmentation_wanted(it: Candidate) -> Result:
+def defragmentation_wanted(it: Candidate) -> RunCheckResult:
     """The run is not one that only disarms NOSPACE."""
     return GO if it.deps.request.defragment else it.skip("NotSelected", "only alarms are checked")
 
 
-async def read_earlier_turns(it: Candidate) -> Result:
+async def read_earlier_turns(it: Candidate) -> RunCheckResult:
     """Read the recorded defragmentations for the next checks."""
     it.earlier_turns = await it.turns.read_kept()
     return GO
 
 
-def room_beside_leftover(it: Candidate) -> Result:
+def room_beside_leftover(it: Candidate) -> RunCheckResult:
     """The copy also fits beside the one that a restart leaves, from etcd 3.7 on."""
     volume_size, status = it.view.target.volume_size, it.seen.status(it.row.member_id)
     unstored = it.deps.presence.restarts.values() if it.deps.presence else ()
@@ -69,7 +69,7 @@ def room_beside_leftover(it: Candidate) -> Result:
     return _copy_fits(it, smaller, f"{left}. Beside it, ")
 
 
-def _copy_fits(it: Candidate, target: Target, preface: str = "") -> Result:
+def _copy_fits(it: Candidate, target: Target, preface: str = "") -> RunCheckResult:
     member_id, urgent = it.row.member_id, it.deps.request.urgent
     status, metrics = it.seen.status(member_id), it.seen.metrics.get(member_id)
     sizes = member_sizes(target, it.seen, member_id)
@@ -82,7 +82,7 @@ def may_become_due(it: Candidate) -> bool:
     return it.deps.request.defragment and it.row.reason not in _NEVER_DUE
 
 
-async def sizes_are_current(it: Candidate) -> Result:
+async def sizes_are_current(it: Candidate) -> RunCheckResult:
     """Gather the inputs of the next checks. After an awaited compaction, have the freed pages counted."""
     it.inputs = replace(
         it.view.load.inputs(it.view.target, it.row.member_id, it.expected),
@@ -92,22 +92,22 @@ async def sizes_are_current(it: Candidate) -> Result:
     if not it.compactions.just_ended:
         return GO
     await it.lock.refresh_sizes(0.0)
-    return Result(Verdict.WAIT, "Compacted")
+    return RunCheckResult(Verdict.WAIT, "Compacted")
 
 
-def room_for_writes(it: Candidate) -> Result:
+def room_for_writes(it: Candidate) -> RunCheckResult:
     """What clients write during the turn fits in the quota."""
-    return quota.writes(it.inputs)
+    return quota.check_writes(it.inputs)
 
 
-def not_compacting(it: Candidate) -> Result:
+def not_compacting(it: Candidate) -> RunCheckResult:
     """The member has finished its compaction, or has been waited for long enough."""
-    if (result := quota.compaction(it.inputs)).verdict is Verdict.GO:
+    if (result := quota.check_compaction(it.inputs)).verdict is Verdict.GO:
         it.compactions.stop_waiting()
     return result
 
 
-async def no_uncounted_backup(it: Candidate) -> Result:
+async def no_uncounted_backup(it: Candidate) -> RunCheckResult:
     """Where /metrics may miss a backup: the member has no open read, or has been waited for long enough."""
     inputs, member_id = it.inputs, it.row.member_id
     status, it.backups.fresh = it.seen.status(member_id), None
@@ -126,18 +126,18 @@ async def no_uncounted_backup(it: Candidate) -> Result:
     if inputs.dry_run or not looks:
         return GO
     wait_left = await it.backups.wait_left(it.seen, member_id)
-    result = quota.open_read(inputs, wait_left, is_shown=it.backups.fresh is not None)
+    result = quota.check_open_read(inputs, wait_left, is_shown=it.backups.fresh is not None)
     if result.verdict is Verdict.GO:
         it.backups.stop_waiting()
     return result
 
 
-def _looks_for_backups(it: Candidate, inputs: Inputs) -> bool:
+def _looks_for_backups(it: Candidate, inputs: MemberInputs) -> bool:
     # Without a write, the number of open reads may be old. A wait would also prolong an outage.
     return not (inputs.full or it.deps.is_rescue)
 
 
-async def leadership_may_move(it: Candidate) -> Result:
+async def leadership_may_move(it: Candidate) -> RunCheckResult:
     """The keys whose expiry a transfer delays fit in the quota (D31). GO says whether leadership moves."""
     if not it.inputs.due or it.row.role is not Role.LEADER:
         return GO
@@ -162,17 +162,19 @@ async def warn_of_transfer(it: Candidate) -> None:
             it.record.warn(*warning)
 
 
-async def _observe(it: Candidate, inputs: Inputs, *, no_backup: bool) -> Transfer:
+async def _observe(it: Candidate, inputs: MemberInputs, *, no_backup: bool) -> TransferInputs:
     transfer = await it.leadership.observe(it.seen, inputs.expected)
     if no_backup and transfer.leases:
         return replace(transfer, leases=replace(transfer.leases, snapshots_seen=True))
     return transfer
 
 
-async def _transfer(it: Candidate, inputs: Inputs, page: MemberMetrics | None) -> Result:
+async def _transfer(
+    it: Candidate, inputs: MemberInputs, page: MemberMetrics | None
+) -> RunCheckResult:
     """`page` has the leader's open reads. It is a fresh one before a turn, and any for a forecast."""
     deps = it.deps
-    no_backup = backup_of(page, after_commit=_looks_for_backups(it, inputs)) is Backup.NO
+    no_backup = backup_of(page, after_commit=_looks_for_backups(it, inputs)) is BackupState.NO
     stays = why_leadership_stays(
         deps.request.leader_transfer, it.seen, inputs.expected, no_backup=no_backup
     )
@@ -184,7 +186,7 @@ async def _transfer(it: Candidate, inputs: Inputs, page: MemberMetrics | None) -
         return replace(GO, message=stays)
     while True:
         transfer = await _observe(it, inputs, no_backup=no_backup)
-        result = quota.leader(inputs, transfer)
+        result = quota.check_leader(inputs, transfer)
         watch = min(_WATCH_LEASES, transfer.leases.renewal_within if transfer.leases else 0)
         hurried = inputs.full or (inputs.of_policy and not inputs.dry_run)
         if (

@@ -7,10 +7,10 @@ from dataclasses import replace
 from typing import Final
 
 from etcdmaint.api.names import WAIT_FOR_WRITES_ANNOTATION
-from etcdmaint.defrag._checks.result import GO, BoundedWait, NoRoom, Result, Verdict, wait
-from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
+from etcdmaint.defrag._checks.result import GO, BoundedWait, NoRoom, RunCheckResult, Verdict, wait
+from etcdmaint.defrag._cluster.inputs import MemberInputs, TransferInputs
 from etcdmaint.defrag._duration.turn_limit import RESERVE
-from etcdmaint.health._leases import Leases
+from etcdmaint.health._leases import LeaseSample
 from etcdmaint.health.quota import HEADROOM_LIMIT, NEARLY_FULL
 from etcdmaint.health.room import QuotaUsage, file_room
 from etcdmaint.quantities import format_size, rough_duration
@@ -32,7 +32,7 @@ _BEGIN_ANYWAY: Final = (
 )
 
 
-def writes(it: Inputs) -> Result:
+def check_writes(it: MemberInputs) -> RunCheckResult:
     """A run of a policy or a migration waits while the writes of a turn may not fit. Any other warns."""
     if not it.due or not (load := _load(it)):
         return GO
@@ -44,7 +44,7 @@ def writes(it: Inputs) -> Result:
     return replace(GO, warnings=(("NoRoomForWrites", _MAY_FILL, load[1]),))
 
 
-def compaction(it: Inputs) -> Result:
+def check_compaction(it: MemberInputs) -> RunCheckResult:
     """Wait for the member's compaction, for a limited time."""
     if it.compaction_wait is None:
         return GO
@@ -54,7 +54,9 @@ def compaction(it: Inputs) -> Result:
     return replace(GO, warnings=(("Compacting", "A later run may give back more", why),))
 
 
-def open_read(it: Inputs, wait_left: float | None, *, is_shown: bool = True) -> Result:
+def check_open_read(
+    it: MemberInputs, wait_left: float | None, *, is_shown: bool = True
+) -> RunCheckResult:
     """Wait for a read that may be a backup, for at most so many more seconds. None: there is no such read.
 
     It `is_shown` unless the member's /metrics gave no answer.
@@ -73,7 +75,7 @@ def open_read(it: Inputs, wait_left: float | None, *, is_shown: bool = True) -> 
     return replace(GO, warnings=(warning,))
 
 
-def read_fits(it: Inputs) -> bool:
+def read_fits(it: MemberInputs) -> bool:
     """Whether the member has time and room to read its file before its turn.
 
     No freed page is used again during a read, and a compaction may then copy every page in use.
@@ -83,12 +85,12 @@ def read_fits(it: Inputs) -> bool:
     return it.sizes.db_size_in_use + it.write_rate * it.uncompacted <= _room(it)
 
 
-def _room(it: Inputs) -> float:
+def _room(it: MemberInputs) -> float:
     """Return what can be written once the member is defragmented."""
     return max(0, it.sizes.quota - it.sizes.db_size_in_use) if it.sizes.quota else math.inf
 
 
-def _load(it: Inputs) -> tuple[str, str] | None:
+def _load(it: MemberInputs) -> tuple[str, str] | None:
     """Say why the writes may not fit. A blocked member applies them at once, and compacts only afterwards."""
     if it.full:
         return None
@@ -106,7 +108,7 @@ def _load(it: Inputs) -> tuple[str, str] | None:
     )
 
 
-def _waiting_is_worse(it: Inputs, seconds: float) -> bool:
+def _waiting_is_worse(it: MemberInputs, seconds: float) -> bool:
     """Whether a file is full before the wait and the run are over, and defragmenting it doubles its room."""
     if it.full:
         enough = it.sizes.db_size_in_use <= NEARLY_FULL * (it.sizes.quota or 0)
@@ -118,7 +120,7 @@ def _waiting_is_worse(it: Inputs, seconds: float) -> bool:
     )
 
 
-def leader(it: Inputs, transfer: Transfer) -> Result:
+def check_leader(it: MemberInputs, transfer: TransferInputs) -> RunCheckResult:
     """Decide whether leadership moves, the leader is defragmented in place, or it is skipped."""
     leases, quota = transfer.leases, it.sizes.quota
     # What is in use peaks before each compaction, and the file has held the last peaks.
@@ -126,38 +128,38 @@ def leader(it: Inputs, transfer: Transfer) -> Result:
     if leases and transfer.watched >= _WATCH_FILE and not it.full:
         leases = replace(leases, fastest=_UNEVEN * it.write_rate)
     if leases and quota and not leases.fit(in_use, quota):
-        why, left = leases.cost(in_use, quota), float(leases.delay)
+        why, left = leases.describe_cost(in_use, quota), float(leases.delay)
     elif leases and it.of_policy and leases.are_prolonged and not _are_negligible(it, leases):
         why = (
             f"leadership moved {rough_duration(max(1, leases.moved_ago or 0))} ago, which delayed the expiry "
             "of keys. Another transfer before they have expired would let them pile up"
         )
-        left = max(0, leases.rest - (leases.moved_ago or 0))
+        left = max(0, leases.seconds_until_prolonged_expire - (leases.moved_ago or 0))
     else:
-        return Result(Verdict.GO, move_leader=True)
+        return RunCheckResult(Verdict.GO, move_leader=True)
     if leases.outlast(transfer.blocked):
         if transfer.may_stay:
-            return Result(Verdict.GO, EXPIRING_KEYS, f"leadership stays: {why}")
+            return RunCheckResult(Verdict.GO, EXPIRING_KEYS, f"leadership stays: {why}")
         why += f". To defragment this leader in place, set {it.fields.auto_transfer}"
     if not it.of_policy or _file_ends_sooner(it, transfer, leases):
         warning = (EXPIRING_KEYS, "Keys may pile up after leadership has moved", why)
-        return Result(Verdict.GO, EXPIRING_KEYS, why, (warning,), move_leader=True)
+        return RunCheckResult(Verdict.GO, EXPIRING_KEYS, why, (warning,), move_leader=True)
     watch = max(_WATCH_FILE, min(_WATCH_LEASES, leases.renewal_within))
     if transfer.watched < watch and not (it.dry_run or it.full):
         why = (
             f"watching the file and the leases of {it.name}, to decide whether leadership may move"
         )
         return wait(BoundedWait("WatchingLeader", why))
-    return Result(Verdict.SKIP, EXPIRING_KEYS, why, keys_expire_in=left)
+    return RunCheckResult(Verdict.SKIP, EXPIRING_KEYS, why, keys_expire_in=left)
 
 
-def _are_negligible(it: Inputs, leases: Leases) -> bool:
+def _are_negligible(it: MemberInputs, leases: LeaseSample) -> bool:
     """Whether a nearly full file would wait for keys that take less than a hundredth of the quota."""
     quota = it.sizes.quota or 0
     return 100 * leases.growth < quota and it.sizes.db_size > NEARLY_FULL * quota
 
 
-def _file_ends_sooner(it: Inputs, transfer: Transfer, leases: Leases) -> bool:
+def _file_ends_sooner(it: MemberInputs, transfer: TransferInputs, leases: LeaseSample) -> bool:
     """Whether the leader's file, left as it is, ends the writes sooner than a transfer does."""
     file, in_use, quota = it.sizes.db_size, it.sizes.db_size_in_use, it.sizes.quota
     if not quota:

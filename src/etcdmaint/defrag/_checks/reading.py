@@ -20,7 +20,7 @@ from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable, RPCTi
 _BROKEN_CONNECTIONS = 3
 
 
-def reads_first(it: Candidate) -> bool:
+def should_warm_cache(it: Candidate) -> bool:
     """Whether the member has time and room to read. The compaction of a rescue has just done so."""
     member_id, target = it.row.member_id, it.view.target
     inputs = it.view.load.inputs(target, member_id, 0.0)
@@ -31,7 +31,7 @@ def reads_first(it: Candidate) -> bool:
     return not why_copy_does_not_fit(target, status, page, grown, urgent=False)
 
 
-class Reading:
+class CacheWarmup:
     """The reads of one run: one at a time, and one for each member."""
 
     def __init__(self, it: Candidate) -> None:
@@ -47,7 +47,7 @@ class Reading:
         member_id = self._it.row.member_id
         if self._running(member_id):
             raise self._waiting(member_id)
-        if member_id not in self.asked and reads_first(self._it):
+        if member_id not in self.asked and should_warm_cache(self._it):
             self.asked.add(member_id)
             self._broken, self._began = 0, self._deps.clock.monotonic()
             if not await self._ends_within(member_id, self._deps.timing.queue_interval):

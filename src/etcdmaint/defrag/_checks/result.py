@@ -18,7 +18,7 @@ class Verdict(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class RunCheckResult:
     """Each of the `warnings` has a reason, what may happen, and why."""
 
     verdict: Verdict
@@ -38,17 +38,17 @@ class Result:
         return self.verdict is Verdict.GO
 
 
-GO = Result(Verdict.GO)
+GO = RunCheckResult(Verdict.GO)
 
 
-def wait(error: EtcdmaintError) -> Result:
+def wait(error: EtcdmaintError) -> RunCheckResult:
     """Defer the run."""
-    return Result(Verdict.WAIT, error.reason, str(error), error=error)
+    return RunCheckResult(Verdict.WAIT, error.reason, str(error), error=error)
 
 
-def fail(error: EtcdmaintError) -> Result:
+def fail(error: EtcdmaintError) -> RunCheckResult:
     """End the run."""
-    return Result(Verdict.FAIL, error.reason, str(error), error=error)
+    return RunCheckResult(Verdict.FAIL, error.reason, str(error), error=error)
 
 
 class NoRoom(ClusterNotReady):

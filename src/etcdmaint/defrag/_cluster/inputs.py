@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from etcdmaint.defrag.rule import MemberSizes
 from etcdmaint.health._filling import seconds_until_full
-from etcdmaint.health._leases import Leases
+from etcdmaint.health._leases import LeaseSample
 from etcdmaint.target import Fields
 
 
@@ -24,14 +24,14 @@ class FileGrowth:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Transfer:
+class TransferInputs:
     """Leadership is to move first. `leases` is None if they cannot be read, and `watched` is in seconds.
 
     With `may_stay`, the leader may be `blocked` for so many seconds instead. `history` is what is
     written until the next compaction.
     """
 
-    leases: Leases | None
+    leases: LeaseSample | None
     file_full_in: float = math.inf
     may_stay: bool = False
     blocked: float = 0.0
@@ -40,7 +40,7 @@ class Transfer:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Inputs:
+class MemberInputs:
     """One member, just before a defragmentation of `expected` seconds."""
 
     name: str

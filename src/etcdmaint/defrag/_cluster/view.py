@@ -10,7 +10,7 @@ import math
 from collections.abc import Awaitable, Callable, Collection
 from typing import Any, Self
 
-from etcdmaint.defrag._cluster.late_pages import LatePages
+from etcdmaint.defrag._cluster.metrics_retries import MetricsRetries
 from etcdmaint.defrag._cluster.write_load import WriteLoad
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.record_writer import RecordWriter
@@ -133,7 +133,7 @@ class ClusterView(ClusterConnection):
         self._began = 0.0
         self.target = Target(seeds=())
         self.load = WriteLoad(deps)
-        self.late_pages = LatePages(deps)
+        self.late_pages = MetricsRetries(deps)
         self.timeouts: dict[int, float] = {}
         """The longest that each voter's turn may take, as far as is known: the deadline follows from it."""
         self.refused = False

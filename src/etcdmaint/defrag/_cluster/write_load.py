@@ -6,7 +6,7 @@ from collections import deque
 from dataclasses import replace
 from itertools import pairwise
 
-from etcdmaint.defrag._cluster.inputs import FileGrowth, Inputs
+from etcdmaint.defrag._cluster.inputs import FileGrowth, MemberInputs
 from etcdmaint.defrag._duration.turn_limit import RESERVE
 from etcdmaint.defrag.members import member_sizes
 from etcdmaint.defrag.run import RunDependencies
@@ -31,14 +31,14 @@ class WriteLoad:
         while len(self._seen) > 2 and now - self._seen[1][0] > _LONGEST_SPAN:
             self._seen.popleft()
 
-    def inputs(self, target: Target, member_id: int, expected: float) -> Inputs:
+    def inputs(self, target: Target, member_id: int, expected: float) -> MemberInputs:
         """Describe a member by the latest observation, without its compaction and its leases."""
         observation, request = self._seen[-1][1], self._deps.request
         # The expected time can be far off, so it counts as no less than the shortest timeout.
         seconds = max(self._deps.timing.timeout_floor, RESERVE * expected)
         if (metrics := observation.metrics.get(member_id)) and metrics.compactions:
             seconds += (metrics.compaction_seconds or 0.0) / metrics.compactions
-        return Inputs(
+        return MemberInputs(
             name=observation.name(member_id),
             sizes=member_sizes(target, observation, member_id),
             member_id=member_id,

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health._backups import Backup, backup_of
+from etcdmaint.health._backups import BackupState, backup_of
 from etcdmaint.health.observation import Observation
 
 
-class Backups:
+class BackupWaits:
     """The open reads that one run waits for. A wait counts for all members that have one meanwhile."""
 
     def __init__(self, lock: RunLock) -> None:
@@ -44,7 +44,7 @@ class Backups:
         self._waited = {
             each: self._waited[each] + passed if each in self._waited else 0.0
             for each in pages
-            if backup_of(pages[each], after_commit=True) is not Backup.NO
+            if backup_of(pages[each], after_commit=True) is not BackupState.NO
         }
         if member_id not in self._waited or (status := seen.status(member_id)) is None:
             return None

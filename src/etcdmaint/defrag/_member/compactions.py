@@ -14,7 +14,7 @@ from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.health.observation import Observation
 
 
-class Compactions:
+class CompactionWaits:
     """The compactions that one run waits for. All its waits together last at most `Timing.settle_limit`."""
 
     def __init__(self, deps: RunDependencies, view: ClusterView) -> None:

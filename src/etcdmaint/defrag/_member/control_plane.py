@@ -15,7 +15,7 @@ from etcdmaint.errors import EtcdError, PermissionDenied
 GUIDE: Final = "docs/how-to/keep-controllers-running.md"
 
 
-class ControlPlane:
+class ControlPlaneFinder:
     """What the keys in etcd show of a Kubernetes control plane."""
 
     def __init__(self, lock: RunLock) -> None:
@@ -23,7 +23,7 @@ class ControlPlane:
         self._timeout = lock.deps.timing.rpc_timeout
         self._is_stored: bool | None = None
 
-    async def is_beside(self, member_id: int) -> bool:
+    async def has_api_server_on_host(self, member_id: int) -> bool:
         """Whether an API server runs on the member's host. Raises EtcdError."""
         view = self._lock.view
         member = next((each for each in view.cluster.members if each.id == member_id), None)

@@ -8,14 +8,14 @@ from dataclasses import dataclass, field, replace
 
 from etcdmaint.api.vocabulary import LeaderTransfer, Severity
 from etcdmaint.clock import wait_for_event
-from etcdmaint.defrag._cluster.inputs import Transfer
+from etcdmaint.defrag._cluster.inputs import TransferInputs
 from etcdmaint.defrag._locking.run_lock import RunLock
 from etcdmaint.defrag.members import transferee
 from etcdmaint.defrag.record import MemberRow, Outcome
 from etcdmaint.errors import ConnectionLost, EtcdError, MemberUnreachable
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.health._lease_sample import TRANSFER_KEY, LeaseSampler
-from etcdmaint.health._leases import Leases
+from etcdmaint.health._leases import LeaseSample
 from etcdmaint.health.observation import Observation
 
 _SAMPLE_KEEPS = 60.0  # seconds
@@ -47,10 +47,10 @@ class Leadership:
         self._attempts: dict[int, _Attempts] = {}
         self._marked_until = -math.inf
         self._sampler = LeaseSampler(lock.deps.clock, lock.deps.timing.rpc_timeout)
-        self._leases: Leases | None = None
+        self._leases: LeaseSample | None = None
         self._term, self._sampled_at = 0, -math.inf
 
-    async def observe(self, observation: Observation, expected: float) -> Transfer:
+    async def observe(self, observation: Observation, expected: float) -> TransferInputs:
         """Describe a transfer before the leader's defragmentation of `expected` seconds."""
         request, leader = self._deps.request, observation.leader
         await self._read_leases(observation)
@@ -58,7 +58,7 @@ class Leadership:
         if leases and leader in self._attempts:
             # The recorded transfer is the one that is being tried.
             leases = replace(leases, moved_ago=None)
-        return Transfer(
+        return TransferInputs(
             leases=leases,
             file_full_in=self._view.load.file_full_in(self._view.target, leader),
             may_stay=request.leader_may_stay or request.leader_transfer is LeaderTransfer.AUTO,
@@ -73,7 +73,7 @@ class Leadership:
         if term == self._term and now - self._sampled_at < _SAMPLE_KEEPS:
             if self._leases:
                 with contextlib.suppress(EtcdError):
-                    self._leases = await self._sampler.look_again(leader)
+                    self._leases = await self._sampler.check_renewals(leader)
             return
         self._term, self._sampled_at, self._leases = term, now, None
         try:
@@ -117,11 +117,18 @@ class Leadership:
     async def _mark(self, leader: MemberClient) -> None:
         """Tell later runs of the transfer. The key's lease begins anew with all others."""
         now, timing = self._deps.clock.monotonic(), self._deps.timing
-        if self._leases and self._leases.rest and self._lock.locked and now > self._marked_until:
+        if (
+            self._leases
+            and self._leases.seconds_until_prolonged_expire
+            and self._lock.locked
+            and now > self._marked_until
+        ):
             with contextlib.suppress(EtcdError):
-                lease, _ = await leader.lease_grant(self._leases.rest, timeout=timing.rpc_timeout)
+                lease, _ = await leader.lease_grant(
+                    self._leases.seconds_until_prolonged_expire, timeout=timing.rpc_timeout
+                )
                 await self._lock.put(TRANSFER_KEY, b"", lease)
-                self._marked_until = now + self._leases.rest / 2
+                self._marked_until = now + self._leases.seconds_until_prolonged_expire / 2
 
     def confirm(self, observation: Observation) -> None:
         """Record what came of the transfers. What the members say now counts, not what the RPC said."""

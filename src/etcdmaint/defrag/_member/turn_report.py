@@ -11,7 +11,7 @@ from etcdmaint.api.vocabulary import Severity
 from etcdmaint.defrag._duration import turn_limit
 from etcdmaint.defrag._duration.turn_limit import Probes
 from etcdmaint.defrag._locking.run_lock import RunLock
-from etcdmaint.defrag._member.control_plane import GUIDE, ControlPlane
+from etcdmaint.defrag._member.control_plane import GUIDE, ControlPlaneFinder
 from etcdmaint.defrag._member.turns import Turns
 from etcdmaint.defrag.record import MemberRow, Outcome
 from etcdmaint.errors import EtcdmaintError
@@ -19,7 +19,7 @@ from etcdmaint.quantities import rough_duration
 
 
 @dataclass(frozen=True, slots=True)
-class Block:
+class FinishedTurn:
     """A turn that is over. The member was seen at work for `seconds`, which are 0 if that is not known."""
 
     row: MemberRow
@@ -50,11 +50,11 @@ class TurnReport:
         self._record = lock.record
         self._view = lock.view
         self._turns = turns
-        self._control_plane = ControlPlane(lock)
+        self._control_plane = ControlPlaneFinder(lock)
         self._longest: dict[str, float] = {}
         self._told: set[tuple[int, str]] = set()
 
-    def tell(self, block: Block, *, has_controllers: bool = False) -> None:
+    def report_at_once(self, block: FinishedTurn, *, has_controllers: bool = False) -> None:
         """Report what is known without a request. The turn's forecasts count, if they still stand."""
         seconds = block.seconds
         if not (seconds or block.is_open_ended):
@@ -96,7 +96,7 @@ class TurnReport:
                 self._warn("LongTurn", "A defragmentation passed its time limit", block, why)
                 break
 
-    async def complete(self, block: Block) -> None:
+    async def complete(self, block: FinishedTurn) -> None:
         """Report what only etcd or the API server can tell. Both may be slow after a long turn."""
         member_id = block.row.member_id
         if block.seconds and member_id not in self._turns.last_probes:
@@ -109,14 +109,14 @@ class TurnReport:
             with suppress(EtcdmaintError):
                 found = (
                     await self._control_plane.is_stored()
-                    or await self._control_plane.is_beside(member_id)
+                    or await self._control_plane.has_api_server_on_host(member_id)
                 )
-        self.tell(block, has_controllers=found)
+        self.report_at_once(block, has_controllers=found)
 
-    def _probes(self, block: Block) -> Probes:
+    def _probes(self, block: FinishedTurn) -> Probes:
         return self._turns.last_probes.get(block.row.member_id, Probes())
 
-    def _warn(self, reason: str, what: str, block: Block, why: str) -> None:
+    def _warn(self, reason: str, what: str, block: FinishedTurn, why: str) -> None:
         if (block.row.member_id, what) in self._told:
             return
         self._told.add((block.row.member_id, what))

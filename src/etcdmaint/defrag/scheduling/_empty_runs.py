@@ -7,7 +7,7 @@ from typing import Final
 from etcdmaint.api.defrag import EtcdDefragStatus
 from etcdmaint.api.vocabulary import Cause, Phase, Role
 
-SHARES: Final = (Cause.QUOTA_USAGE, Cause.FRAGMENTATION)
+THRESHOLD_CAUSES: Final = (Cause.QUOTA_USAGE, Cause.FRAGMENTATION)
 NOTHING_TO_DO: Final = "NothingToDo"
 """The `lastRun.reason` of such a run. `failures` then counts these runs."""
 RECHECKING: Final = "Rechecking"

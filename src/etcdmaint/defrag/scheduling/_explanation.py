@@ -9,7 +9,7 @@ from etcdmaint.api.policy import EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import Cause, PolicyCondition, PolicyResult
 from etcdmaint.defrag.scheduling import _withheld as withheld
 from etcdmaint.defrag.scheduling._back_off import back_off, end_of_back_off
-from etcdmaint.defrag.scheduling._triggers import member_waits, wait_of_all
+from etcdmaint.defrag.scheduling._triggers import earliest_member_wait, member_waits
 from etcdmaint.defrag.scheduling._withheld import Withheld
 from etcdmaint.defrag.scheduling.policy_record import Situation
 
@@ -17,7 +17,7 @@ _CLUSTER_FAULTS: Final = (PolicyResult.CLUSTER_NOT_FOUND, PolicyResult.CLUSTER_P
 _RETRY: Final = "The policy tries again when a run is due, but not before"
 
 
-def explained(
+def active_message(
     it: Situation,
     status: EtcdDefragPolicyStatus,
     healthy: Condition,
@@ -49,7 +49,7 @@ def _present_reason(
     it: Situation, status: EtcdDefragPolicyStatus, found: Withheld | None, said: str
 ) -> Withheld | None:
     """The reason to name: the first that applies. `said` is the message that stands."""
-    if found is withheld.NO_PLACE:
+    if found is withheld.NO_SLOT:
         return found
     unfinished = [run for run in it.runs if not run.phase.terminal]
     if unfinished:
@@ -65,7 +65,7 @@ def _present_reason(
         if status.last_schedule_time:
             in_force.append(withheld.missed(status.last_schedule_time))
         # A share counts only from its second measurement. No run is promised for it meanwhile.
-        return _first_said(in_force, said) or wait_of_all(it, status) or found
+        return _first_said(in_force, said) or earliest_member_wait(it, status) or found
     return found
 
 

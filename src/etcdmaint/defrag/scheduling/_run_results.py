@@ -20,8 +20,13 @@ from etcdmaint.api.policy import ActiveRun, DefragmentedMember, EtcdDefragPolicy
 from etcdmaint.api.vocabulary import Cause, Outcome, Phase, PolicyResult, Role
 from etcdmaint.defrag._checks.quota import EXPIRING_KEYS
 from etcdmaint.defrag.rule import MemberSizes
-from etcdmaint.defrag.scheduling._empty_runs import NOTHING_TO_DO, RECHECKING, SHARES, is_empty
-from etcdmaint.defrag.scheduling._skipped_leader import skipped_leader, with_low
+from etcdmaint.defrag.scheduling._empty_runs import (
+    NOTHING_TO_DO,
+    RECHECKING,
+    THRESHOLD_CAUSES,
+    is_empty,
+)
+from etcdmaint.defrag.scheduling._skipped_leader import skipped_leader, with_lowest_in_use
 from etcdmaint.defrag.scheduling.policy_record import (
     Attempt,
     OwnRun,
@@ -89,7 +94,7 @@ class _Results:
             )
             # A skipped leader triggers again at a new low of bytes in use. Note this low, so it counts once.
             if self._skipped_leader and samples:
-                self._skipped_leader = with_low(self._skipped_leader, samples[-1].members)
+                self._skipped_leader = with_lowest_in_use(self._skipped_leader, samples[-1].members)
         elif attempt.result is PolicyResult.STAMP_FAILED:
             self._last_run = LastRun(
                 name=run.name,
@@ -207,7 +212,7 @@ def _triggering_thresholds(
     if last_run is None or last_run.cause is None:
         return []
     if last_run.name == run.name:
-        return [last_run.cause] if last_run.cause in SHARES else []
+        return [last_run.cause] if last_run.cause in THRESHOLD_CAUSES else []
     # A later run has replaced this one in the status, as `concurrencyPolicy: Allow` permits. The name still
     # shows that `spec.when` triggered this run, but not by which threshold.
     when = situation.policy.spec.when

@@ -44,7 +44,9 @@ def skipped_leader(
     )
 
 
-def with_low(skipped: SkippedLeader, members: Iterable[ConnectionMember]) -> SkippedLeader:
+def with_lowest_in_use(
+    skipped: SkippedLeader, members: Iterable[ConnectionMember]
+) -> SkippedLeader:
     """Note the measurement at which a run is created: the leader may have more in use again at its turn."""
     sizes = [each.db_size_in_use for each in members if each.member_id == skipped.member_id]
     low = min(filter(None, (skipped.db_size_in_use, *sizes)), default=None)

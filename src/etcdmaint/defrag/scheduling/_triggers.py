@@ -13,7 +13,7 @@ from etcdmaint.api.vocabulary import Cause, Phase, PolicyResult, Role
 from etcdmaint.defrag.rule import UNKNOWN_QUOTA, MemberSizes, Rule, evaluate
 from etcdmaint.defrag.scheduling import _withheld as withheld
 from etcdmaint.defrag.scheduling._back_off import after_empty_runs
-from etcdmaint.defrag.scheduling._empty_runs import SHARES
+from etcdmaint.defrag.scheduling._empty_runs import THRESHOLD_CAUSES
 from etcdmaint.defrag.scheduling._skipped_leader import skipped_until
 from etcdmaint.defrag.scheduling._withheld import Withheld
 from etcdmaint.defrag.scheduling.policy_record import Sample, Situation, exceeds_share, was_before
@@ -52,7 +52,7 @@ def _by_shares(
 ) -> Cause | Withheld | None:
     """The share that a member exceeds in all samples. If each such member must wait, the first wait to end."""
     waits: list[list[Withheld]] = []
-    for cause in SHARES:
+    for cause in THRESHOLD_CAUSES:
         rule = _rule(it, cause)
         over = [
             {member.member_id for member in sample.members if _exceeds(when, cause, rule, member)}
@@ -65,7 +65,7 @@ def _by_shares(
                 waits.append(own)
     if waits:
         return _first_to_end(waits)
-    for cause in SHARES:
+    for cause in THRESHOLD_CAUSES:
         if all(
             any(_exceeds(when, cause, Rule(all=True), each) for each in sample.members)
             for sample in samples
@@ -92,7 +92,7 @@ def member_waits(
     return waits
 
 
-def wait_of_all(it: Situation, status: EtcdDefragPolicyStatus) -> Withheld | None:
+def earliest_member_wait(it: Situation, status: EtcdDefragPolicyStatus) -> Withheld | None:
     """The first wait to end, if the policy has a share and no member could trigger a run by it."""
     when = it.policy.spec.when
     if when is None or not it.samples:
@@ -177,7 +177,7 @@ def _rule(it: Situation, cause: Cause) -> Rule:
     return replace(rule, quota_usage_above=_lower(rule.quota_usage_above, share))
 
 
-def shares_of(it: Situation, cause: Cause) -> dict[str, str]:
+def thresholds_of(it: Situation, cause: Cause) -> dict[str, str]:
     """The shares that the rule of such a run has, as they are written."""
     rule = _rule(it, cause)
     found = {

@@ -17,7 +17,7 @@ from etcdmaint.api.names import PAUSED_ANNOTATION
 from etcdmaint.api.policy import EtcdDefragPolicy, EtcdDefragPolicyStatus
 from etcdmaint.api.vocabulary import Cause
 from etcdmaint.defrag._cluster.view import PAUSED
-from etcdmaint.defrag._hold import HOLDS
+from etcdmaint.defrag._hold import HOLD_REASON
 from etcdmaint.defrag.scheduling.policy_record import OwnRun
 
 
@@ -32,7 +32,7 @@ class Withheld:
 
 UNDECIDED: Final = Withheld("")
 """The next measurement, or the next minute, decides. That is not worth a write."""
-NO_PLACE: Final = Withheld(
+NO_SLOT: Final = Withheld(
     "A run is due, and waits for a place until other runs end: the operator is at --max-concurrent-runs.",
     binds_schedule=True,
 )
@@ -58,7 +58,7 @@ DRY_RUNS: Final = "The policy makes only dry runs, which change nothing."
 _LASTING_WAITS: Final = {
     "WriteBurst": "waits until a burst of writes ends",
     "NoRoomForWrites": "waits until etcd has room for the writes that arrive during it",
-    HOLDS: "waits until a person stops the writer and runs `etcdmaint rescue`: etcd is left full",
+    HOLD_REASON: "waits until a person stops the writer and runs `etcdmaint rescue`: etcd is left full",
     PAUSED: "waits until its pause is lifted",
 }
 """The waits of a run that its policy repeats. The others are short, or change often."""

@@ -26,12 +26,12 @@ from etcdmaint.api.vocabulary import (
 )
 from etcdmaint.defrag.scheduling import _withheld as withheld
 from etcdmaint.defrag.scheduling._back_off import back_off
-from etcdmaint.defrag.scheduling._explanation import explained, with_retry
+from etcdmaint.defrag.scheduling._explanation import active_message, with_retry
 from etcdmaint.defrag.scheduling._run_results import with_results
 from etcdmaint.defrag.scheduling._triggers import (
     awaits_free_space,
     is_space_freed,
-    shares_of,
+    thresholds_of,
     trigger,
 )
 from etcdmaint.defrag.scheduling._withheld import Withheld
@@ -191,7 +191,7 @@ def _at_tick(it: Situation, status: EtcdDefragPolicyStatus, ticks: _Ticks, due: 
     if len(unfinished) > (spec.concurrency_policy is ConcurrencyPolicy.ALLOW):
         told = f"No run is made, since {unfinished[0]} is not over."
         return _Step(told=Attempt(run, PolicyResult.FORBIDDEN, told))
-    return _Step(run=run) if it.room else _Step(waits=due, reason=withheld.NO_PLACE)
+    return _Step(run=run) if it.room else _Step(waits=due, reason=withheld.NO_SLOT)
 
 
 def _on_condition(it: Situation, status: EtcdDefragPolicyStatus) -> _Step:
@@ -200,13 +200,13 @@ def _on_condition(it: Situation, status: EtcdDefragPolicyStatus) -> _Step:
     if not isinstance(cause, Cause):
         return _Step(reason=cause)
     name = f"{triggered_run_prefix(it.policy)}{_minutes(it.now)}"
-    run = NewRun(name=name, cause=cause, shares=shares_of(it, cause))
+    run = NewRun(name=name, cause=cause, shares=thresholds_of(it, cause))
     freed = cause is Cause.NO_SPACE and is_space_freed(it, status)
     if not freed and (wait := back_off(it, status)):
         return _refused(run, PolicyResult.BACKING_OFF, wait)
     if status.last_run is not None and status.last_run.name == name:
         return _Step(reason=withheld.UNDECIDED)  # this minute's name is taken
-    return _Step(run=run) if it.room else _Step(waits=it.now, reason=withheld.NO_PLACE)
+    return _Step(run=run) if it.room else _Step(waits=it.now, reason=withheld.NO_SLOT)
 
 
 def _preview(it: Situation, status: EtcdDefragPolicyStatus) -> _Step | None:
@@ -227,7 +227,7 @@ def _preview(it: Situation, status: EtcdDefragPolicyStatus) -> _Step | None:
     if it.busy:
         return _Step(reason=withheld.OTHER_RUN)
     if not it.room:
-        return _Step(reason=withheld.NO_PLACE)
+        return _Step(reason=withheld.NO_SLOT)
     return _Step(run=NewRun(name=name, cause=Cause.SCHEDULE, shares={}))
 
 
@@ -239,7 +239,7 @@ def _decision(
     active = refusal or active_condition(it, status, step.told)
     if active.status:
         # With another reason, an earlier release would take the policy for resumed, and drop a tick.
-        message = explained(it, status, healthy, step.reason, makes_run=step.run is not None)
+        message = active_message(it, status, healthy, step.reason, makes_run=step.run is not None)
         active = replace(active, message=message)
     elif refusal is None:
         active = replace(active, message=with_retry(status, active.message))

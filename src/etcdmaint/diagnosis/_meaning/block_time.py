@@ -6,7 +6,7 @@ Every step that announces a block, and every rule that weighs one, asks here.
 from __future__ import annotations
 
 from etcdmaint.defrag._checks.quota import read_fits
-from etcdmaint.defrag._cluster.inputs import Inputs
+from etcdmaint.defrag._cluster.inputs import MemberInputs
 from etcdmaint.defrag._duration.turn_limit import predict, unread
 from etcdmaint.defrag.rule import MemberSizes, effective_quota
 from etcdmaint.diagnosis.findings import Facts
@@ -20,6 +20,6 @@ def blocked_seconds(facts: Facts, member: MemberReport, in_use: int) -> float:
     """
     sizes = MemberSizes(member.db_size or 0, in_use, effective_quota(member.quota or 0))
     # A member without room to read its file into memory first does that reading while it is blocked.
-    reads_first = read_fits(Inputs(name=member.name, sizes=sizes))
+    reads_first = read_fits(MemberInputs(name=member.name, sizes=sizes))
     turns = facts.turns if reads_first else unread(facts.turns)
     return predict(member.member_id, in_use, (), turns).seconds

@@ -16,7 +16,7 @@ _ADD = (
 )
 
 
-def voters(facts: Facts) -> Iterator[Finding]:
+def voter_findings(facts: Facts) -> Iterator[Finding]:
     """The number of voters is even, or there is a learner. Each step ends with an odd number."""
     check = next((each for each in facts.checks if each.name is CheckName.VOTERS), None)
     silent = any(member.error and not member.defragmenting for member in facts.members)
@@ -38,7 +38,7 @@ def voters(facts: Facts) -> Iterator[Finding]:
     yield Finding(State.WORKS, f"{check.message}.", steps=(step,))
 
 
-def distant_leader(facts: Facts) -> Iterator[Finding]:
+def distant_leader_findings(facts: Facts) -> Iterator[Finding]:
     """The leader is far from the other voters. A transfer is advised only if nothing else is urgent."""
     if (found := facts.distant_leader) is None:
         return
@@ -63,7 +63,7 @@ def distant_leader(facts: Facts) -> Iterator[Finding]:
     )
 
 
-def strays(facts: Facts) -> Iterator[Finding]:
+def stray_endpoint_findings(facts: Facts) -> Iterator[Finding]:
     """An endpoint that was given belongs to no member. Beside a silent member, it may be a tunnel to that."""
     if not facts.strays or any(member.error for member in facts.members):
         return

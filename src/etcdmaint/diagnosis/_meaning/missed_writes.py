@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, replace
 
-from etcdmaint.diagnosis._meaning.snapshots import holders
+from etcdmaint.diagnosis._meaning.snapshots import members_with_snapshot
 from etcdmaint.diagnosis._model.growth import NOISE_BYTES
 from etcdmaint.diagnosis._model.pace import file_bytes_of
 from etcdmaint.diagnosis.findings import Facts
@@ -20,7 +20,7 @@ _MOST_GROWTH_BY_COPIES = 10
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Measured:
+class MeasuredWrites:
     """What the watched member has taken in so many `seconds` around the watch, in bytes."""
 
     seconds: float
@@ -30,7 +30,7 @@ class Measured:
     """The growth of the size in use. It includes what no watch shows, such as leases."""
 
 
-def without_bystanders(facts: Facts, watch: Activity, measured: Measured) -> Facts:
+def without_minor_writers(facts: Facts, watch: Activity, measured: MeasuredWrites) -> Facts:
     """Return the facts without the writers in `growing`, if they explain little of what was measured."""
     rate = _unexplained_rate(facts, watch, measured) if facts.growing else 0.0
     if not rate:
@@ -39,13 +39,13 @@ def without_bystanders(facts: Facts, watch: Activity, measured: Measured) -> Fac
     return replace(facts, growing=(), unexplained_rate=rate, pace=pace)
 
 
-def _unexplained_rate(facts: Facts, watch: Activity, measured: Measured) -> float:
+def _unexplained_rate(facts: Facts, watch: Activity, measured: MeasuredWrites) -> float:
     """Return the measured bytes a second if the watch explains little of them, else 0."""
     watched = facts.bytes_per_second * measured.seconds
     if measured.put is not None and measured.put > max(2 * watched, NOISE_BYTES):
         return measured.put / measured.seconds
     # A snapshot or a compaction grows the size in use far beyond what is written.
-    if holders(facts) or facts.compacting:
+    if members_with_snapshot(facts) or facts.compacting:
         return 0.0
     seen_bytes = sum(each.bytes for each in watch.groups.values())
     in_file = watched * file_bytes_of(watch) / max(seen_bytes, 1)

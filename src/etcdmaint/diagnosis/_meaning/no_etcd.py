@@ -8,7 +8,7 @@ from etcdmaint.diagnosis._model.route import with_api
 from etcdmaint.diagnosis.findings import Finding, Role, State, Step
 
 
-def none_found(cause: str, kubernetes_flags: Sequence[str]) -> Finding:
+def no_etcd_finding(cause: str, kubernetes_flags: Sequence[str]) -> Finding:
     """Name each way to an etcd, and the way without one."""
     scan = with_api(kubernetes_flags, "etcdmaint", "storage", "scan", "--from-apiserver")
     delete = with_api(kubernetes_flags, "kubectl", "delete")

@@ -14,7 +14,7 @@ from etcdmaint.health.quota import NEARLY_FULL, has_room
 
 LARGEST_QUOTA = 8 << 30
 """etcd warns of a larger one."""
-ROOMY = Fraction(7, 10)
+TARGET_USAGE = Fraction(7, 10)
 """What a file has above this share of its quota is missing. Just below 80 %, the finding soon returns."""
 
 Files = Sequence[tuple[int, int]]
@@ -25,7 +25,7 @@ def files_of(facts: Facts) -> Files:
     return [(each.db_size or 0, each.quota) for each in facts.measured if each.quota]
 
 
-def amount(quota: int | None) -> float:
+def comparable_quota(quota: int | None) -> float:
     """A quota that can be compared: infinite for none, and 0 where it is not known."""
     return math.inf if (quota or 0) < 0 else quota or 0
 
@@ -39,11 +39,13 @@ def shared_quota(files: Files) -> int:
 
     One that only a minority has, and that is larger than would be advised, may be a slip.
     """
-    quotas = sorted((quota for _, quota in files if quota), key=amount)
+    quotas = sorted((quota for _, quota in files if quota), key=comparable_quota)
     if not quotas:
         return 0
-    usual = amount(quotas[(len(quotas) - 1) // 2])
-    return [each for each in quotas if amount(each) <= max(LARGEST_QUOTA, _next(usual))][-1]
+    usual = comparable_quota(quotas[(len(quotas) - 1) // 2])
+    return [each for each in quotas if comparable_quota(each) <= max(LARGEST_QUOTA, _next(usual))][
+        -1
+    ]
 
 
 def shared_has_room(files: Files) -> bool:
@@ -55,5 +57,7 @@ def raised_quota(files: Files, present: int, needed: float) -> int:
     """The step after the `present` quota, or more if the `needed` bytes would nearly fill that."""
     size = max(_next(present), needed / NEARLY_FULL, shared_quota(files))
     # A member whose quota is lowered to this must keep room.
-    size = max([size, *(min(float(n / NEARLY_FULL), amount(quota)) for n, quota in files)])
+    size = max(
+        [size, *(min(float(n / NEARLY_FULL), comparable_quota(quota)) for n, quota in files)]
+    )
     return math.ceil(size / (1 << 20)) << 20

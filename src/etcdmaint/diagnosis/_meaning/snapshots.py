@@ -19,7 +19,7 @@ from etcdmaint.health.observation import SETTLED_LAG
 from etcdmaint.health.quota import NEARLY_FULL
 
 
-def leanest(facts: Facts, member: MemberReport) -> MemberReport | None:
+def leanest_member(facts: Facts, member: MemberReport) -> MemberReport | None:
     """The member that holds the same data in the fewest pages, if it needs markedly less.
 
     etcd counts freed pages as in use until a later commit, and for as long as a snapshot is read.
@@ -38,12 +38,12 @@ def leanest(facts: Facts, member: MemberReport) -> MemberReport | None:
     return min(found, key=lambda each: each.db_size_in_use or 0, default=None)
 
 
-def holders(facts: Facts) -> list[MemberReport]:
+def members_with_snapshot(facts: Facts) -> list[MemberReport]:
     """The members from which a snapshot is read, or which grow like that where /metrics does not tell."""
 
     def holds(member: MemberReport) -> bool:
         own = facts.growth_of(member)
-        if own.snapshot is None and (leaner := leanest(facts, member)):
+        if own.snapshot is None and (leaner := leanest_member(facts, member)):
             other = facts.growth_of(leaner)
             return own.file > 2 * other.file and own.in_use > other.in_use + NOISE_BYTES
         return bool(own.snapshot)
@@ -51,23 +51,26 @@ def holders(facts: Facts) -> list[MemberReport]:
     return list(filter(holds, facts.measured))
 
 
-def held(facts: Facts, *, besides: MemberReport | None = None) -> Iterator[Finding]:
+def snapshot_findings(facts: Facts, *, excluded: MemberReport | None = None) -> Iterator[Finding]:
     """Report each snapshot that would fill its member within an hour, or harms one that is nearly full."""
-    for member in holders(facts):
+    for member in members_with_snapshot(facts):
         left = facts.growth_of(member).full_in
         # While free pages take the writes, a large file is no reason to stop a backup.
         harms = facts.growth_of(member).file or AlarmKind.NOSPACE in facts.alarms
         urgent = (member.usage > NEARLY_FULL and harms) or left < HISTORY_SECONDS
-        if member is not besides and (urgent or left < HOUR):
+        if member is not excluded and (urgent or left < HOUR):
             summary = (
-                f"{cause(facts, member)}. It has {member.size_of_quota}.{outlook(facts, member)}"
+                f"{describe_snapshot(facts, member)}. It has {member.size_of_quota}."
+                f"{describe_growth(facts, member)}"
             )
             yield Finding(
-                State.AT_RISK if urgent else State.BUSY, summary, steps=ending(facts, member)
+                State.AT_RISK if urgent else State.BUSY,
+                summary,
+                steps=steps_to_end_snapshot(facts, member),
             )
 
 
-def cause(facts: Facts, member: MemberReport) -> str:
+def describe_snapshot(facts: Facts, member: MemberReport) -> str:
     """Name the snapshot, as surely as it is known."""
     if facts.growth_of(member).snapshot:
         return f"a snapshot is being read from {member.name}, which frees no page until that ends"
@@ -77,7 +80,7 @@ def cause(facts: Facts, member: MemberReport) -> str:
     )
 
 
-def outlook(facts: Facts, member: MemberReport) -> str:
+def describe_growth(facts: Facts, member: MemberReport) -> str:
     """Say how the member has grown, and where that leads; "" if it has not."""
     growth = facts.growth_of(member)
     if AlarmKind.NOSPACE in facts.alarms or not (growth.file or growth.in_use):
@@ -89,7 +92,7 @@ def outlook(facts: Facts, member: MemberReport) -> str:
     )
 
 
-def ending(facts: Facts, member: MemberReport) -> tuple[Step, ...]:
+def steps_to_end_snapshot(facts: Facts, member: MemberReport) -> tuple[Step, ...]:
     """The steps that release the pages."""
     full = AlarmKind.NOSPACE in facts.alarms
     when = "at once" if full or member.defragmenting else "in time"

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from etcdmaint.diagnosis._advice import flat, grouped, without
+from etcdmaint.diagnosis._advice import flatten_steps, group_steps, without_steps
 from etcdmaint.diagnosis._model.calls import Verb
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 from etcdmaint.diagnosis.summary import MemberReport
 from etcdmaint.etcd._local_disk import SEGMENT
-from etcdmaint.health._backups import Backup, backup_of
+from etcdmaint.health._backups import BackupState, backup_of
 from etcdmaint.health._disk import OVERRUN, Disk, with_sizes
 from etcdmaint.health.room import copied_beside
 from etcdmaint.quantities import format_size
@@ -50,7 +50,7 @@ def _ending_first(facts: Facts) -> _Volumes:
     return [(member, disk) for member, disk in _known(facts) if member.quota and disk.limit(quota)]
 
 
-def limiting(facts: Facts) -> _Volumes:
+def limiting_volumes(facts: Facts) -> _Volumes:
     """The volumes that are nearly full, or else those that end before a quota."""
     return nearly_full(facts) or _ending_first(facts)
 
@@ -61,9 +61,9 @@ def too_small_for(facts: Facts, quota: int) -> str:
     return ", ".join(sorted(member.name for member, disk in small if disk.ends_before(quota)))
 
 
-def described(facts: Facts) -> str:
+def describe_limiting_volume(facts: Facts) -> str:
     """Name the volume that ends first, if one does. A blank leads."""
-    for member, disk in limiting(facts):
+    for member, disk in limiting_volumes(facts):
         is_first = 0 < member.usage < 1 and disk.ends_before(member.quota)
         first = " The volume is full before the quota is." if is_first else ""
         return f" {member.name} has {disk.shortage}.{first} A member whose volume is full exits."
@@ -72,7 +72,7 @@ def described(facts: Facts) -> str:
 
 def instead_of_quota(facts: Facts, condition: str, role: Role) -> Step | None:
     """The step that takes the place of a larger quota, where that would gain nothing."""
-    if not (volumes := limiting(facts)):
+    if not (volumes := limiting_volumes(facts)):
         return None
     return replace(_enlarge(volumes, f"{condition}, enlarge"), raises_quota=True, role=role)
 
@@ -109,7 +109,7 @@ def taken_by_others(facts: Facts) -> Finding | None:
         role=Role.PREPARATION,
         effect=Effect.FREES_VOLUME,
     )
-    summary = f"a volume is nearly full.{described(facts)}"
+    summary = f"a volume is nearly full.{describe_limiting_volume(facts)}"
     steps = (*_delete_leftovers(volumes), remove, _AGAIN)
     return Finding(State.AT_RISK, summary, of_other_files(facts), steps=steps)
 
@@ -128,10 +128,10 @@ def with_room_first(facts: Facts, finding: Finding) -> Finding:
         return finding
     if others := of_other_files(facts, volumes):
         finding = replace(finding, cause=f"{finding.cause} Besides, {others}")
-    steps = without(steps, lambda each: each.effect is Effect.FREES_VOLUME)
+    steps = without_steps(steps, lambda each: each.effect is Effect.FREES_VOLUME)
     if any(disk.leftovers and _copy(facts, disk) > disk.free for _, disk in volumes):
-        stop = (each for each in grouped(steps) if each.lead.effect is Effect.STOPS_WRITER)
-        steps = (*flat(stop), _AGAIN)
+        stop = (each for each in group_steps(steps) if each.lead.effect is Effect.STOPS_WRITER)
+        steps = (*flatten_steps(stop), _AGAIN)
     elif any(map(_copies, steps)) and any(
         _most_copied(facts, disk) > disk.free for _, disk in _known(facts)
     ):
@@ -154,7 +154,7 @@ def after_failed_copy(facts: Facts, finding: Finding) -> Finding:
     return replace(finding, steps=(first, *_once_there_is_room(finding.steps)))
 
 
-def of_directory(facts: Facts) -> Iterator[Finding]:
+def data_directory_findings(facts: Facts) -> Iterator[Finding]:
     """Report a data directory on a full volume, or with the copy of a defragmentation."""
     if (disk := facts.directory_disk) is None:
         return
@@ -216,7 +216,7 @@ def _most_copied(facts: Facts, disk: Disk) -> int:
     """The most that a compaction writes, or the defragmentation after it."""
     most = disk.status.db_size_in_use
     # A sample can miss large values. While a snapshot is read, no copy takes the place of an earlier one.
-    if facts.live_range and not facts.estimated and backup_of(disk.metrics) is Backup.NO:
+    if facts.live_range and not facts.estimated and backup_of(disk.metrics) is BackupState.NO:
         # The page at which a batch of deletions ends is copied with the old values that are still on it.
         live = facts.live_range.most + sum(facts.other.values())
         most = min(most, live + copied_beside(REQUEST_LIMIT))

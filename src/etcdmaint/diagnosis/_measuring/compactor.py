@@ -11,7 +11,7 @@ from etcdmaint.diagnosis.findings import Facts
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.metrics import MemberMetrics
-from etcdmaint.health._compacted import told_by
+from etcdmaint.health._compacted import compacted_revision_in
 from etcdmaint.health.result import CheckName
 from etcdmaint.health.survey import Survey
 
@@ -33,7 +33,7 @@ def history_stays(facts: Facts, survey: Survey) -> bool:
     pages = [each for each in survey.latest.members.values() if each]
     last = max((each.last_compaction or 0 for each in pages), default=0)
     is_late = facts.kubernetes and last and survey.latest.at - last > 3 * USUAL_INTERVAL
-    never = facts.never_compacted or told_by(pages) == 0
+    never = facts.never_compacted or compacted_revision_in(pages) == 0
     return bool(never or is_late)
 
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from etcdmaint.api.vocabulary import LOCK_KEY
 from etcdmaint.defrag._checks.checklist import HEALTH
-from etcdmaint.defrag._checks.context import Context
+from etcdmaint.defrag._checks.context import CheckContext
 from etcdmaint.defrag._cluster.view import ClusterView, Connect
 from etcdmaint.defrag._duration.turn_limit import RESERVE
 from etcdmaint.defrag._locking.run_lock import RunLock
@@ -75,7 +75,7 @@ class _Hasher:
         """Whether a member may still be computing: the lock is then left to expire."""
 
     async def compare(self) -> Comparison:
-        observation = await Context(self._lock).require(HEALTH)
+        observation = await CheckContext(self._lock).require(HEALTH)
         if len(observation.voters) == 1:
             return Comparison(unchecked="there is one voter, and no other to compare it with")
         voters = sorted((m.id for m in observation.voters), key=lambda i: i == observation.leader)
@@ -128,7 +128,7 @@ class _Hasher:
         deadline = clock.monotonic() + timing.answer_limit
         while not self._deps.stop.is_set():
             try:
-                return await Context(self._lock).require(HEALTH)
+                return await CheckContext(self._lock).require(HEALTH)
             except ClusterNotHealthy as error:
                 if isinstance(error, MembersDiffer) or clock.monotonic() >= deadline:
                     raise

@@ -11,7 +11,7 @@ from etcdmaint.defrag.rule import Rule
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.health.quota import NEARLY_FULL
 
-SPARSE = Rule(quota_usage_above=NEARLY_FULL, fragmentation_above=Fraction(1, 2))
+ADVISED_DEFRAG_RULE = Rule(quota_usage_above=NEARLY_FULL, fragmentation_above=Fraction(1, 2))
 """The members whose defragmentation is advised."""
 
 
@@ -35,7 +35,7 @@ _EFFECTS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Call:
+class AdvisedCall:
     """What decides whether a command may begin. `rule` is None for the command's default."""
 
     verb: Verb

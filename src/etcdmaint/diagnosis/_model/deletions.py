@@ -23,7 +23,7 @@ def folder_of(key: bytes, keyspace: Keyspace) -> Folder:
     return tuple(key.lstrip(b"/").split(b"/")[:-1][:depth])
 
 
-class Deletions:
+class DeletionHistory:
     """Collects the revisions that are old only because their object was deleted, or marked as being deleted.
 
     Turnover is the work of a writer. So objects do not count if they were created in the history that is

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health._backups import Backup, backup_of
+from etcdmaint.health._backups import BackupState, backup_of
 from etcdmaint.health._filling import seconds_until_full
 from etcdmaint.health.survey import Survey
 from etcdmaint.quantities import format_size, rough_duration
@@ -55,6 +55,6 @@ def growth_since(
             # A raft snapshot holds pages only on the leader, which sends it.
             page = replace(page, raft_snapshots_in_flight=0)
         backup = backup_of(page)
-        snapshot = None if backup is Backup.UNKNOWN else backup is Backup.YES
+        snapshot = None if backup is BackupState.UNKNOWN else backup is BackupState.YES
         found[name] = MemberGrowth(seconds, file, in_use, full_in, snapshot)
     return found

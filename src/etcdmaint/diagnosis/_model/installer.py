@@ -21,7 +21,7 @@ class Server:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Installer:
+class EtcdInstaller:
     """Where one installer keeps etcd's settings, and how they take effect."""
 
     name: str

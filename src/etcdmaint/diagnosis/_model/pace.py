@@ -34,7 +34,7 @@ FAR_SECONDS = 6 * 3600.0
 _ENOUGH_WRITES, _ENOUGH_BYTES, HOUR = 50, 256 << 10, 3600.0
 
 
-class Watch(ActivityWithTies):
+class TurnoverActivity(ActivityWithTies):
     """An Activity that tells new keys from the turnover of a queue, folder by folder."""
 
     def __init__(self, *arguments: Any) -> None:
@@ -65,7 +65,7 @@ class Watch(ActivityWithTies):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Signs:
+class GrowthSigns:
     """What is known beside the writes. `before` and `after` are one member's metrics, around the watch.
 
     `at`: when `before` was read, in Unix seconds. The growths are in bytes a second.
@@ -83,7 +83,7 @@ class Signs:
 
 
 @dataclass(frozen=True, slots=True)
-class Kept:
+class RetentionEstimate:
     """The seconds of history just before a compaction, at `least` and at `most`, and what was `seen` of it."""
 
     least: float
@@ -100,7 +100,7 @@ class Pace:
     live_rate: float
     history_rate: float
     history: float
-    kept: Kept
+    kept: RetentionEstimate
     usual_rate: float = 0.0
     burst: bool = False
     is_unexplained: bool = False
@@ -124,7 +124,7 @@ class Pace:
         return f"{subject} grows by {rate}{', far more than usual' * self.burst}, and {self.kept.seen}."
 
 
-def pace_of(report: ClusterSummary, now: Activity, signs: Signs) -> Pace | None:
+def pace_of(report: ClusterSummary, now: Activity, signs: GrowthSigns) -> Pace | None:
     """Return how the member with the least room grows; None without a quota or a volume that limits it."""
     sizes = [
         (limit - each.db_size_in_use, each.db_size_in_use, each.reclaimable or 0)
@@ -166,7 +166,7 @@ def file_bytes_of(now: Activity) -> float:
     return sum(each.writes * file_bytes(round(each.bytes / each.writes)) for each in groups)
 
 
-def _rates(now: Activity, signs: Signs, room: int) -> tuple[float, float, float, float]:
+def _rates(now: Activity, signs: GrowthSigns, room: int) -> tuple[float, float, float, float]:
     """Return the bytes that were seen, and those a second of all writes, of new keys and of history."""
     size = sum(each.bytes for each in now.groups.values())
     pages = file_bytes_of(now)
@@ -178,7 +178,7 @@ def _rates(now: Activity, signs: Signs, room: int) -> tuple[float, float, float,
     live_rate = written
     if size:
         grown, factor = float(now.grown), now.scale * pages / size
-        if isinstance(now, Watch):
+        if isinstance(now, TurnoverActivity):
             grown = now.lasting(leased=factor * now.lasting(leased=True) * HOUR > room)
         live_rate = factor * max(grown, 0)
     rate = max(round(written - live_rate, 3), 0)
@@ -188,7 +188,9 @@ def _rates(now: Activity, signs: Signs, room: int) -> tuple[float, float, float,
     return size, written, live_rate, rate
 
 
-def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float) -> Kept:
+def _irregular(
+    report: ClusterSummary, signs: GrowthSigns, held: float, unused: float
+) -> RetentionEstimate:
     """Return what is kept if no interval of compaction shows."""
     last, history = signs.before.last_compaction, report.history
     # etcd 3.4 counts its compactions, but does not tell when the last one was.
@@ -207,14 +209,14 @@ def _irregular(report: ClusterSummary, signs: Signs, held: float, unused: float)
         seen = "nothing has compacted it yet"
     # A retention of hours also passes before the first compaction after a start.
     if waited > STALLED_SECONDS and (last or signs.kubernetes):
-        return Kept(math.inf, math.inf, seen)
+        return RetentionEstimate(math.inf, math.inf, seen)
     if never or last:
         due = signs.kubernetes and since and idle < (3 if elected else 1.5) * USUAL_INTERVAL
         # An API server is taken to have its default, unless there were too few compactions for that.
         gap = _span(signs.before) / ((signs.before.compactions or 0) + 1)
         most = max(_USUAL_HISTORY, 2 * gap) if due else math.inf
     doubt = ". It is not known whether another follows" if last else ""
-    return Kept(min(least, most), most, seen + doubt)
+    return RetentionEstimate(min(least, most), most, seen + doubt)
 
 
 def _span(metrics: MemberMetrics) -> float:
@@ -232,13 +234,13 @@ def _series(metrics: MemberMetrics, gap: float, *, single: bool) -> tuple[bool, 
 
 def _regular(
     report: ClusterSummary,
-    signs: Signs,
+    signs: GrowthSigns,
     held: float,
     unused: float,
     *,
     surge: float,
     watched: float,
-) -> Kept | None:
+) -> RetentionEstimate | None:
     """Return what a compactor keeps; None if it is overdue, or the compactions may have been a person's."""
     before, history = signs.before, report.history
     last = before.last_compaction
@@ -278,7 +280,7 @@ def _regular(
         else "was compacted every {} on average"
     )
     most = max(left, 0 if single else longest) + longest
-    return Kept(least, most, f"it {how.format(_about(longest))}", True)
+    return RetentionEstimate(least, most, f"it {how.format(_about(longest))}", True)
 
 
 def rough_deadline(seconds: float) -> str:

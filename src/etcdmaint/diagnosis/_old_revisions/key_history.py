@@ -7,7 +7,7 @@ from math import isqrt
 from random import Random
 from typing import NamedTuple
 
-from etcdmaint.diagnosis._model.deletions import Deletions
+from etcdmaint.diagnosis._model.deletions import DeletionHistory
 from etcdmaint.diagnosis._old_revisions.draws import KeptHistory
 from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
 from etcdmaint.etcd.types import KeyValue
@@ -38,7 +38,7 @@ class KeyHistory:
 
     reader: PastReader
     kept: KeptHistory
-    deletions: Deletions
+    deletions: DeletionHistory
     random: Random
 
     async def follow(

@@ -14,7 +14,7 @@ from random import Random
 from etcdmaint.diagnosis._old_revisions.live_keys import LiveKeys
 from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage._sampling.parts import Part
+from etcdmaint.storage._sampling.parts import SampledRange
 from etcdmaint.storage.scan import EVERYTHING, Span
 
 Found = list[tuple[KeyValue, float]]
@@ -90,7 +90,7 @@ class KeySearch:
             return found
         start = page.kvs[-1].key + b"\0"
         rest = page.count - len(page.kvs)
-        part = Part(span[1], page.count, list(page.kvs), [])
+        part = SampledRange(span[1], page.count, list(page.kvs), [])
         inside = rest
         while inside > _FEW_PAGES * self.page_keys and (middle := part.middle()) > start:
             in_upper = await self._count((middle, part.end))

@@ -12,7 +12,7 @@ from etcdmaint.diagnosis._old_revisions.draws import WeightedRows
 from etcdmaint.diagnosis._old_revisions.key_history import KeyHistory, Sample, scaled
 from etcdmaint.diagnosis._old_revisions.past_reader import PastReader
 from etcdmaint.etcd.types import KeyValue
-from etcdmaint.storage._sampling.parts import Part
+from etcdmaint.storage._sampling.parts import SampledRange
 from etcdmaint.storage._watch_cost import present_revision
 from etcdmaint.storage.latest_changes import latest_changes
 from etcdmaint.storage.sample import ResourceSample
@@ -199,7 +199,7 @@ def _contains(span: Span, key: bytes) -> bool:
     return span[0] <= key and (key < span[1] or span[1] == EVERYTHING[1])
 
 
-def _spans(resource: Span, parts: Sequence[Part]) -> list[Span]:
+def _spans(resource: Span, parts: Sequence[SampledRange]) -> list[Span]:
     """Divide a resource at its parts, because etcd counts the rest of a range for each page."""
     cuts = {part.end for part in parts if part.end > resource[0] and _contains(resource, part.end)}
     return list(pairwise([resource[0], *sorted(cuts), resource[1]]))

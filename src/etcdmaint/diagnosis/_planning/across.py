@@ -7,11 +7,11 @@ from dataclasses import replace
 from itertools import takewhile
 
 from etcdmaint.diagnosis import members
-from etcdmaint.diagnosis._advice import Advice, grouped
-from etcdmaint.diagnosis._meaning.fill import Fill
+from etcdmaint.diagnosis._advice import Advice, group_steps
+from etcdmaint.diagnosis._meaning.space_analysis import SpaceAnalysis
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis._planning.lossless import defragmentation_suffices
-from etcdmaint.diagnosis._planning.plan import CALM
+from etcdmaint.diagnosis._planning.plan import CALM_STATES
 from etcdmaint.diagnosis._remedies import cures
 from etcdmaint.diagnosis.findings import Facts, Finding, Role, State, Step
 
@@ -19,15 +19,15 @@ _Lists = list[list[Advice]]
 _OLD_REVISIONS = "First check how long the application needs old revisions."
 
 
-def reconciled(facts: Facts, findings: Sequence[Finding]) -> tuple[Finding, ...]:
+def reconcile_findings(facts: Facts, findings: Sequence[Finding]) -> tuple[Finding, ...]:
     """Make the findings' steps fit together, and put the worst finding first."""
     findings = sorted(findings, key=_urgency)
-    lists = [grouped(each.steps) for each in findings]
+    lists = [group_steps(each.steps) for each in findings]
     # The finding on space has weighed the most, so its steps are those that stay.
     ranked = [lists[n] for n in sorted(range(len(lists)), key=lambda n: _rank(findings[n]))]
     for effect in (Effect.DEFRAGMENTS, Effect.RAISES_QUOTA):
         _only_in_one(ranked, effect)
-    if not (facts.fullest and defragmentation_suffices(Fill(facts, facts.fullest))):
+    if not (facts.fullest and defragmentation_suffices(SpaceAnalysis(facts, facts.fullest))):
         _compact_first(lists)
     return tuple(
         replace(
@@ -47,7 +47,7 @@ def _urgency(finding: Finding) -> tuple[int, bool]:
 
 
 def _rank(finding: Finding) -> tuple[bool, bool]:
-    return finding.state in CALM, not finding.of_space
+    return finding.state in CALM_STATES, not finding.of_space
 
 
 def _having(advice: list[Advice], effect: Effect) -> list[Advice]:

@@ -10,18 +10,18 @@ import shlex
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from etcdmaint.diagnosis._advice import flat, grouped
-from etcdmaint.diagnosis._meaning.fill import Fill
+from etcdmaint.diagnosis._advice import flatten_steps, group_steps
+from etcdmaint.diagnosis._meaning.space_analysis import SpaceAnalysis
 from etcdmaint.diagnosis._model.calls import Verb
 from etcdmaint.diagnosis._model.effects import Effect
-from etcdmaint.diagnosis._model.installer import Installer, Server
+from etcdmaint.diagnosis._model.installer import EtcdInstaller, Server
 from etcdmaint.diagnosis._planning import reclaim, space_steps
-from etcdmaint.diagnosis._planning.causes import Cause, cause_of
+from etcdmaint.diagnosis._planning.causes import SpaceCause, cause_of
 from etcdmaint.diagnosis._planning.rescue_steps import without_alarm
 from etcdmaint.diagnosis._remedies import cures, writers
-from etcdmaint.diagnosis._remedies.defrag_steps import run_of
-from etcdmaint.diagnosis._remedies.deletion import refusal
-from etcdmaint.diagnosis._remedies.purge_steps import deletion, is_disposable, prefix_in_etcd
+from etcdmaint.diagnosis._remedies.defrag_steps import advised_run
+from etcdmaint.diagnosis._remedies.deletion import why_nospace_blocks_deletion
+from etcdmaint.diagnosis._remedies.purge_steps import deletion_steps, is_disposable, prefix_in_etcd
 from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.etcd._local_disk import SEGMENT
 from etcdmaint.health.quota import NEARLY_FULL, has_room
@@ -34,19 +34,21 @@ _LOST_HOSTS = Step(
 _WHAT_IS_LEFT = "See what is left to do, and how to give the space back:"
 
 
-def exiting_server(fill: Fill) -> Installer | None:
+def exiting_server(fill: SpaceAnalysis) -> EtcdInstaller | None:
     """Return the installer if this file is what keeps its server from starting."""
     installer = fill.facts.installer
     is_full = fill.facts.is_stopped and fill.member.usage > NEARLY_FULL
     return installer if installer and installer.server and is_full else None
 
 
-def while_down(fill: Fill) -> tuple[Step, ...]:
+def while_down(fill: SpaceAnalysis) -> tuple[Step, ...]:
     """The steps from the file of the host's member, which is under NOSPACE or will be at its next write."""
     facts = fill.facts
     assert facts.file is not None
     # Once the member runs, its file tells as much as a snapshot does.
-    started = Fill(replace(facts, file=replace(facts.file, has_checksum=True)), fill.member)
+    started = SpaceAnalysis(
+        replace(facts, file=replace(facts.file, has_checksum=True)), fill.member
+    )
     cause = cause_of(started)
     usual = space_steps.while_full(started, cause)
     installer = facts.installer
@@ -62,8 +64,12 @@ def while_down(fill: Fill) -> tuple[Step, ...]:
         *_remove_cause(started, raised, cause),
     )
     other_way = _keep_quota(started, cause, installer, installer.server)
-    lasting = (each for each in grouped(usual) if each.role is Role.PREVENTION)
-    return (*_in_a_row(one_way, Role.CURE), *_in_a_row(other_way, Role.ALTERNATIVE), *flat(lasting))
+    lasting = (each for each in group_steps(usual) if each.role is Role.PREVENTION)
+    return (
+        *_in_a_row(one_way, Role.CURE),
+        *_in_a_row(other_way, Role.ALTERNATIVE),
+        *flatten_steps(lasting),
+    )
 
 
 def _in_a_row(steps: Iterable[Step], role: Role) -> Iterator[Step]:
@@ -100,7 +106,7 @@ def _start(facts: Facts) -> Iterator[Step]:
     yield from [_LOST_HOSTS] if _others(facts) else ()
 
 
-def _missing_room(fill: Fill, quota: int) -> int:
+def _missing_room(fill: SpaceAnalysis, quota: int) -> int:
     """The bytes that the volume lacks for a file at this quota and one copy; 0 if that is not known.
 
     A defragmentation copies the file. At each start, the server also copies the write-ahead log.
@@ -112,14 +118,14 @@ def _missing_room(fill: Fill, quota: int) -> int:
     return max(2 * quota - fill.size + disk.wal + SEGMENT - free, 0)
 
 
-def _quota_that_fits(fill: Fill) -> int:
+def _quota_that_fits(fill: SpaceAnalysis) -> int:
     """The usual larger quota, or on a tight disk the least in which the file has room."""
     usual = cures.larger_quota(fill.facts)
     least = -int(-max(fill.size, fill.quota) / NEARLY_FULL // (1 << 20)) << 20
     return min(usual, least) if _missing_room(fill, usual) else usual
 
 
-def _free_disk(fill: Fill, quota: int) -> Iterator[Step]:
+def _free_disk(fill: SpaceAnalysis, quota: int) -> Iterator[Step]:
     if missing := _missing_room(fill, quota):
         yield Step(
             f"Free {format_size(missing)} on the volume of etcd's data directory, or enlarge it. "
@@ -128,7 +134,7 @@ def _free_disk(fill: Fill, quota: int) -> Iterator[Step]:
         )
 
 
-def _raise_quota(fill: Fill, installer: Installer, size: int) -> Iterator[Step]:
+def _raise_quota(fill: SpaceAnalysis, installer: EtcdInstaller, size: int) -> Iterator[Step]:
     facts = fill.facts
     yield from _free_disk(fill, size)
     command = installer.command_for(size)
@@ -153,7 +159,7 @@ def _raise_quota(fill: Fill, installer: Installer, size: int) -> Iterator[Step]:
     yield _rescue_if_armed(replace(facts, raised_quota=size))
 
 
-def _start_with_room(fill: Fill, name: str, server: Server) -> Iterator[Step]:
+def _start_with_room(fill: SpaceAnalysis, name: str, server: Server) -> Iterator[Step]:
     """The file has the alarm and room, as when only this server's quota has been raised so far."""
     facts = fill.facts
     yield from _free_disk(fill, fill.size)  # The server may defragment the file at its start.
@@ -177,31 +183,35 @@ def _rescue_if_armed(facts: Facts) -> Step:
     return facts.step(
         f"Wait until `{facts.command('status')}` shows {'every' if _others(facts) else 'the'} member. Only if "
         "it still shows NOSPACE, rescue etcd. Only old revisions are lost:",
-        run_of(facts, Verb.RESCUE),
+        advised_run(facts, Verb.RESCUE),
     )
 
 
-def _needed(fill: Fill) -> float:
+def _needed(fill: SpaceAnalysis) -> float:
     """The bytes that a deletion has to free for the present quota to suffice."""
-    return fill.stays - NEARLY_FULL * fill.quota
+    return fill.unreclaimable_bytes - NEARLY_FULL * fill.quota
 
 
-def _stop_writer(facts: Facts, cause: Cause) -> Iterator[Step]:
+def _stop_writer(facts: Facts, cause: SpaceCause) -> Iterator[Step]:
     if cause.part and cause.evidence:
-        yield writers.stop(facts, cause.evidence, Role.FOLLOW_UP, "or etcd fills again.")
+        yield writers.stop_writer_step(
+            facts, cause.evidence, Role.FOLLOW_UP, "or etcd fills again."
+        )
 
 
-def _remove_cause(fill: Fill, raised: Facts, cause: Cause) -> Iterator[Step]:
+def _remove_cause(fill: SpaceAnalysis, raised: Facts, cause: SpaceCause) -> Iterator[Step]:
     """`raised` are the facts once etcd takes writes, and the API server runs."""
     yield from _stop_writer(raised, cause)
     if fill.excess and not raised.undeletable:
-        yield from deletion(raised, fill.excess, Role.FOLLOW_UP, _needed(fill))
+        yield from deletion_steps(raised, fill.excess, Role.FOLLOW_UP, _needed(fill))
     elif cause.part == OLD:
-        yield reclaim.compaction(raised)
+        yield reclaim.compact_once_step(raised)
     yield Step(_WHAT_IS_LEFT, raised.command("diagnose"), effect=Effect.MEASURES)
 
 
-def _keep_quota(fill: Fill, cause: Cause, installer: Installer, server: Server) -> Iterator[Step]:
+def _keep_quota(
+    fill: SpaceAnalysis, cause: SpaceCause, installer: EtcdInstaller, server: Server
+) -> Iterator[Step]:
     """Without the server, its etcd stays up and can be rescued."""
     facts = fill.facts
     if not server.etcd_config:
@@ -227,7 +237,7 @@ def _keep_quota(fill: Fill, cause: Cause, installer: Installer, server: Server) 
     yield from _stop_writer(facts, cause)
 
 
-def _make_room(fill: Fill) -> Iterator[Step]:
+def _make_room(fill: SpaceAnalysis) -> Iterator[Step]:
     """No API server runs, so objects can only be deleted in etcd."""
     facts = fill.facts
     excess = fill.excess
@@ -235,13 +245,13 @@ def _make_room(fill: Fill) -> Iterator[Step]:
         excess
         and prefix_in_etcd(facts, excess)
         and is_disposable(facts, excess, _needed(fill))
-        and not (refusal(facts, excess) or facts.undeletable)
+        and not (why_nospace_blocks_deletion(facts, excess) or facts.undeletable)
     )
     if excess and is_purged:
-        yield from deletion(facts, excess, Role.CURE, _needed(fill))
+        yield from deletion_steps(facts, excess, Role.CURE, _needed(fill))
     if is_purged or fill.rescue_suffices:
         text = "Make etcd accept writes again. Only old revisions are lost:"
-        yield facts.step(text, run_of(facts, Verb.RESCUE))
+        yield facts.step(text, advised_run(facts, Verb.RESCUE))
         yield from without_alarm(facts)
     else:
         text = "See what can be deleted, and follow that plan up to its rescue:"

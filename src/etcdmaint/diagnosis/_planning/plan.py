@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
-from etcdmaint.diagnosis._advice import AT_ONCE, Advice, grouped
+from etcdmaint.diagnosis._advice import AT_ONCE, Advice, group_steps
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Finding, Role, State, Step
 from etcdmaint.health.result import CheckName
 
-CALM = (State.BUSY, State.WORKS, State.CHECKED)
+CALM_STATES = (State.BUSY, State.WORKS, State.CHECKED)
 _CHANGES = Effect.RESCUES | Effect.DELETES | Effect.RESTARTS_MEMBERS
 
 
@@ -39,7 +39,7 @@ class Section:
 
 
 @dataclass(frozen=True, slots=True)
-class Part:
+class PlanPart:
     """A finding with its steps, or steps that several findings share."""
 
     finding: Finding | None
@@ -53,9 +53,9 @@ class Part:
 class Plan:
     """The `parts` are always shown. The `details` have the rest, and `also` sums up their findings."""
 
-    parts: tuple[Part, ...]
+    parts: tuple[PlanPart, ...]
     also: tuple[str, ...]
-    details: tuple[Part, ...]
+    details: tuple[PlanPart, ...]
 
     @property
     def steps(self) -> list[PlannedStep]:
@@ -77,7 +77,7 @@ def plan_of(findings: Sequence[Finding]) -> Plan:
     parts += writer.shared("To prevent it", _having(shown, Role.PREVENTION))
     news = [each for each in minor if each.check not in writer.warned_of]
     details = writer.shared("More steps", _having(shown, Role.DETAIL))
-    details += [writer.part(each, grouped(each.steps)) for each in minor]
+    details += [writer.part(each, group_steps(each.steps)) for each in minor]
     also = tuple(f"{_also(each)}: {each.summary.partition('. ')[0].rstrip('.')}." for each in news)
     return Plan(tuple(parts), also, tuple(details))
 
@@ -88,7 +88,7 @@ def _also(finding: Finding) -> str:
 
 def _shown(findings: Sequence[Finding]) -> list[Finding]:
     """The urgent findings, and what to wait for. Else the first, and the one for which most can be done."""
-    if urgent := [each for each in findings if each.state not in CALM]:
+    if urgent := [each for each in findings if each.state not in CALM_STATES]:
         busy = (each for each in findings if each.state is State.BUSY)
         return urgent + [each for each in busy if _having([each], Role.PREPARATION)]
     cured = [each for each in findings if _having([each], Role.PREPARATION, Role.CURE)]
@@ -107,7 +107,9 @@ def _changes_etcd(finding: Finding) -> bool:
 
 
 def _having(findings: Iterable[Finding], *roles: Role) -> list[Advice]:
-    return [advice for each in findings for advice in grouped(each.steps) if advice.role in roles]
+    return [
+        advice for each in findings for advice in group_steps(each.steps) if advice.role in roles
+    ]
 
 
 class _Writer:
@@ -120,19 +122,21 @@ class _Writer:
         self._run: set[str] = set()
         self.warned_of: set[CheckName] = set()
 
-    def part(self, finding: Finding, groups: Sequence[Advice]) -> Part:
+    def part(self, finding: Finding, groups: Sequence[Advice]) -> PlanPart:
         """Write a finding with these steps."""
         banned = (step for each in groups if each.role is Role.DO_NOT for step in each.steps)
         do_not = tuple(step.text for step in banned if self._is_new(step))
-        first = "What helps" if finding.state in CALM else "Then" if self._number else "Do now"
+        first = (
+            "What helps" if finding.state in CALM_STATES else "Then" if self._number else "Do now"
+        )
         sections = self._sections(first, [each for each in groups if each.role is not Role.DO_NOT])
-        is_true = finding.state not in CALM or finding.state is self._state
-        return Part(finding, finding.state if is_true else _also(finding), do_not, sections)
+        is_true = finding.state not in CALM_STATES or finding.state is self._state
+        return PlanPart(finding, finding.state if is_true else _also(finding), do_not, sections)
 
-    def shared(self, heading: str, groups: Sequence[Advice]) -> list[Part]:
+    def shared(self, heading: str, groups: Sequence[Advice]) -> list[PlanPart]:
         """Write steps of several findings, if any is new."""
         sections = self._sections(heading, groups, later=heading)
-        return [Part(None, sections=sections)] if sections else []
+        return [PlanPart(None, sections=sections)] if sections else []
 
     def _sections(
         self, first: str, groups: Sequence[Advice], later: str = "Then"

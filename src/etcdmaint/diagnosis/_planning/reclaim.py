@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdmaint.diagnosis._meaning import snapshots, volume
-from etcdmaint.diagnosis._meaning.fill import Fill
-from etcdmaint.diagnosis._meaning.quotas import amount
-from etcdmaint.diagnosis._model.calls import SPARSE, Call, Verb
+from etcdmaint.diagnosis._meaning.quotas import comparable_quota
+from etcdmaint.diagnosis._meaning.space_analysis import SpaceAnalysis
+from etcdmaint.diagnosis._model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis._planning.lossless import defragmentation_suffices
 from etcdmaint.diagnosis._planning.rescue_steps import full_learners
 from etcdmaint.diagnosis._remedies.defrag_steps import (
+    advised_run,
     due_rule,
-    run_of,
     shrink_learners,
     sparing_leases,
 )
@@ -28,7 +28,7 @@ from etcdmaint.storage.account import FREE, LEASES, OLD, UNEXPLAINED, USERS
 _AFTER_DELETION = "Only after a deletion: "
 
 
-def reclaim(fill: Fill, deletable: int) -> Iterator[Step]:
+def reclaim_steps(fill: SpaceAnalysis, deletable: int) -> Iterator[Step]:
     """They are the cure only if they gain enough. Otherwise they follow the step that does."""
     facts, history = fill.facts, _drops_history(fill)
     is_lossless = defragmentation_suffices(fill)
@@ -40,8 +40,8 @@ def reclaim(fill: Fill, deletable: int) -> Iterator[Step]:
         fill.is_compacting and not _is_pressing(fill) and 10 * fill.parts[OLD] <= fill.size
     )
     if deleted or (history and not is_under_way):
-        yield replace(compaction(facts, after, role), gain=droppable(fill))
-    gain = fill.size - fill.stays - (0 if history or deleted else fill.parts[OLD])
+        yield replace(compact_once_step(facts, after, role), gain=compactable_bytes(fill))
+    gain = fill.size - fill.unreclaimable_bytes - (0 if history or deleted else fill.parts[OLD])
     # A member that may run out of reach would be left full.
     can_begin = facts.accept_down or not facts.silent
     helps = fill.is_counted and 20 * gain >= fill.size
@@ -56,16 +56,20 @@ def reclaim(fill: Fill, deletable: int) -> Iterator[Step]:
     yield from shrink_learners(facts, full_learners(facts), role)
 
 
-def _defragmentation(fill: Fill, role: Role, gain: int, deleted: int, condition: str) -> list[Step]:
+def _defragmentation(
+    fill: SpaceAnalysis, role: Role, gain: int, deleted: int, condition: str
+) -> list[Step]:
     if not (due := _due(fill)):
         return []
-    facts, freed = fill.facts, droppable(fill) if _drops_history(fill) else 0
+    facts, freed = fill.facts, compactable_bytes(fill) if _drops_history(fill) else 0
     error = fill.live.most - fill.live.likely
     rule = due_rule(due, max(freed - error, 0))
     if deleted and rule and rule.all:
         # A person may keep many of the objects, so the default would ask for too much.
-        rule = due_rule(due, max(droppable(fill) + deleted - error, 0)) or SPARSE
-    call = run_of(facts, Verb.DEFRAG, rule, accept_down=bool(facts.silent))
+        rule = (
+            due_rule(due, max(compactable_bytes(fill) + deleted - error, 0)) or ADVISED_DEFRAG_RULE
+        )
+    call = advised_run(facts, Verb.DEFRAG, rule, accept_down=bool(facts.silent))
     call = replace(call, after_compaction=bool(freed or deleted))
     step = replace(facts.step(condition + _give_back(fill), call, role), gain=gain)
     # What a deletion leaves is not known yet. The command warns by what it finds then.
@@ -75,35 +79,35 @@ def _defragmentation(fill: Fill, role: Role, gain: int, deleted: int, condition:
     return [*unsafe_warning(facts), *sparing_leases(facts, step, taken, freed)]
 
 
-def droppable(fill: Fill) -> int:
+def compactable_bytes(fill: SpaceAnalysis) -> int:
     """The bytes that a compaction is expected to free. Keys that were deleted long ago are not explained."""
     return fill.parts[OLD] + fill.parts[UNEXPLAINED] if fill.is_counted else 0
 
 
-def _is_pressing(fill: Fill) -> bool:
-    return fill.facts.rewriting and fill.left < HISTORY_SECONDS
+def _is_pressing(fill: SpaceAnalysis) -> bool:
+    return fill.facts.rewriting and fill.seconds_left < HISTORY_SECONDS
 
 
-def _drops_history(fill: Fill) -> bool:
+def _drops_history(fill: SpaceAnalysis) -> bool:
     """Whether there is much history, or the room depends on it. It stays if free pages suffice."""
     if defragmentation_suffices(fill):
         return False
     in_use, old = fill.member.db_size_in_use or 0, fill.parts[OLD]
-    decides = in_use - old < NEARLY_FULL * amount(fill.member.quota) < in_use
-    rest = fill.size - fill.stays - old
+    decides = in_use - old < NEARLY_FULL * comparable_quota(fill.member.quota) < in_use
+    rest = fill.size - fill.unreclaimable_bytes - old
     decides |= old > rest and not fill.is_enough(rest)
     is_needed = decides and fill.is_nearly_full and fill.reclaiming_suffices
-    return is_needed or _is_pressing(fill) or 10 * droppable(fill) > fill.size
+    return is_needed or _is_pressing(fill) or 10 * compactable_bytes(fill) > fill.size
 
 
-def _is_deleted(fill: Fill) -> bool:
+def _is_deleted(fill: SpaceAnalysis) -> bool:
     """Whether a deletion is advised, and the room depends on it."""
-    if fill.blamed in (LEASES, USERS):
+    if fill.blamed_part in (LEASES, USERS):
         return fill.exceeds(fill.live.likely + sum(fill.facts.other.values()))
     return fill.excess is not None
 
 
-def _due(fill: Fill) -> list[MemberReport]:
+def _due(fill: SpaceAnalysis) -> list[MemberReport]:
     """The voters whose files have to shrink. Below a limit, the writes use free pages again."""
     facts, member = fill.facts, fill.member
     if full := [each for each in facts.voters if each.usage > NEARLY_FULL]:
@@ -113,7 +117,7 @@ def _due(fill: Fill) -> list[MemberReport]:
     return list(filter(is_due, facts.measured)) if scattered or volume.nearly_full(facts) else []
 
 
-def _give_back(fill: Fill) -> str:
+def _give_back(fill: SpaceAnalysis) -> str:
     give, starts = "Give", "starts without asking"
     if fill.facts.silent:
         give, starts = "If the missing members cannot be brought back first, give", "asks first"
@@ -122,9 +126,9 @@ def _give_back(fill: Fill) -> str:
     return f"{give} free space back to the disk. This {starts}, and {blocking(fill.facts)}:"
 
 
-def compaction(facts: Facts, condition: str = "", role: Role = Role.CURE) -> Step:
+def compact_once_step(facts: Facts, condition: str = "", role: Role = Role.CURE) -> Step:
     """Compact once, unless that would take room and free none."""
-    if snapshots.holders(facts):
+    if snapshots.members_with_snapshot(facts):
         return Step(
             "A compaction frees no page while a snapshot is read. Run `diagnose` again after that.",
             role=role,
@@ -135,5 +139,5 @@ def compaction(facts: Facts, condition: str = "", role: Role = Role.CURE) -> Ste
         f"Drop all history but the last 5 seconds.{lost} Watchers that are further behind must list "
         "again:"
     )
-    command, call = facts.command("compact", "--interval=5s"), Call(Verb.COMPACT)
+    command, call = facts.command("compact", "--interval=5s"), AdvisedCall(Verb.COMPACT)
     return Step(condition + text, command, call, role=role, effect=call.effect)

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from etcdmaint.diagnosis._model.calls import Verb
 from etcdmaint.diagnosis._model.effects import Effect
-from etcdmaint.diagnosis._remedies.defrag_steps import learners_of, run_of, shrink_learners
+from etcdmaint.diagnosis._remedies.defrag_steps import advised_run, learners_of, shrink_learners
 from etcdmaint.diagnosis.brake import brake_in_rescue
 from etcdmaint.diagnosis.findings import Evidence, Facts, Role, Step
 from etcdmaint.diagnosis.fragmentation import unsafe_warning
@@ -27,7 +27,7 @@ def rescue_steps(facts: Facts, flood: Evidence | None, gain: int | None = None) 
     """The command that disarms NOSPACE, and what its flags accept."""
     flags, learners = facts.accept_down, full_learners(facts)
     # A member that is named as down, and comes back, would be left full.
-    call = run_of(facts, Verb.RESCUE, accept_down=not (facts.restarted or facts.statefulset))
+    call = advised_run(facts, Verb.RESCUE, accept_down=not (facts.restarted or facts.statefulset))
     if facts.is_stopped:
         yield from _plain_etcd(facts)
     # A learner's file can shrink only once history is dropped.

@@ -12,15 +12,15 @@ from etcdmaint.api.protection import MIN_HISTORY, MIN_HISTORY_WHEN_CRITICAL
 from etcdmaint.diagnosis._meaning import volume
 from etcdmaint.diagnosis._meaning.quotas import (
     LARGEST_QUOTA,
-    ROOMY,
-    amount,
+    TARGET_USAGE,
+    comparable_quota,
     files_of,
     raised_quota,
     shared_has_room,
     shared_quota,
 )
 from etcdmaint.diagnosis._model.effects import Effect
-from etcdmaint.diagnosis._model.installer import Installer
+from etcdmaint.diagnosis._model.installer import EtcdInstaller
 from etcdmaint.diagnosis._model.pace import USUAL_INTERVAL
 from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.etcd.types import AlarmKind
@@ -40,7 +40,7 @@ _HOW_TO_RAISE = "(docs/how-to/raise-the-quota.md)"
 _PATCH = '{"spec":{"quotaProtection":{"earlyCompaction":true,"rescue":true}}}'
 
 
-def where_flags_are(installer: Installer | None) -> str:
+def where_flags_are(installer: EtcdInstaller | None) -> str:
     """Say what may keep a flag of etcd from taking effect; "" if nothing does."""
     return installer.flags if installer else _CONFIG_FILE
 
@@ -97,7 +97,7 @@ def _needed(facts: Facts) -> float:
     return _live(facts) + _INTERVALS * min(_retention(facts), _present_retention(facts)) * rate
 
 
-def compaction(facts: Facts) -> Step:
+def regular_compaction_step(facts: Facts) -> Step:
     """Have history compacted at an interval that fits."""
     interval, rate = format_duration(_retention(facts)), _rate(facts)
     mean = ", the mean since etcd started" if facts.pace and facts.pace.history_rate != rate else ""
@@ -120,20 +120,20 @@ def compaction(facts: Facts) -> Step:
     )
 
 
-def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
-    """What keeps history from filling etcd. `pressing`: it has, or it will within minutes."""
+def history_steps(facts: Facts, *, is_pressing: bool) -> Iterator[Step]:
+    """What keeps history from filling etcd. `is_pressing`: it has, or it will within minutes."""
     pace, retention = facts.pace, _retention(facts)
     present, burst = _present_retention(facts), bool(pace and pace.burst)
     # The present one is not worth a restart for a little less. A setting would outlast a burst.
     if 4 * retention < 3 * present and not (burst and pace and pace.kept.regular):
-        yield compaction(facts)
+        yield regular_compaction_step(facts)
     # Quota protection acts near the quota, which a smaller volume never reaches.
     if enlarge := volume.instead_of_quota(facts, "If the writes must go on", Role.PREVENTION):
         yield enlarge
         return
     if pace and pace.history_rate and _needed(facts) > NEARLY_FULL * _quota(facts):
-        yield quota(facts, "If the writes must go on", Role.PREVENTION)
-    if pressing or burst:
+        yield raise_quota_step(facts, "If the writes must go on", Role.PREVENTION)
+    if is_pressing or burst:
         yield _protection(facts)
     if AlarmKind.NOSPACE in facts.alarms and not facts.file:
         yield _prevention(
@@ -146,10 +146,10 @@ def of_history(facts: Facts, *, pressing: bool) -> Iterator[Step]:
 def _only_volume_lacks(facts: Facts, history: int) -> bool:
     """Whether a volume ends first, and live data and so much history would have room in the quota."""
     unknown = 0 if AlarmKind.NOSPACE in facts.alarms else math.inf
-    quota = min((amount(each) for _, each in files_of(facts)), default=unknown)
+    quota = min((comparable_quota(each) for _, each in files_of(facts)), default=unknown)
     in_use = min((each.db_size_in_use or 0 for each in facts.measured), default=0)
     live = in_use if facts.live is None else _live(facts)
-    return bool(volume.limiting(facts)) and live + history <= ROOMY * quota
+    return bool(volume.limiting_volumes(facts)) and live + history <= TARGET_USAGE * quota
 
 
 def _smallest_quota(facts: Facts) -> int:
@@ -165,7 +165,7 @@ def larger_quota(facts: Facts) -> int:
     return max(raised_quota(files_of(facts), _smallest_quota(facts), _needed(facts)), pending)
 
 
-def quota(facts: Facts, condition: str, role: Role, history: int = 0) -> Step:
+def raise_quota_step(facts: Facts, condition: str, role: Role, history: int = 0) -> Step:
     """Raise the quota to `larger_quota`, or enlarge the volume if only that is too small.
 
     So many bytes of `history` are to be kept.
@@ -200,14 +200,16 @@ def quota(facts: Facts, condition: str, role: Role, history: int = 0) -> Step:
     return _setting_quota(facts, text, size, role)
 
 
-def same_quota(facts: Facts) -> Step:
+def same_quota_step(facts: Facts) -> Step:
     """Give all members one quota."""
     files = files_of(facts)
     size = shared_quota(files)
     if not shared_has_room(files):
         size = raised_quota(files, _smallest_quota(facts), _needed(facts))
     names = sorted(
-        each.name for each in facts.measured if each.quota and amount(each.quota) != amount(size)
+        each.name
+        for each in facts.measured
+        if each.quota and comparable_quota(each.quota) != comparable_quota(size)
     )
     how = "" if len(names) == 1 else ", one at a time"
     who = format_list(names or ["the members"])
@@ -270,7 +272,7 @@ def _protection(facts: Facts) -> Step:
     return _prevention(f"{lead} Run `{facts.command('protect', *keep)}` as a service{operator}.")
 
 
-def policy(facts: Facts) -> Step:
+def defrag_policy_step(facts: Facts) -> Step:
     """Have free pages given back regularly."""
     if facts.defrag_policy:
         unread = (

@@ -7,11 +7,11 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from etcdmaint.defrag._checks import quota
-from etcdmaint.defrag._checks.result import Result, Verdict
-from etcdmaint.defrag._cluster.inputs import Inputs, Transfer
+from etcdmaint.defrag._checks.result import RunCheckResult, Verdict
+from etcdmaint.defrag._cluster.inputs import MemberInputs, TransferInputs
 from etcdmaint.defrag.rule import MemberSizes, Rule, effective_quota, evaluate
 from etcdmaint.diagnosis._meaning.block_time import blocked_seconds
-from etcdmaint.diagnosis._model.calls import SPARSE, Call, Verb
+from etcdmaint.diagnosis._model.calls import ADVISED_DEFRAG_RULE, AdvisedCall, Verb
 from etcdmaint.diagnosis._model.effects import Effect
 from etcdmaint.diagnosis.findings import Facts, Role, Step
 from etcdmaint.diagnosis.summary import MemberReport
@@ -19,10 +19,12 @@ from etcdmaint.etcd.types import AlarmKind
 from etcdmaint.health.versions import refused_releases
 
 
-def run_of(facts: Facts, verb: Verb, rule: Rule | None = None, *, accept_down: bool = True) -> Call:
+def advised_run(
+    facts: Facts, verb: Verb, rule: Rule | None = None, *, accept_down: bool = True
+) -> AdvisedCall:
     """A `defrag` or `rescue` that accepts the members' releases, and those members that are down."""
     releases = refused_releases(each.version for each in facts.members if each.version)
-    return Call(verb, rule, facts.down if accept_down else (), ",".join(releases))
+    return AdvisedCall(verb, rule, facts.down if accept_down else (), ",".join(releases))
 
 
 def due_rule(due: Collection[MemberReport], freed: int = 0) -> Rule | None:
@@ -35,7 +37,7 @@ def due_rule(due: Collection[MemberReport], freed: int = 0) -> Rule | None:
         sizes = MemberSizes(member.db_size or 0, in_use, effective_quota(member.quota or 0))
         return evaluate(rule, sizes)[0]
 
-    for rule in (None, SPARSE):
+    for rule in (None, ADVISED_DEFRAG_RULE):
         if all(takes(rule or Rule(), each) for each in due):
             return rule
     return Rule(all=True)
@@ -64,7 +66,7 @@ def shrink_learners(
                 how = "is to replace a voter, promote it and remove that voter"
             other = facts.step(
                 f"Or, if {name} {how}. Only after that:",
-                run_of(
+                advised_run(
                     facts, Verb.DEFRAG, Rule(all=True, members=frozenset([name])), accept_down=False
                 ),
                 Role.ALTERNATIVE,
@@ -114,11 +116,11 @@ def leader_has_room(facts: Facts) -> bool:
     return not decision.reason or (decision.verdict is Verdict.GO and not decision.move_leader)
 
 
-def _running(facts: Facts, step: Step, call: Call) -> Step:
+def _running(facts: Facts, step: Step, call: AdvisedCall) -> Step:
     return replace(step, command=facts.command(call.verb, *call.run_flags), call=call)
 
 
-def _decision(facts: Facts, leader: MemberReport, freed: int) -> Result:
+def _decision(facts: Facts, leader: MemberReport, freed: int) -> RunCheckResult:
     file, in_use = leader.db_size or 0, max(0, (leader.db_size_in_use or 0) - freed)
     sizes = MemberSizes(file, in_use, effective_quota(leader.quota or 0))
     # The room of a pace leaves out free pages that the writes cannot use.
@@ -126,7 +128,7 @@ def _decision(facts: Facts, leader: MemberReport, freed: int) -> Result:
     history = 0.0
     if (pace := facts.pace) and pace.kept.regular:
         history = max(0, pace.history_rate * pace.kept.least - pace.history + freed)
-    transfer = Transfer(
+    transfer = TransferInputs(
         # A person does not repeat a transfer as a schedule does.
         leases=facts.lease_sample and replace(facts.lease_sample, moved_ago=None),
         file_full_in=facts.full_in if scattered and facts.full_in is not None else math.inf,
@@ -135,5 +137,5 @@ def _decision(facts: Facts, leader: MemberReport, freed: int) -> Result:
         blocked=blocked_seconds(facts, leader, in_use),
     )
     rate = facts.bytes_per_second
-    inputs = Inputs(name=leader.name, sizes=sizes, of_policy=True, write_rate=rate)
-    return quota.leader(inputs, transfer)
+    inputs = MemberInputs(name=leader.name, sizes=sizes, of_policy=True, write_rate=rate)
+    return quota.check_leader(inputs, transfer)

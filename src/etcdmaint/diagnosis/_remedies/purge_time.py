@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from etcdmaint._purge.deletable import skipped_in_etcd
-from etcdmaint._purge.duration import CompactionTime, HeldBack, compaction_time
+from etcdmaint._purge.duration import CompactionTime, DeletionsNeedingRoom, compaction_time
 from etcdmaint.api.protection import MIN_HISTORY_WHEN_CRITICAL
 from etcdmaint.diagnosis._groups import group_bytes, plural_of, resource_of, selection_of
 from etcdmaint.diagnosis.findings import Evidence, Facts
@@ -17,7 +17,7 @@ _PURGED_A_SECOND: Final = 100
 _SLOW_SECONDS: Final = 300
 
 
-def if_slow(facts: Facts, most: Evidence) -> str:
+def describe_slow_purge(facts: Facts, most: Evidence) -> str:
     """Return both sentences after a blank, or "" for a purge that is quick."""
     number = most.objects * (most.kin.percent if most.kin else 100) // 100
     deleting = number / _PURGED_A_SECOND
@@ -50,7 +50,7 @@ def _compacting(facts: Facts, most: Evidence, number: int) -> CompactionTime:
     # All other values count as being of the same size.
     each = max(1, size // number)
     values = ValueSizes.of([(each, facts.live / each)])
-    held = HeldBack(number, size, size)
+    held = DeletionsNeedingRoom(number, size, size)
     shrunk = QuotaUsage(facts.live, member.quota, member.quota - facts.live, values)
     time = compaction_time(shrunk, held, MIN_HISTORY_WHEN_CRITICAL)
     file = max(member.db_size or 0, facts.live)

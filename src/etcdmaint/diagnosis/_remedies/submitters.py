@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdmaint._purge.submitters import ARGO, TEKTON, Runs, is_run, runs_by_names
+from etcdmaint._purge.submitters import ARGO, TEKTON, WorkflowRuns, is_workflow_run, runs_by_names
 from etcdmaint.diagnosis._groups import namespace_of, plural_of, resource_of
 from etcdmaint.diagnosis.findings import Evidence, Facts
 from etcdmaint.quantities import format_list
@@ -15,7 +15,7 @@ _RUNS_GO = {
 }
 
 
-def runs_of(most: Evidence) -> Runs | None:
+def runs_of(most: Evidence) -> WorkflowRuns | None:
     """The runs that these objects are, or belong to; None if they are no work of Argo or Tekton."""
     return most.runs or runs_by_names(resource_of(most), most.writer)
 
@@ -25,20 +25,20 @@ def runaways_of(most: Evidence) -> list[str]:
     return most.runs.runaways if most.runs else []
 
 
-def many_runs_of(most: Evidence) -> Runs | None:
+def many_runs_of(most: Evidence) -> WorkflowRuns | None:
     """The same, unless a few runs are the cause. To stop their submitter would not end that."""
     kin = most.kin
-    has_one_owner = kin and is_run(kin.owner_group, kin.owner.partition("/")[0])
+    has_one_owner = kin and is_workflow_run(kin.owner_group, kin.owner.partition("/")[0])
     return None if has_one_owner or most.objects == 1 or runaways_of(most) else runs_of(most)
 
 
-def are_added(facts: Facts, most: Evidence) -> bool:
+def are_runs_added(facts: Facts, most: Evidence) -> bool:
     """Whether new runs arrive. A controller writes each several times, so their flood is mostly history too."""
     grows = most in facts.growing and facts.pace and facts.pace.live_rate > 0
     return bool(grows and many_runs_of(most))
 
 
-def may_be_added(facts: Facts) -> bool:
+def may_runs_be_added(facts: Facts) -> bool:
     """Whether most live data is of runs, and such runs are written now.
 
     A client that submits one a second leaves too few in a short watch to show that they grow.
@@ -50,7 +50,7 @@ def may_be_added(facts: Facts) -> bool:
     return any(runs and runs.engine is stored.engine for runs in map(runs_of, beside))
 
 
-def pruning(most: Evidence) -> str:
+def pruning_advice(most: Evidence) -> str:
     """Advise the setting that deletes these objects once they have finished; "" unless they are of runs."""
     runs = runs_of(most)
     return _RUNS_GO[runs.engine] if runs and plural_of(most) != "events" else ""
@@ -61,13 +61,13 @@ def client_of(most: Evidence) -> str:
     runs = many_runs_of(most)
     if runs is None or (submitter := runs.submitter).kind or submitter.is_behind_server:
         return ""
-    client = f"the client that creates {in_words(most, runs)}"
+    client = f"the client that creates {describe_runs(most, runs)}"
     if submitter.user:
         return f"{client} with the label {submitter.user}"
     return submitter.manager and f"{client} as {submitter.manager}"
 
 
-def last_writer(most: Evidence) -> str:
+def describe_last_writer(most: Evidence) -> str:
     """A sentence on a third client that wrote them last, or "". It may only add a label. A blank leads."""
     runs = most.runs
     writer = most.writer
@@ -79,7 +79,7 @@ def last_writer(most: Evidence) -> str:
     return f" If {writer}, which wrote them last, makes them large, stop that instead."
 
 
-def is_unknown(most: Evidence) -> bool:
+def is_submitter_unknown(most: Evidence) -> bool:
     """Whether these are runs whose submitter a person has to find."""
     runs = many_runs_of(most)
     return bool(runs and not (runs.submitter.name or client_of(most)))
@@ -91,16 +91,18 @@ def is_behind_server(most: Evidence) -> bool:
     return bool(runs and runs.submitter.is_behind_server)
 
 
-def in_words(most: Evidence, runs: Runs) -> str:
+def describe_runs(most: Evidence, runs: WorkflowRuns) -> str:
     """The runs, such as `workflows in namespace etl`."""
     plural = runs.submitter.resource.partition(".")[0] or f"{runs.engine.name}'s runs"
     return f"{plural} in namespace {name}" if (name := namespace_of(most)) else plural
 
 
-def stop(most: Evidence, runs: Runs, otherwise: str, *, is_history: bool) -> str:
+def describe_whom_to_stop(
+    most: Evidence, runs: WorkflowRuns, otherwise: str, *, is_history: bool
+) -> str:
     """Say whom to stop. If the runs only leave old revisions, it suffices to have fewer."""
     submitter = runs.submitter
-    objects = in_words(most, runs)
+    objects = describe_runs(most, runs)
     verb = "Slow down" if is_history else "Stop"
     if submitter.name:
         text = f"{verb} {submitter.kind}/{submitter.name}, which creates {objects}, {otherwise}"
@@ -119,10 +121,12 @@ def stop(most: Evidence, runs: Runs, otherwise: str, *, is_history: bool) -> str
             f"Find out in the audit log who creates {objects}, and {verb.lower()} that client, "
             f"{otherwise}"
         )
-    return f"{text}{last_writer(most)} {_leave(runs)}"
+    return f"{text}{describe_last_writer(most)} {_leave(runs)}"
 
 
-def stop_runaways(most: Evidence, runs: Runs, otherwise: str, *, is_history: bool) -> str:
+def describe_runaways_to_stop(
+    most: Evidence, runs: WorkflowRuns, otherwise: str, *, is_history: bool
+) -> str:
     """Name the few runs that are the cause."""
     names = format_list(runs.runaways)
     if namespace := namespace_of(most):
@@ -134,10 +138,10 @@ def stop_runaways(most: Evidence, runs: Runs, otherwise: str, *, is_history: boo
         text = f"Mend or stop {names}, whose {plural} keep changing, {otherwise}"
     else:
         text = f"Stop {names} from creating more {plural}, {otherwise}"
-    return f"{text}{last_writer(most)} {_leave(runs)}"
+    return f"{text}{describe_last_writer(most)} {_leave(runs)}"
 
 
-def _leave(runs: Runs) -> str:
+def _leave(runs: WorkflowRuns) -> str:
     if runs.submitter.is_behind_server:
         return "Leave Argo's controller and server running: they only run what others submit."
     return f"Leave {runs.engine.name}'s controller running: it only runs what others submit."

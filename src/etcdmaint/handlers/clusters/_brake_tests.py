@@ -7,7 +7,8 @@ watches how the flood behaves under a brake on that user. Each test goes through
     RUNNING -> STOPPED     The flood has stopped under the brake, perhaps by chance.
     STOPPED -> CAME_BACK   The flood is back after the brake has ended. The user may get a full-length brake.
 
-`Trial` computes the state of one test. `BrakingStep` in `_braking_step.py` begins, updates and ends the tests.
+`BrakeTest` computes the state of one test. `BrakingStep` in `_braking_step.py` begins, updates and ends the
+tests.
 """
 
 from __future__ import annotations
@@ -18,9 +19,9 @@ from typing import Final
 
 from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
+from etcdmaint.protection._floods.brake_testing import BrakeTest, BrakeTestResult, is_test_brake
 from etcdmaint.protection._floods.flood import Flood
 from etcdmaint.protection._floods.flood_watch import FloodWatch
-from etcdmaint.protection._floods.trial import Result, Trial, is_trial
 
 # A test that has had no new result for this long is dropped.
 _EXPIRY_SECONDS: Final = 3600.0
@@ -30,7 +31,7 @@ class BrakeTests:
     """Owns the brake tests of one etcd: at most one for each scope. It is false while there is none."""
 
     def __init__(self) -> None:
-        self._by_scope: dict[BrakeScope, Trial] = {}
+        self._by_scope: dict[BrakeScope, BrakeTest] = {}
 
     def __bool__(self) -> bool:
         return bool(self._by_scope)
@@ -38,9 +39,9 @@ class BrakeTests:
     @property
     def is_running(self) -> bool:
         """Whether any test still waits for its result."""
-        return any(trial.result is Result.RUNNING for trial in self._by_scope.values())
+        return any(trial.result is BrakeTestResult.RUNNING for trial in self._by_scope.values())
 
-    def results(self, resource: str) -> dict[BrakeScope, Result]:
+    def results(self, resource: str) -> dict[BrakeScope, BrakeTestResult]:
         """Return the state of each test of one resource."""
         return {
             scope: trial.result
@@ -50,9 +51,9 @@ class BrakeTests:
 
     def begin(self, scope: BrakeScope, flood: Flood, now: float, gained: float) -> None:
         """Begin to test a user's first brake. `gained` is the scope's baseline, in bytes."""
-        self._by_scope[scope] = Trial(flood, now, gained, is_first=True)
+        self._by_scope[scope] = BrakeTest(flood, now, gained, is_first=True)
 
-    def end(self, scope: BrakeScope) -> Trial | None:
+    def end(self, scope: BrakeScope) -> BrakeTest | None:
         """Remove the test of a scope, and return it if there was one."""
         return self._by_scope.pop(scope, None)
 
@@ -77,27 +78,29 @@ class BrakeTests:
             gained = watch.gained(scope)
             # Growth counts against a brake only if every API server enforces the brake.
             enforced = brake and trial.has_grown(now, gained) and await brakes.is_enforced(brake)
-            trial.look(now, gained, braked=bool(brake), enforced=bool(enforced))
+            trial.update(now, gained, braked=bool(brake), enforced=bool(enforced))
             if _has_passed_at_full_length(trial, brake):
                 watch.forget(scope.resource)
-            elif brake or trial.result is not Result.RUNNING:
+            elif brake or trial.result is not BrakeTestResult.RUNNING:
                 # A result outlasts its brake, because the next decision depends on it.
                 self._by_scope[scope] = trial
 
 
-def _new_test(scope: BrakeScope, watch: FloodWatch, braked_rate: float, now: float) -> Trial | None:
+def _new_test(
+    scope: BrakeScope, watch: FloodWatch, braked_rate: float, now: float
+) -> BrakeTest | None:
     """Return a test for a brake that has none, if there is a flood in the brake's scope."""
     flood = watch.floods.get(scope.resource)
     if not flood or scope.namespace not in ("", flood.source.namespace):
         return None
     # Judge by the braked flood's rate: a smaller flood at the same time does not show a wrong guess.
-    return Trial(replace(flood, rate=max(flood.rate, braked_rate)), now, watch.gained(scope))
+    return BrakeTest(replace(flood, rate=max(flood.rate, braked_rate)), now, watch.gained(scope))
 
 
-def _has_passed_at_full_length(trial: Trial, brake: Brake | None) -> bool:
+def _has_passed_at_full_length(trial: BrakeTest, brake: Brake | None) -> bool:
     """Return whether a user's first brake has the full length, and has stopped the flood.
 
     The short test brake is skipped if etcd is too full to let the flood come back.
     """
-    is_full_length = brake is not None and not is_trial(brake)
-    return is_full_length and trial.is_first and trial.result is Result.STOPPED
+    is_full_length = brake is not None and not is_test_brake(brake)
+    return is_full_length and trial.is_first and trial.result is BrakeTestResult.STOPPED

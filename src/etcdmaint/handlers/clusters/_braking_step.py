@@ -25,7 +25,13 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.clusters._watched_store import WatchedStore
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.health.room import _FILE_RESERVE
-from etcdmaint.protection._floods.decision import INCIDENT, Action, Decision, Observation, decide
+from etcdmaint.protection._floods.decision import (
+    FLOOD_EPISODE_SHARE,
+    BrakeAction,
+    BrakeDecision,
+    BrakeInputs,
+    decide,
+)
 from etcdmaint.protection._floods.flood import STEP, Flood
 from etcdmaint.protection._floods.flood_watch import fullest
 from etcdmaint.protection._floods.late_brake import read_flood_size
@@ -72,7 +78,7 @@ class BrakingStep:
         self.member_id, in_use, self.quota = fullest(self.protector.sampler.sizes)
         if not self.quota:
             return
-        is_nearly_full = in_use >= INCIDENT * self.quota
+        is_nearly_full = in_use >= FLOOD_EPISODE_SHARE * self.quota
         if not self.protector.sampler.alarms:
             if self._is_read_due(now, is_nearly_full=is_nearly_full):
                 await self._read_brakes()
@@ -146,17 +152,19 @@ class BrakingStep:
             for record in brakes.records
             if store.flooded_at.get(record.resource, store.began_at) < now - _CALM_SECONDS
         ]
-        for brake in await brakes.tidy(needed=self._observe("").taken >= INCIDENT, calm=calm):
+        for brake in await brakes.tidy(
+            needed=self._observe("").taken >= FLOOD_EPISODE_SHARE, calm=calm
+        ):
             size = await read_flood_size(self.cluster, self.member_id, self.keyspace, brake.scope)
             store.renewable[brake.scope] = size.bytes
 
-    def _observe(self, resource: str) -> Observation:
+    def _observe(self, resource: str) -> BrakeInputs:
         """Collect the inputs of `decide` for one resource, or with "" only the sizes of the whole etcd."""
         store = self.store
         is_full = bool(self.protector.sampler.alarms)
         # Under NOSPACE only a rescue can set a brake.
         flood = None if is_full else store.watch.floods.get(resource)
-        return Observation(
+        return BrakeInputs(
             self.quota,
             store.watch.live,
             self._fragmented_bytes(flood),
@@ -166,7 +174,7 @@ class BrakingStep:
             obstacle=store.brakes.obstacle(flood.source) if flood else "",
             brakes=[brake for brake in store.brakes.in_force if brake.scope.resource == resource],
             ending={s: size for s, size in store.renewable.items() if s.resource == resource},
-            trials=store.tests.results(resource),
+            test_results=store.tests.results(resource),
             takeover=self.deps.lease_timing.duration + self.deps.lease_timing.retry_period,
         )
 
@@ -205,7 +213,7 @@ class BrakingStep:
 
     # Decide
 
-    async def _decide(self, resource: str) -> Decision:
+    async def _decide(self, resource: str) -> BrakeDecision:
         """Return the action for one resource.
 
         `decide` is asked up to three times, so that costly facts are read only if they matter: first with
@@ -213,10 +221,12 @@ class BrakingStep:
         """
         facts = self._observe(resource)
         decision = decide(facts)
-        if decision.action is Action.FIND_USER and decision.scope:
+        if decision.action is BrakeAction.FIND_USER and decision.scope:
             facts = replace(facts, users=await self._find_users(decision.scope))
             decision = decide(facts)
-        if not (decision.action in (Action.SET, Action.TRY) and decision.scope and facts.flood):
+        if not (
+            decision.action in (BrakeAction.SET, BrakeAction.TRY) and decision.scope and facts.flood
+        ):
             return decision
         # Dry-run the brake first: a sample loads etcd, and is wasted if the API server refuses the brake.
         await self.store.brakes.check(decision.scope)
@@ -231,23 +241,23 @@ class BrakingStep:
 
     # Act
 
-    async def _act(self, resource: str, decision: Decision) -> str:
+    async def _act(self, resource: str, decision: BrakeDecision) -> str:
         """Carry out a decision, and return the note for the condition Protected."""
         store = self.store
         scope = decision.scope
-        if scope is None or decision.action is Action.FIND_USER:
+        if scope is None or decision.action is BrakeAction.FIND_USER:
             return decision.reason
         if not await self.is_wanted():
             return store.note
         self.deps.leadership.assert_held()
-        if decision.action is Action.RENEW:
+        if decision.action is BrakeAction.RENEW:
             del store.renewable[scope]
             await store.brakes.renew(scope)
             return store.note
-        if decision.action is Action.WITHDRAW:
+        if decision.action is BrakeAction.WITHDRAW:
             await self._withdraw_brake(resource, scope, decision.reason)
             return store.note
-        await self._set_brake(scope, is_test=decision.action is Action.TRY)
+        await self._set_brake(scope, is_test=decision.action is BrakeAction.TRY)
         return decision.reason
 
     async def _withdraw_brake(self, resource: str, scope: BrakeScope, reason: str) -> None:

@@ -18,9 +18,9 @@ from etcdmaint.errors import EtcdError, PermissionDenied
 from etcdmaint.etcd.cluster import ClusterClient, ask_any, voters_of
 from etcdmaint.handlers.clusters._periods import ShiftedPeriods
 from etcdmaint.handlers.clusters._scrape_history import ScrapeHistory
-from etcdmaint.health._compacted import CompactionWitness, told_by
-from etcdmaint.health._history import RestoreDetector, answers_in
+from etcdmaint.health._compacted import CompactionObserver, compacted_revision_in
 from etcdmaint.health._outdated import is_scrape_outdated
+from etcdmaint.health._restore_detection import RestoreDetector, answers_in
 from etcdmaint.health.measurement import Measurement, measurement_of
 from etcdmaint.health.result import Check
 from etcdmaint.health.survey import Survey, scrape, take_survey
@@ -43,7 +43,7 @@ class Surveyor:
         self,
         clock: Clock,
         periods: ShiftedPeriods,
-        witness: CompactionWitness,
+        witness: CompactionObserver,
         *,
         period: float,
         timeout: float,
@@ -163,8 +163,8 @@ class Surveyor:
         if not revisions:
             return
         head = max(revisions.values())
-        if (compacted := told_by(survey.latest.members.values())) is not None:
-            self._witness.note(compacted, head, survey.latest.at)
+        if (compacted := compacted_revision_in(survey.latest.members.values())) is not None:
+            self._witness.record(compacted, head, survey.latest.at)
         elif survey.read_error is None:
             try:
                 voters = voters_of(client)
@@ -172,7 +172,7 @@ class Surveyor:
                     voters[member_id] for member_id in revisions if member_id in voters
                 ]:
                     key = _health_key(prefix)
-                    await self._witness.look(answering[0], key, head, survey.latest.at)
+                    await self._witness.poll(answering[0], key, head, survey.latest.at)
             except PermissionDenied:
                 self._witness.forget()
             except EtcdError as error:

@@ -15,9 +15,9 @@ from etcdmaint.api.objects import part_of
 from etcdmaint.handlers.clusters._brake_tests import BrakeTests
 from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.runtime.controller import Tracked
+from etcdmaint.protection._floods.brake_testing import is_test_brake
 from etcdmaint.protection._floods.flood import Flood
 from etcdmaint.protection._floods.flood_watch import FloodWatch
-from etcdmaint.protection._floods.trial import is_trial
 
 # A flood that goes on gets another Event after this long.
 _REPORT_AGAIN_SECONDS: Final = 1800.0
@@ -67,7 +67,7 @@ class WatchedStore(Tracked):
     @property
     def is_testing(self) -> bool:
         """Whether a brake test is running, or a short test brake still exists."""
-        return self.tests.is_running or any(map(is_trial, self.brakes.brakes))
+        return self.tests.is_running or any(map(is_test_brake, self.brakes.brakes))
 
     def take_floods_to_report(self, now: float) -> list[Flood]:
         """Return the floods that are due for an Event, and record them as reported."""

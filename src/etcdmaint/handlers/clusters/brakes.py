@@ -36,8 +36,12 @@ from etcdmaint.kube.creators import Creators, _api_servers
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability.protection import mark_brake
 from etcdmaint.protection._floods import braking
+from etcdmaint.protection._floods.brake_testing import (
+    TEST_BRAKE_REASON,
+    TEST_BRAKE_SECONDS,
+    is_test_brake,
+)
 from etcdmaint.protection._floods.flood import PROOF, Source
-from etcdmaint.protection._floods.trial import TRIAL_REASON, TRIAL_SECONDS, is_trial
 
 log = logging.getLogger(__name__)
 
@@ -179,9 +183,9 @@ class AutomaticBrakes:
         """Set a brake, record it and confirm it. Return the sentences that tell of it."""
         assert self.policy is not None
         api, clock = self._deps.api, self._deps.clock
-        seconds = TRIAL_SECONDS if trial else self.policy.seconds
+        seconds = TEST_BRAKE_SECONDS if trial else self.policy.seconds
         brake = braking.automatic_brake(scope, api.server_now(), seconds, after_rescue=after_rescue)
-        brake = replace(brake, reason=TRIAL_REASON) if trial else brake
+        brake = replace(brake, reason=TEST_BRAKE_REASON) if trial else brake
         await (set_after_rescue(api, brake, clock) if after_rescue else set_brake(api, brake))
         mark_brake(scope, clock.now(), *self._ref.key)
         self.brakes.append(brake)
@@ -191,7 +195,7 @@ class AutomaticBrakes:
             log.debug("cannot record a brake yet", extra={"error": str(error)})
         confirmed = await is_in_force(api, brake, clock, _CONFIRM_SECONDS)
         doubt = "" if confirmed else " The API server does not enforce it yet."
-        doubt += f" It ends after {seconds} seconds. {TRIAL_REASON}" if trial else ""
+        doubt += f" It ends after {seconds} seconds. {TEST_BRAKE_REASON}" if trial else ""
         message = f"EtcdBrake {brake.name} denies new {scope}.{doubt}"
         self._deps.events.post(
             self._ref, Severity.WARNING, "Braked", f"{message} Nothing is deleted."
@@ -235,7 +239,7 @@ class AutomaticBrakes:
         for brake in review.delete if self.policy.automatic else ():
             await lift_brake(self._deps.api, brake.name)
             self.brakes.remove(brake)
-        return [brake for brake in review.renew if not is_trial(brake)]
+        return [brake for brake in review.renew if not is_test_brake(brake)]
 
     async def renew(self, scope: BrakeScope) -> None:
         """Replace the automatic brake of a scope with one that lasts longer."""

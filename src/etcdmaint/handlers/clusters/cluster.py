@@ -29,7 +29,7 @@ class ClusterController(ClusterObjectController):
         compacting = await it.compaction.reconcile(it.obj, interval)
         if found is not None:
             found.compacting = compacting
-            self._share(it, found, api_server=False)
+            self._share_compaction_state(it, found, api_server=False)
         elif not interval:
             await it.etcd.close()
             return self._intervals.interval  # a policy may name it later

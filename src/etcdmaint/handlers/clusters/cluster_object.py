@@ -98,7 +98,9 @@ class ClusterObjectController(CompactingController[ClusterObject]):
         interval = wanted_interval(self.resource, it.obj)
         return longest_gap(interval) if interval else 0.0
 
-    def _share(self, it: ClusterObject, found: Measurement, *, api_server: bool) -> None:
+    def _share_compaction_state(
+        self, it: ClusterObject, found: Measurement, *, api_server: bool
+    ) -> None:
         """Give the check Compaction and the policies the same answer as the condition Compacting."""
         if it.compaction.stalled:
             found.checks = with_stall(found.checks)

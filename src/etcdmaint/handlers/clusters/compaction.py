@@ -30,7 +30,7 @@ from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.observability.observers import forget_rounds
-from etcdmaint.protection._rescue.copies import RoundCheck
+from etcdmaint.protection._rescue.copies import RoundDiskCheck
 from etcdmaint.quantities import format_duration
 
 STALLED: Final = "CompactionStalled"
@@ -66,7 +66,7 @@ class CompactionRequest:
         self._is_wanted = is_wanted
         self._posts_events = posts_events
         self._participant: Participant | None = None
-        self._check = RoundCheck(deps.clock, PROBE_TIMEOUT)
+        self._check = RoundDiskCheck(deps.clock, PROBE_TIMEOUT)
         self._asked_at: float | None = None
         self._followed: Progress | None = None
         self._wait: CompactionWait | None = None

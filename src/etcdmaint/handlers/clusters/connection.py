@@ -67,7 +67,9 @@ class ConnectionController(ClusterObjectController):
         if isinstance(self.protection, FloodController):
             found.flood = self.protection.flood_of(it.ref.uid)
         first, it.measurement = it.measurement is None, found
-        self._share(it, found, api_server=bool(part_of(it.obj, "spec").get("kubernetesStorage")))
+        self._share_compaction_state(
+            it, found, api_server=bool(part_of(it.obj, "spec").get("kubernetesStorage"))
+        )
         before = _outdated_condition(it.obj)
 
         def wanted(obj: Json) -> Json | None:

@@ -25,7 +25,7 @@ from etcdmaint.handlers.clusters._surveyor import Surveyor
 from etcdmaint.handlers.clusters._surveyor import probe as probe
 from etcdmaint.handlers.runtime.connection_pool import SharedConnection
 from etcdmaint.handlers.runtime.dependencies import Dependencies
-from etcdmaint.health._compacted import CompactionWitness
+from etcdmaint.health._compacted import CompactionObserver
 from etcdmaint.health.measurement import Measurement, unreachable
 from etcdmaint.health.survey import Survey
 from etcdmaint.kube.client import KubeError
@@ -63,7 +63,7 @@ class EtcdMonitor:
         self.client: ClusterClient | None = None
         self.target: Target | None = None
         self.error: EtcdmaintError | None = None
-        self.witness = CompactionWitness()
+        self.witness = CompactionObserver()
         self._deps = deps
         self._ref = ref
         self._intervals = intervals

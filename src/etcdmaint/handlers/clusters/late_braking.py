@@ -25,7 +25,7 @@ from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.handlers.clusters.brakes import AutomaticBrakes
 from etcdmaint.handlers.runtime.dependencies import Dependencies
 from etcdmaint.kube.resources import ObjectRef
-from etcdmaint.protection._floods.decision import Action, Observation, decide
+from etcdmaint.protection._floods.decision import BrakeAction, BrakeInputs, decide
 from etcdmaint.protection._floods.flood import Flood, Source
 from etcdmaint.protection._floods.flood_watch import fullest, read_changes
 from etcdmaint.protection._floods.late_brake import (
@@ -127,16 +127,16 @@ class LateBraking:
         await outage.sampler.read(cluster, keyspace)
         live = outage.sampler.live.size.within(in_use)
         flood = Flood(source, math.inf, live.most, quota, size.bytes)
-        seen = Observation(quota, live, flood=flood, is_growing=True, is_full=True)
+        seen = BrakeInputs(quota, live, flood=flood, is_growing=True, is_full=True)
         decision = decide(seen)
-        if decision.action is Action.FIND_USER and decision.scope:
+        if decision.action is BrakeAction.FIND_USER and decision.scope:
             # This guess cannot be tried first, so it needs nearly all requests, and objects of like size.
             if outage.scope is None and source.even:
                 outage.scope = await brakes.with_user(decision.scope, _FIND_USER_SECONDS)
             doubted = *brakes.scopes(BrakeState.WITHDRAWN), *brakes.scopes(BrakeState.IN_FORCE)
             users = {outage.scope.user} - {each.user for each in doubted} if outage.scope else ()
             decision = decide(replace(seen, users=tuple(users)))
-        if decision.action is not Action.SET or decision.scope is None:
+        if decision.action is not BrakeAction.SET or decision.scope is None:
             raise _NoLateBrake(decision.reason)
         outage.scope = decision.scope
         await brakes.check(outage.scope)

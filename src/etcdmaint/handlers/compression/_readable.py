@@ -16,7 +16,7 @@ from etcdmaint.kube.api_servers import Routes
 from etcdmaint.quantities import format_list
 from etcdmaint.rollout._advice import WATCH_ALL
 from etcdmaint.rollout._frames_left import given_to_api_servers, has_old_server
-from etcdmaint.rollout._readers import old_servers, probe, readable
+from etcdmaint.rollout._readers import old_servers, probe_routes, readable_condition
 from etcdmaint.rollout.observation import Observation
 from etcdmaint.rollout.routes import RouteChecker
 from etcdmaint.storage._value_search import ValueSearch, is_encrypted, is_frame
@@ -70,8 +70,8 @@ class ReadableCheck:
             return Condition(
                 None, "ApiServerUnknown", f"etcd holds compressed values, and {WATCH_ALL}"
             )
-        others = await probe(self._checker, cluster, seen.with_frames or ())
-        return readable(bypassed | others, await old_servers(self._deps.api))
+        others = await probe_routes(self._checker, cluster, seen.with_frames or ())
+        return readable_condition(bypassed | others, await old_servers(self._deps.api))
 
     async def _find_hidden(self, seen: Observation, cluster: ClusterClient) -> Condition | None:
         """No gateway helps with a frame inside the encryption."""

@@ -27,9 +27,9 @@ from etcdmaint.api.conditions import Condition, find_condition, set_conditions
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.errors import EtcdError, EtcdmaintError
 from etcdmaint.etcd.cluster import ClusterClient
-from etcdmaint.handlers.compression._doubt import in_doubt
 from etcdmaint.handlers.compression._readable import ReadableCheck
 from etcdmaint.handlers.compression._rights import explain_refusal
+from etcdmaint.handlers.compression._unverified_status import with_claims_unknown
 from etcdmaint.handlers.compression.audit import count_stored
 from etcdmaint.handlers.compression.gateway import GatewayPublisher
 from etcdmaint.handlers.compression.rollout import RolloutCache
@@ -190,7 +190,9 @@ class CompressionController(Controller[TrackedConfiguration]):
         except MaybeUnreadable as error:
             if it.failures.count:
                 with suppress(KubeError):
-                    await self.write_status(it, partial(in_doubt, error, self._deps.clock.now()))
+                    await self.write_status(
+                        it, partial(with_claims_unknown, error, self._deps.clock.now())
+                    )
             raise
 
     # Observe

@@ -42,7 +42,7 @@ from etcdmaint.kube.cluster_identity import unproven_reason
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.observability import metrics
 from etcdmaint.quantities import format_list
-from etcdmaint.rollout._readers import faults_of, old_servers, probe, readable
+from etcdmaint.rollout._readers import faults_of, old_servers, probe_routes, readable_condition
 from etcdmaint.rollout.fleet import read_fleet
 from etcdmaint.rollout.policy import can_compress, read_version
 from etcdmaint.rollout.report import reversible
@@ -224,10 +224,10 @@ class FrameController(Controller[FrameState]):
             it.checker = RouteChecker(
                 self._deps.api, self._deps.clock, keys.prefix, self._intervals.routes
             )
-        routes = await probe(it.checker, cluster, sorted(names))
+        routes = await probe_routes(it.checker, cluster, sorted(names))
         direct = {address for each in routes.values() for address in each.direct}
         old = await old_servers(self._deps.api, direct) if direct else ()
-        reads_now = readable(routes, old) is None
+        reads_now = readable_condition(routes, old) is None
         lasts = reads_now and not any(each.served and each.doubt for each in routes.values())
         if not (lasts or await self._api_servers_read_frames()):
             # Alerts go by this status and reason, also where an API server is only not proven.

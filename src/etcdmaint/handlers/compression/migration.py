@@ -11,7 +11,7 @@ from etcdmaint.api.compression import COMPRESSIONS, MigrationStatus
 from etcdmaint.api.conditions import Condition
 from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.api.vocabulary import ClusterKind
-from etcdmaint.compaction._steps import uncompacted
+from etcdmaint.compaction._steps import read_voter_history
 from etcdmaint.compaction.election import PHYSICAL_TIMEOUT, wait_for_compaction
 from etcdmaint.compaction.manual import read_compacted
 from etcdmaint.compression.policy import Policy
@@ -28,7 +28,7 @@ from etcdmaint.kube.api_servers import served_resource
 from etcdmaint.kube.client import Json, NotFound
 from etcdmaint.kube.resources import ObjectRef
 from etcdmaint.moved import moved_names
-from etcdmaint.rollout._order import MANY_OBJECTS, MOST_COMPANION_BYTES, companions
+from etcdmaint.rollout._order import MANY_OBJECTS, MAX_COMPANION_BYTES, companions
 from etcdmaint.rollout._selected import Selected, selects_less
 from etcdmaint.rollout.decision import Action, next_step
 from etcdmaint.rollout.migrations import (
@@ -260,7 +260,7 @@ class Migration:
         sampler = self.sampler or ValueSizeSampler(self.deps.clock)
         usage = await sampler.usage(self.cluster, self.target.quota_bytes, self._keyspace)
         # The regular compactor takes the earlier history together with the migration's.
-        return replace(usage, history=(await uncompacted(self.cluster, _TIMEOUT)).kept)
+        return replace(usage, history=(await read_voter_history(self.cluster, _TIMEOUT)).kept)
 
     async def _find_candidates(self, status: MigrationStatus) -> tuple[ResourcePlan, ...]:
         """Check the resources after the next one as that one was, up to the first large one."""
@@ -272,7 +272,7 @@ class Migration:
                 break
             rows = await self._scan(name, status.revision)
             size += sum(row.now.bytes for row in rows)
-            if size > MOST_COMPANION_BYTES:
+            if size > MAX_COMPANION_BYTES:
                 break
             if rows and not await self._find_risk(name):
                 found += [row for row in rows if row.name == name]

@@ -31,7 +31,7 @@ def _own_failure(error: Exception) -> str:
     return "" if invalid or error.cause == "NamespaceTerminating" else error.reason
 
 
-class Failing:
+class ControllerFailures:
     """What one controller fails at. `installed` is None until the API has said whether it serves the kind."""
 
     def __init__(self, kind: str, deps: Dependencies) -> None:
@@ -63,7 +63,7 @@ class Failing:
                 yield "reconcile", reason, uid
 
 
-def show_failing(controllers: Iterable[tuple[Failing, int]]) -> None:
+def export_failures(controllers: Iterable[tuple[ControllerFailures, int]]) -> None:
     """Show each kind once, however many controllers it has. Each comes with its number of objects."""
     failures: set[tuple[str, ...]] = set()
     kinds: dict[str, tuple[bool, int]] = {}

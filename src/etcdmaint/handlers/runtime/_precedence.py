@@ -34,13 +34,13 @@ class Precedence:
         self._lags = deque[float](maxlen=_BEATS)
         self._applies = False
 
-    def note_beat(self, lag: float) -> None:
+    def record_heartbeat(self, lag: float) -> None:
         """Take the seconds by which a heartbeat was late."""
         self._lags.append(lag)
         late_beats = sum(each > _LATE_SECONDS for each in self._lags)
         self._applies = late_beats >= _LATE_BEATS and self.is_rescuing()
 
-    def holds_back(self, cluster: ClusterKey) -> bool:
+    def should_delay(self, cluster: ClusterKey) -> bool:
         """Whether routine work for this cluster has to wait now."""
         return self._applies and not self.is_urgent(cluster)
 
@@ -55,7 +55,7 @@ class RoutineJob:
 
     def delay(self, cluster: ClusterKey) -> float:
         """Return the most seconds that the job still waits, or 0 if it may run now."""
-        if not self._precedence.holds_back(cluster):
+        if not self._precedence.should_delay(cluster):
             return 0.0
         now = self._clock.monotonic()
         self._runs_at = min(self._runs_at, now + LONGEST_WAIT)

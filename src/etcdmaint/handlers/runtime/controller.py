@@ -23,9 +23,9 @@ from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import ClusterKey
 from etcdmaint.clock import wait_for_event
 from etcdmaint.errors import EtcdmaintError
-from etcdmaint.handlers.runtime._failing import NAMESPACE_FORBIDDEN, Failing
+from etcdmaint.handlers.runtime._failing import NAMESPACE_FORBIDDEN, ControllerFailures
+from etcdmaint.handlers.runtime._loop_throttle import LoopThrottle
 from etcdmaint.handlers.runtime._object_cache import shared_copy
-from etcdmaint.handlers.runtime._pacer import Pacer
 from etcdmaint.handlers.runtime._precedence import RoutineJob
 from etcdmaint.handlers.runtime._summary import with_summary
 from etcdmaint.handlers.runtime.dependencies import Dependencies
@@ -122,7 +122,7 @@ class Controller(ABC, Generic[T]):
         """Until a deletion is seen, an object and its successor have the same name."""
         self._group: asyncio.TaskGroup | None = None
         self._random = random.Random()  # noqa: S311  # to spread the load, not to keep a secret
-        self._pacer = Pacer()
+        self._pacer = LoopThrottle()
         self._installed = True
         self._refusals = Failures()
         self._ask_at = -math.inf
@@ -130,7 +130,7 @@ class Controller(ABC, Generic[T]):
         """Whether the first list is under way."""
         self._gap = asyncio.Event()
         self._emptied = False
-        self.failing = Failing(self.resource.kind, deps)
+        self.failing = ControllerFailures(self.resource.kind, deps)
         self.listeners: list[Callable[[T, bool], None]] = []
         """Called with each object that is new or has changed, and (False) with each that is gone."""
 

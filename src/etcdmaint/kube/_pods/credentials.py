@@ -15,7 +15,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 from etcdmaint.errors import CredentialsUnavailable, InvalidInput
 from etcdmaint.etcd.access import Login, Tls
 from etcdmaint.kube._pods.pod import EtcdPod
-from etcdmaint.kube._pods.reader import KeyRef, Reader
+from etcdmaint.kube._pods.reader import KeyRef, NamespaceReader
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import SECRETS
 
@@ -47,7 +47,7 @@ class Credentials:
     password: Credential | None = None
     user: str = "root"
 
-    async def find_login(self, reader: Reader, pod: EtcdPod) -> Login | None:
+    async def find_login(self, reader: NamespaceReader, pod: EtcdPod) -> Login | None:
         """Add the password that the Pod sets for root."""
         if self.password is None:
             ref = await pod.key_at(reader, pod.variables.get(f"{_PASSWORD}_FILE", ""))
@@ -61,7 +61,9 @@ class Credentials:
                 return None
         return Login(self.user, self.password.value.decode(errors="replace"))
 
-    async def find_tls(self, reader: Reader, pod: EtcdPod, client_secret: str | None) -> Tls:
+    async def find_tls(
+        self, reader: NamespaceReader, pod: EtcdPod, client_secret: str | None
+    ) -> Tls:
         """Add the CA, and a client certificate if etcd asks for one."""
         if pod.is_on("auto-tls") and not pod.settings.get("cert-file"):
             raise CredentialsUnavailable(
@@ -85,7 +87,7 @@ class Credentials:
         return tls
 
 
-async def certified_names(reader: Reader, pod: EtcdPod) -> list[str]:
+async def certified_names(reader: NamespaceReader, pod: EtcdPod) -> list[str]:
     """Return the names in the server's certificate; none if it cannot be read."""
     chain = await _server_chain(reader, pod)
     names = _extension(chain[0], x509.SubjectAlternativeName) if chain else None
@@ -107,7 +109,9 @@ def name_to_verify(host: str, certified: Sequence[str]) -> str:
     return best.replace("*", "etcd") if best in wildcards else best.removesuffix(".")
 
 
-async def _authority(reader: Reader, pod: EtcdPod, client_secret: str | None) -> Credential:
+async def _authority(
+    reader: NamespaceReader, pod: EtcdPod, client_secret: str | None
+) -> Credential:
     """--trusted-ca-file signs the clients. Another CA may have signed the server."""
     beside = posixpath.join(posixpath.dirname(pod.settings.get("cert-file", "")), "ca.crt")
     paths = (
@@ -130,7 +134,7 @@ async def _authority(reader: Reader, pod: EtcdPod, client_secret: str | None) ->
     raise CredentialsUnavailable(f"{fault}. Give the CA with --cacert")
 
 
-async def _mounted_pair(reader: Reader, pod: EtcdPod) -> tuple[Credential, Credential]:
+async def _mounted_pair(reader: NamespaceReader, pod: EtcdPod) -> tuple[Credential, Credential]:
     fault = f"Pod {pod.name} mounts none from a Secret"
     for paths in (
         [pod.variables.get(each, "") for each in ("ETCDCTL_CERT", "ETCDCTL_KEY")],
@@ -144,7 +148,7 @@ async def _mounted_pair(reader: Reader, pod: EtcdPod) -> tuple[Credential, Crede
     raise CredentialsUnavailable(f"etcd asks for a client certificate, and {fault}. {_GIVE_PAIR}")
 
 
-async def _named_pair(reader: Reader, name: str) -> tuple[Credential, Credential]:
+async def _named_pair(reader: NamespaceReader, name: str) -> tuple[Credential, Credential]:
     """Take tls.crt and tls.key, or else the Secret's only client certificate and key."""
     data, names = await reader.data(SECRETS, name), ["tls.crt", "tls.key"]
     certificates = [key for key, value in data.items() if not _unfit(value)]
@@ -167,7 +171,7 @@ def _unfit(pem: bytes) -> str:
     return "is not issued for clients" if usages and _FOR_CLIENTS.isdisjoint(usages) else ""
 
 
-async def _server_chain(reader: Reader, pod: EtcdPod) -> list[x509.Certificate]:
+async def _server_chain(reader: NamespaceReader, pod: EtcdPod) -> list[x509.Certificate]:
     with suppress(Forbidden, CredentialsUnavailable):
         if ref := await pod.key_at(reader, pod.settings.get("cert-file", "")):
             return _chain(await reader.value(ref))

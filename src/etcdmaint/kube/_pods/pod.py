@@ -13,7 +13,7 @@ from pathlib import PurePosixPath
 from etcdmaint.api.containers import Json, containers_of, program_flags
 from etcdmaint.api.objects import part_of
 from etcdmaint.etcd.endpoint import DEFAULT_PORT, Endpoint
-from etcdmaint.kube._pods.reader import KeyRef, Reader
+from etcdmaint.kube._pods.reader import KeyRef, NamespaceReader
 from etcdmaint.kube.client import Forbidden
 from etcdmaint.kube.resources import CONFIG_MAPS, SECRETS
 
@@ -97,7 +97,7 @@ class EtcdPod:
         volumes = {each["name"]: each for each in self.obj["spec"].get("volumes") or ()}
         return volumes.get(mount["name"], {}), str(below / file.relative_to(mount["mountPath"]))
 
-    async def key_at(self, reader: Reader, path: str) -> KeyRef | None:
+    async def key_at(self, reader: NamespaceReader, path: str) -> KeyRef | None:
         """Return the key of a Secret or a ConfigMap that would be mounted at a path."""
         volume, inner = self.mounted(path)
         found = []
@@ -122,7 +122,7 @@ class EtcdPod:
         return found[-1] if found else None
 
     @classmethod
-    async def read(cls, reader: Reader, obj: Json) -> EtcdPod:
+    async def read(cls, reader: NamespaceReader, obj: Json) -> EtcdPod:
         """Take envFrom, then env, then the flags. Raises KubeError."""
         pod, container = cls(obj), etcd_container(obj)
         pod.variables["HOSTNAME"] = pod.name
@@ -142,7 +142,7 @@ class EtcdPod:
             pod.unread.append("etcd has a configuration file")
         return pod
 
-    async def _add_all(self, reader: Reader, entry: Json) -> None:
+    async def _add_all(self, reader: NamespaceReader, entry: Json) -> None:
         for kind, resource in _SOURCES:
             if source := part_of(entry, f"{kind}Ref").get("name"):
                 for key, value in (await reader.data(resource, source)).items():
@@ -150,7 +150,7 @@ class EtcdPod:
                     self.variables[name] = value.decode(errors="replace")
                     self.origins[name] = KeyRef(resource, source, key)
 
-    async def _add_one(self, reader: Reader, entry: Json) -> None:
+    async def _add_one(self, reader: NamespaceReader, entry: Json) -> None:
         name, source = entry["name"], part_of(entry, "valueFrom")
         value = None if source else self._expand(entry.get("value") or "")
         self.origins.pop(name, None)

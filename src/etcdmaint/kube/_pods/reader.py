@@ -29,7 +29,7 @@ class KeyRef:
 
 
 @contextmanager
-def needing(verb: str, what: str, namespace: str) -> Iterator[None]:
+def naming_missing_right(verb: str, what: str, namespace: str) -> Iterator[None]:
     """Reword the API server's refusal of a request."""
     try:
         yield
@@ -40,7 +40,7 @@ def needing(verb: str, what: str, namespace: str) -> Iterator[None]:
         raise Forbidden(f"you lack the right to {verb} {what}{where}", status=403) from None
 
 
-class Reader:
+class NamespaceReader:
     """Asks for each object once. Its methods raise KubeError."""
 
     def __init__(self, api: KubeApi, namespace: str) -> None:
@@ -52,7 +52,7 @@ class Reader:
         if (resource, name) not in self._objects:
             where = self.namespace if resource.namespaced else ""
             try:
-                with needing("get", f"{resource.plural}/{name}", where):
+                with naming_missing_right("get", f"{resource.plural}/{name}", where):
                     self._objects[resource, name] = await self.api.get(resource, where, name)
             except NotFound:
                 self._objects[resource, name] = {}

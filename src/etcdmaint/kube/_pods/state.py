@@ -72,7 +72,7 @@ def probes_of(pod: Json) -> Probes:
     return pod_probes({**pod, "spec": {"containers": [{**etcd_container(pod), "name": "etcd"}]}})
 
 
-def life_when_full(pod: Json) -> float | None:
+def uptime_when_full(pod: Json) -> float | None:
     """Return the seconds for which a full etcd runs, if a probe may fail under NOSPACE; else None.
 
     /health fails then, and so does `etcdctl endpoint health`, which a script may run. The liveness probe

@@ -12,7 +12,7 @@ from etcdmaint.errors import ClusterNotFound, ClusterNotReady, KubeError
 from etcdmaint.etcd.endpoint import hosts_of
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube._pods.pod import EtcdPod, etcd_container
-from etcdmaint.kube._pods.reader import Reader, needing
+from etcdmaint.kube._pods.reader import NamespaceReader, naming_missing_right
 from etcdmaint.kube.client import Json
 from etcdmaint.kube.resources import PODS
 
@@ -44,7 +44,7 @@ def _is_named(pod: EtcdPod, member: Member) -> bool:
     return pod.name in names or pod.settings.get("name") == member.name
 
 
-async def find(reader: Reader, name: str) -> StatefulSet:
+async def read_statefulset(reader: NamespaceReader, name: str) -> StatefulSet:
     """Read a StatefulSet and its Pods. Raises ClusterNotFound, ClusterNotReady and KubeError."""
     obj, what = await reader.get(STATEFUL_SETS, name), f"StatefulSet {reader.namespace}/{name}"
     if not _runs_etcd(obj):
@@ -55,7 +55,7 @@ async def find(reader: Reader, name: str) -> StatefulSet:
     names = (f"{name}-{first + index}" for index in range(spec.get("replicas", 1)))
     pods = {each: _from_template(obj, each) for each in names}
     labels = ",".join(map("=".join, part_of(spec, "selector", "matchLabels").items()))
-    with needing("list", PODS.plural, reader.namespace):
+    with naming_missing_right("list", PODS.plural, reader.namespace):
         for pod in await reader.api.list(PODS, reader.namespace, labels=labels):
             owners = {each["uid"] for each in pod["metadata"].get("ownerReferences") or ()}
             if obj["metadata"]["uid"] in owners:
@@ -86,7 +86,7 @@ def _from_template(obj: Json, name: str) -> Json:
     }
 
 
-async def _others(reader: Reader) -> str:
+async def _others(reader: NamespaceReader) -> str:
     for namespace in ("", reader.namespace):
         with suppress(KubeError):
             listed = reader.api.iterate(STATEFUL_SETS, namespace)

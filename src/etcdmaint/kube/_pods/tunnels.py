@@ -17,7 +17,7 @@ from etcdmaint.etcd.endpoint import Endpoint
 from etcdmaint.etcd.reachability import Unreachable
 from etcdmaint.etcd.types import Member
 from etcdmaint.kube._pods.port_forward import PortForward
-from etcdmaint.kube._pods.reader import Reader
+from etcdmaint.kube._pods.reader import NamespaceReader
 from etcdmaint.kube._pods.state import PodState, state_of
 from etcdmaint.kube._pods.statefulset import StatefulSet
 from etcdmaint.kube.auth.access import ApiAccess
@@ -106,7 +106,9 @@ class PodTunnels:
 
     async def pod(self, name: str) -> Json:
         """Read a Pod as it is now; empty if it does not exist. Raises KubeError."""
-        return await self._in_thread(Reader(self._api, self._statefulset.namespace).get(PODS, name))
+        return await self._in_thread(
+            NamespaceReader(self._api, self._statefulset.namespace).get(PODS, name)
+        )
 
     async def state(self, name: str) -> PodState:
         """Read a Pod's state."""

@@ -10,7 +10,7 @@ from etcdmaint.api.names import Resource
 from etcdmaint.api.objects import part_of
 from etcdmaint.errors import KubeError
 from etcdmaint.kube._pods.pod import EtcdPod
-from etcdmaint.kube._pods.reader import Reader
+from etcdmaint.kube._pods.reader import NamespaceReader
 from etcdmaint.quantities import parse_bytes
 
 CLAIMS = Resource("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim")
@@ -25,7 +25,7 @@ def data_volume(pod: EtcdPod) -> Json:
     return pod.mounted(pod.settings.get("data-dir", ""))[0]
 
 
-async def volume_size(reader: Reader, pods: Sequence[EtcdPod]) -> tuple[int | None, str]:
+async def volume_size(reader: NamespaceReader, pods: Sequence[EtcdPod]) -> tuple[int | None, str]:
     """Return the bytes of the smallest volume and its claim, or None and the reason."""
     sizes = {}
     for pod in pods:

@@ -27,7 +27,7 @@ from etcdmaint.errors import ClusterNotFound, ClusterNotReady, CredentialsUnavai
 from etcdmaint.etcd._handshakes import Handshakes
 from etcdmaint.etcd._last_seen import LastSeen, addresses_of
 from etcdmaint.etcd._log_counter import LogCounters
-from etcdmaint.etcd._readable_pages import ReadablePages
+from etcdmaint.etcd._readable_metrics import ReadableMetrics
 from etcdmaint.etcd.access import Access, Login, Tls
 from etcdmaint.etcd.endpoint import AddressMap, Endpoint
 from etcdmaint.etcd.types import Member
@@ -68,7 +68,7 @@ class Clusters:
     _raft_logs: WeakValueDictionary[object, LogCounters] = field(
         default_factory=WeakValueDictionary, init=False, compare=False, repr=False
     )
-    _pages: WeakValueDictionary[object, ReadablePages] = field(
+    _pages: WeakValueDictionary[object, ReadableMetrics] = field(
         default_factory=WeakValueDictionary, init=False, compare=False, repr=False
     )
 
@@ -115,7 +115,7 @@ class Clusters:
             allow_plaintext_password=spec.auth is not None and spec.auth.allow_plaintext_password,
             last_seen=self._last_seen(obj, seeds),
             raft_logs=self._raft_logs.setdefault((obj["metadata"]["uid"], seeds), LogCounters()),
-            readable_pages=self._pages.setdefault(obj["metadata"]["uid"], ReadablePages()),
+            readable_pages=self._pages.setdefault(obj["metadata"]["uid"], ReadableMetrics()),
             handshakes=self.handshakes,
         )
         return Target(
@@ -204,7 +204,7 @@ class Clusters:
             login=login,
             address_map=self.address_map,
             raft_logs=self._raft_logs.setdefault(uid, LogCounters()),
-            readable_pages=self._pages.setdefault(uid, ReadablePages()),
+            readable_pages=self._pages.setdefault(uid, ReadableMetrics()),
             handshakes=self.handshakes,
         )
         return replace(

@@ -11,11 +11,11 @@ from collections import Counter, deque
 from collections.abc import Iterable
 
 from etcdmaint.clock import Clock
-from etcdmaint.compaction._step_size import BUSY_WALK, IDLE_WALK
+from etcdmaint.compaction._step_size import BUSY_SECONDS_PER_REVISION, IDLE_SECONDS_PER_REVISION
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.metrics import MemberMetrics
 from etcdmaint.etcd.types import MemberStatus
-from etcdmaint.health._backups import Backup, backup_of, backup_of_any
+from etcdmaint.health._backups import BackupState, backup_of, backup_of_any
 from etcdmaint.storage.usage import file_bytes
 
 # Seconds.
@@ -71,23 +71,23 @@ class Backends:
         """Return the latest reading of a member."""
         return self._readings[member_id][1] if member_id in self._readings else None
 
-    def backup(self, member_id: int) -> Backup:
+    def backup(self, member_id: int) -> BackupState:
         """Return whether a backup is read from a member. All members commit what clients write."""
         is_written = self._clock.monotonic() - self._written_after <= _JUST_WRITTEN
         return backup_of(self.metrics(member_id), after_commit=is_written)
 
-    def backup_among(self, member_ids: Iterable[int]) -> Backup:
+    def backup_among(self, member_ids: Iterable[int]) -> BackupState:
         """Return the answer of those whose page was ever read, since k3s shows each only on its own host."""
         return backup_of_any(map(self.backup, self._ever_read.intersection(member_ids)))
 
     def may_be_read(self, member_id: int) -> bool:
         """Whether a member's page would leave a backup open even if it had just committed."""
         page = self.metrics(member_id)
-        return page is not None and backup_of(page, after_commit=True) is not Backup.NO
+        return page is not None and backup_of(page, after_commit=True) is not BackupState.NO
 
     def reads_snapshot(self, member_id: int) -> bool:
         """Whether a client or another member was reading a snapshot from this one."""
-        return self.backup(member_id) is Backup.YES
+        return self.backup(member_id) is BackupState.YES
 
     def is_copying(self, member_id: int) -> bool:
         """Whether a compaction of any client runs on a member, or has just ended."""
@@ -99,7 +99,7 @@ class Backends:
         if metrics and metrics.compacted_revision is not None:
             revisions = status.header.revision - metrics.compacted_revision
             history = min(revisions, status.db_size_in_use // _SMALLEST_REVISION)
-        each = IDLE_WALK if self._timed else BUSY_WALK
+        each = IDLE_SECONDS_PER_REVISION if self._timed else BUSY_SECONDS_PER_REVISION
         since = min(self._clock.monotonic() - _REMEMBERED_SECONDS, self._latest_at)
         return max(
             [(keys + history) * each, *(took for at, took in self._durations if at >= since)]

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
-from etcdmaint.compaction._decision import Room, decide_room
+from etcdmaint.compaction._decision import CompactionRoom, decide_room
 from etcdmaint.compaction._step_size import ANY_BULK, Backlog
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.growth import Growth, GrowthSample, Retention
@@ -16,7 +16,7 @@ from etcdmaint.protection._early_compaction.growth import Growth, GrowthSample, 
 _ANNOUNCED_AHEAD: Final = 5.0
 
 
-class Hold(StrEnum):
+class SkipReason(StrEnum):
     """Why history is not compacted now."""
 
     NOT_DUE = "etcd has room"
@@ -29,7 +29,7 @@ class Hold(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Observation:
+class CompactionInputs:
     """One cluster. No default holds a compaction back, so what is costly to know can be added later."""
 
     retention: Retention
@@ -54,30 +54,30 @@ class Observation:
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class CompactionStep:
     """Compact to `revision`, on the way to the `goal`."""
 
     revision: int
     goal: GrowthSample
 
 
-def decide(growth: Growth, seen: Observation) -> Step | Hold:
+def decide(growth: Growth, seen: CompactionInputs) -> CompactionStep | SkipReason:
     """Return how far to compact now, or why not."""
     if not growth.is_due:
-        return Hold.NOT_DUE
+        return SkipReason.NOT_DUE
     if _is_others_turn(growth, seen):
-        return Hold.OTHERS_TURN
+        return SkipReason.OTHERS_TURN
     if (goal := growth.plan(seen.retention, seen.compacted)) is None:
-        return Hold.TOO_YOUNG
+        return SkipReason.TOO_YOUNG
     if seen.snapshot_wait > 2 * growth.lead:
-        return Hold.SNAPSHOT
-    if seen.compacted == seen.bulk_after and not may_pass(growth, seen, 1, ANY_BULK):
-        return Hold.NO_ROOM
+        return SkipReason.SNAPSHOT
+    if seen.compacted == seen.bulk_after and not may_pass_bulk_deletion(growth, seen, 1, ANY_BULK):
+        return SkipReason.NO_ROOM
     size = step_size(growth, seen, growth.free, goal.revision - seen.compacted)
-    return Step(seen.compacted + size, goal) if size else Hold.NO_ROOM
+    return CompactionStep(seen.compacted + size, goal) if size else SkipReason.NO_ROOM
 
 
-def may_pass(growth: Growth, seen: Observation, size: int, bulk: int) -> bool:
+def may_pass_bulk_deletion(growth: Growth, seen: CompactionInputs, size: int, bulk: int) -> bool:
     """Whether to take a step of `size` revisions although one of them has deleted `bulk` more keys."""
     blocks = size == 1 and growth.has_grown_since(seen.compacted)
     if (blocks or growth.is_near(seen.retention)) and not seen.gains_little:
@@ -85,7 +85,9 @@ def may_pass(growth: Growth, seen: Observation, size: int, bulk: int) -> bool:
     return step_size(growth, seen, growth.free, size, bulk) == size
 
 
-def step_size(growth: Growth, seen: Observation, free: float, wanted: int, bulk: int = 0) -> int:
+def step_size(
+    growth: Growth, seen: CompactionInputs, free: float, wanted: int, bulk: int = 0
+) -> int:
     """Return how many of the `wanted` revisions to compact at once, so that the copies fit into `free`."""
     backlog = Backlog(wanted, wanted, seen.per_revision, bulk)
     # A snapshot can begin at any moment, so a step that fits beside one comes first.
@@ -102,11 +104,11 @@ def step_size(growth: Growth, seen: Observation, free: float, wanted: int, bulk:
     return careful if careful >= enough or not (seen.snapshots_seen or pressing) else plain
 
 
-def _fitting(seen: Observation, free: float, backlog: Backlog) -> int:
-    return decide_room(Room(free=free, values=seen.values), backlog).revisions
+def _fitting(seen: CompactionInputs, free: float, backlog: Backlog) -> int:
+    return decide_room(CompactionRoom(free=free, values=seen.values), backlog).revisions
 
 
-def _is_others_turn(growth: Growth, seen: Observation) -> bool:
+def _is_others_turn(growth: Growth, seen: CompactionInputs) -> bool:
     """Whether another client is about to compact, or the regular compactor is to have its round."""
     if seen.announced > seen.compacted:
         return growth.age_of(seen.key_revision) < _ANNOUNCED_AHEAD

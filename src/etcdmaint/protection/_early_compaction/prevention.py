@@ -14,7 +14,7 @@ from functools import partial
 
 from etcdmaint.api.vocabulary import Severity
 from etcdmaint.clock import wait_for_event
-from etcdmaint.compaction._decision import ANY_HISTORY, Room, decide_room
+from etcdmaint.compaction._decision import ANY_HISTORY, CompactionRoom, decide_room
 from etcdmaint.compaction._step_size import halved_for_bulk, keys_lost, keys_per_revision
 from etcdmaint.compaction.election import (
     PHYSICAL_TIMEOUT,
@@ -30,21 +30,21 @@ from etcdmaint.errors import EtcdError, NoDiskSpace, RevisionCompacted
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import AlarmKind, MemberStatus
-from etcdmaint.health._backups import HELD_SHARE, Backup
-from etcdmaint.health._next_fill import Fill, copy_of
+from etcdmaint.health._backups import HELD_SHARE, BackupState
+from etcdmaint.health._next_fill import NextFill, copy_of
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction.backend import Backends
 from etcdmaint.protection._early_compaction.decision import (
-    Hold,
-    Observation,
-    Step,
+    CompactionInputs,
+    CompactionStep,
+    SkipReason,
     decide,
-    may_pass,
+    may_pass_bulk_deletion,
 )
 from etcdmaint.protection._early_compaction.election import EarlyCompactor
 from etcdmaint.protection._early_compaction.growth import Growth, Retention
 from etcdmaint.protection._floods.flood_watch import new_share, read_changes
-from etcdmaint.protection._fuse import Fuse
+from etcdmaint.protection._raft_log_guard import RaftLogGuard
 from etcdmaint.protection.contents import Contents
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.quantities import rough_duration
@@ -62,7 +62,9 @@ _MOSTLY_NEW = 2 / 3
 class Prevention:
     """Early compaction for one cluster. Its methods raise EtcdmaintError, and can be called again."""
 
-    def __init__(self, deps: RunDependencies, sampler: Sampler, fuse: Fuse | None = None) -> None:
+    def __init__(
+        self, deps: RunDependencies, sampler: Sampler, fuse: RaftLogGuard | None = None
+    ) -> None:
         self.growth = Growth()
         self.compactor = EarlyCompactor(deps.clock, deps.timing.rpc_timeout)
         self.contents = Contents(deps.clock)
@@ -72,14 +74,14 @@ class Prevention:
         self._clock = deps.clock
         self._timeout = deps.timing.rpc_timeout
         self._sampler = sampler
-        self._fuse = fuse or Fuse(deps.clock, sampler)
+        self._fuse = fuse or RaftLogGuard(deps.clock, sampler)
         self._backends = Backends(deps.clock)
         self._followed = self._head = self._bulk_after = 0
         # When our last compaction began, and by how much the bytes in use exceeded `Growth.written` then.
         self._began_at, self._baseline = -math.inf, 0.0
         self._compacting = self.is_behind = False
         self._stepping_until = self._share_read_at = -math.inf
-        self._told: set[Hold] = set()
+        self._told: set[SkipReason] = set()
         # The last sample of the contents, and the bytes of history when it was taken.
         self._sampled, self._history = self.contents.latest, math.inf
         # The last revision at which new objects were filling etcd.
@@ -145,16 +147,16 @@ class Prevention:
             self._told.clear()
             growth.new_share, self._flood_until, self._bulk_after = 0.0, 0, 0
         seen = await self._observe(cluster, target, retention)
-        if isinstance(step := decide(growth, seen), Step):
+        if isinstance(step := decide(growth, seen), CompactionStep):
             await before()
             if (confirmed := await self._confirm(cluster, target, seen)) is None:
                 return None
             step = confirmed
-        if isinstance(step, Hold):
+        if isinstance(step, SkipReason):
             return self._held_back(step)
         revision, kept = step.revision, growth.age_of(step.revision)
         if not await self._run(cluster, target, revision, seen.key_version):
-            return self._held_back(Hold.OVERTAKEN)
+            return self._held_back(SkipReason.OVERTAKEN)
         self._note_step(retention, complete=revision == step.goal.revision)
         told = f"compacted early to revision {revision}, and kept {rough_duration(kept)} of history"
         self._deps.recorder.event(Severity.NORMAL, "Compacted", told)
@@ -162,27 +164,33 @@ class Prevention:
 
     async def _observe(
         self, cluster: ClusterClient, target: Target, retention: Retention
-    ) -> Observation:
+    ) -> CompactionInputs:
         """Read what is cheapest first, and no more once something holds the compaction back."""
-        growth, member, seen = self.growth, cluster.client(self._followed), Observation(retention)
-        if isinstance(decide(growth, seen), Step):
+        growth, member, seen = (
+            self.growth,
+            cluster.client(self._followed),
+            CompactionInputs(retention),
+        )
+        if isinstance(decide(growth, seen), CompactionStep):
             seen = await self._with_election(member, seen)
-        if isinstance(decide(growth, seen), Step):
+        if isinstance(decide(growth, seen), CompactionStep):
             wait = await self._snapshot_wait(cluster)
             backup = self._backends.backup_among(self._sampler.sizes)
             seen = replace(
                 seen,
                 snapshot_wait=wait,
-                snapshots_seen=backup is Backup.NO,
+                snapshots_seen=backup is BackupState.NO,
                 has_freed=self._has_just_freed_pages(),
             )
-        if isinstance(decide(growth, seen), Step):
+        if isinstance(decide(growth, seen), CompactionStep):
             values = await self._values_if_time(cluster, target)
             keys = keys_per_revision(values.count, self._backends.puts, self._head)
             seen = replace(seen, values=values, per_revision=keys, gains_little=self._gains_little)
         return seen
 
-    async def _with_election(self, member: MemberClient, seen: Observation) -> Observation:
+    async def _with_election(
+        self, member: MemberClient, seen: CompactionInputs
+    ) -> CompactionInputs:
         key, head = await read_key(member, timeout=self._timeout)
         compacted = max(1, await read_compacted(member, timeout=self._timeout))
         if not compacted < self._flood_until <= head:
@@ -206,30 +214,30 @@ class Prevention:
         return self.growth.time_left_at(rate or 0.0)
 
     async def _confirm(
-        self, cluster: ClusterClient, target: Target, seen: Observation
-    ) -> Step | Hold | None:
+        self, cluster: ClusterClient, target: Target, seen: CompactionInputs
+    ) -> CompactionStep | SkipReason | None:
         """Let earlier compactions end, and decide again by a new sample. None if the fuse holds."""
         growth, member, compacted = self.growth, cluster.client(self._followed), seen.compacted
         if not await self._wait_until_finished(cluster, target, compacted):
-            return Hold.INTERRUPTED
+            return SkipReason.INTERRUPTED
         seen = replace(seen, gains_little=self._gains_little)
-        if isinstance(step := decide(growth, seen), Hold):
+        if isinstance(step := decide(growth, seen), SkipReason):
             return step
         if max(1, await read_compacted(member, timeout=self._timeout)) != compacted:
-            return Hold.OVERTAKEN
+            return SkipReason.OVERTAKEN
         if hold := await self._fuse.check(cluster, target, self._fill_after(step, compacted)):
             if hold.reason == NoDiskSpace.reason:
                 self.held_for_disk_at = self._clock.monotonic()
             return None
-        size, fits = step.revision - compacted, partial(may_pass, growth, seen)
+        size, fits = step.revision - compacted, partial(may_pass_bulk_deletion, growth, seen)
         try:
             size = await halved_for_bulk(member, compacted, size, fits, self._timeout)
         except RevisionCompacted:
-            return Hold.OVERTAKEN
+            return SkipReason.OVERTAKEN
         self._bulk_after = 0 if size else compacted
-        return replace(step, revision=compacted + size) if size else Hold.NO_ROOM
+        return replace(step, revision=compacted + size) if size else SkipReason.NO_ROOM
 
-    def _fill_after(self, step: Step, compacted: int) -> Fill:
+    def _fill_after(self, step: CompactionStep, compacted: int) -> NextFill:
         """The writer gets the room that is left, and what this compaction frees."""
         sizes, growth = self._sampler.sizes[self._followed], self.growth
         left = max(0, (sizes.quota or 0) - sizes.db_size_in_use)
@@ -237,7 +245,7 @@ class Prevention:
         older = max(0, sizes.db_size_in_use - int(growth.written_since(compacted)))
         live = self.contents.latest.bytes
         freed = int(growth.frees(step.goal, compacted)) + max(0, older - live)
-        return Fill(left + freed, anyway=left, copy=copy_of(live), goes_on=True, is_early=True)
+        return NextFill(left + freed, anyway=left, copy=copy_of(live), goes_on=True, is_early=True)
 
     async def _read_new_share(self, member: MemberClient, target: Target) -> None:
         """Learn now and then how much of the latest writes is new objects."""
@@ -266,9 +274,9 @@ class Prevention:
         room = (sizes.quota or 0) - sizes.db_size_in_use if sizes else 0
         return self.growth.new_share > _MOSTLY_NEW and self._history < room
 
-    def _held_back(self, reason: Hold) -> float | None:
+    def _held_back(self, reason: SkipReason) -> float | None:
         """Log each reason once, until the quota is far away again. No history was dropped."""
-        if reason is not Hold.NOT_DUE and reason not in self._told:
+        if reason is not SkipReason.NOT_DUE and reason not in self._told:
             self._told.add(reason)
             told = f"etcd nears its quota, and is not compacted early: {reason}"
             self._deps.recorder.event(Severity.NORMAL, "NotCompacted", told)
@@ -279,7 +287,7 @@ class Prevention:
         sizes = self._sampler.sizes.get(self._followed)
         if not (sizes and sizes.quota) or self._sampler.alarms:
             return True
-        room = Room(free=sizes.quota - sizes.db_size_in_use, in_use=sizes.db_size_in_use)
+        room = CompactionRoom(free=sizes.quota - sizes.db_size_in_use, in_use=sizes.db_size_in_use)
         if decide_room(room).is_all:
             return True
         member, values = cluster.client(self._followed), await self._values_if_time(cluster, target)
@@ -344,8 +352,8 @@ class Prevention:
         """
         sizes, age = self._sampler.sizes.get(member_id), self._clock.monotonic() - self._began_at
         backup = self._backends.backup(member_id)
-        if backup is not Backup.UNKNOWN or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
-            return backup is Backup.YES
+        if backup is not BackupState.UNKNOWN or sizes is None or age > _LONGEST_UNSEEN_SNAPSHOT:
+            return backup is BackupState.YES
         return self._added_by_compaction(sizes) > HELD_SHARE * (sizes.quota or math.inf)
 
     def _has_just_freed_pages(self) -> bool:

@@ -15,15 +15,20 @@ from typing import Final
 from etcdmaint.api.brake import Brake, BrakeScope
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.room import _FILE_RESERVE as RESERVE
+from etcdmaint.protection._floods.brake_testing import (
+    TEST_BRAKE_SECONDS,
+    BrakeTestResult,
+    can_test,
+    is_test_brake,
+)
 from etcdmaint.protection._floods.braking import without_common_manager
 from etcdmaint.protection._floods.flood import PROOF, Flood
-from etcdmaint.protection._floods.trial import TRIAL_SECONDS, Result, can_try, is_trial
 from etcdmaint.storage.footprint import ByteRange
 
 # A brake does not hold for so many seconds after an API server's restart.
 _LAPSE_SECONDS: Final = 30
 # Shares of the quota: the usual line, the earliest one, and from where on a person's lift is remembered.
-_USUAL, _EARLIEST, INCIDENT = 0.85, 0.75, 0.70
+_USUAL, _EARLIEST, FLOOD_EPISODE_SHARE = 0.85, 0.75, 0.70
 
 
 def line(pace: float, takeover: float = math.inf, copied: float = 0.0) -> float:
@@ -41,12 +46,12 @@ def line(pace: float, takeover: float = math.inf, copied: float = 0.0) -> float:
 
 
 @dataclass(frozen=True, slots=True)
-class Observation:
+class BrakeInputs:
     """One resource, at the fullest member. Under NOSPACE, `rate` is infinite and `added` is what is stored."""
 
     quota: int
     live: ByteRange
-    stranded: int = 0
+    fragmented: int = 0
     """The free pages beside which the file grows."""
     flood: Flood | None = None
     is_growing: bool = False
@@ -57,7 +62,7 @@ class Observation:
     """Those in force, also of people."""
     ending: Mapping[BrakeScope, int] = field(default_factory=dict)
     """The automatic brakes in the second half of their time, with the bytes that their scope holds."""
-    trials: Mapping[BrakeScope, Result] = field(default_factory=dict)
+    test_results: Mapping[BrakeScope, BrakeTestResult] = field(default_factory=dict)
     users: tuple[str, ...] | None = None
     """Who is seen creating the objects, the likeliest first. None until that was looked for."""
     takeover: float = math.inf
@@ -66,10 +71,10 @@ class Observation:
     @property
     def taken(self) -> float:
         """The most of the quota that no compaction gives back."""
-        return (self.live.most + self.stranded) / self.quota
+        return (self.live.most + self.fragmented) / self.quota
 
 
-class Action(Enum):
+class BrakeAction(Enum):
     """What is done to a scope."""
 
     WAIT = auto()
@@ -81,10 +86,10 @@ class Action(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Decision:
+class BrakeDecision:
     """`reason` is a sentence for people, or "" where the operator has nothing to add."""
 
-    action: Action
+    action: BrakeAction
     reason: str = ""
     scope: BrakeScope | None = None
 
@@ -94,60 +99,69 @@ _ON_TRIAL: Final = "The operator tries a brake on one user."
 _NO_BRAKE: Final = "The operator sets no brake, because "
 
 
-def decide(seen: Observation) -> Decision:
+def decide(seen: BrakeInputs) -> BrakeDecision:
     """Return the next action for one resource."""
     for scope in (each.scope for each in seen.brakes if each.automatic and each.scope.user):
-        if seen.is_full or seen.trials.get(scope) is Result.WENT_ON:
+        if seen.is_full or seen.test_results.get(scope) is BrakeTestResult.WENT_ON:
             why = "etcd has filled up under it." if seen.is_full else "The flood goes on."
-            return Decision(Action.WITHDRAW, why, scope)
+            return BrakeDecision(BrakeAction.WITHDRAW, why, scope)
     for scope, stored in seen.ending.items():
         # A new sample may be a little lower than the one that caused the brake.
         if stored >= PROOF * seen.quota and seen.taken + PROOF >= _USUAL:
-            return Decision(Action.RENEW, scope=scope)
+            return BrakeDecision(BrakeAction.RENEW, scope=scope)
     if seen.flood is None or not seen.flood.source.is_object or seen.flood.source.scope.is_exempt:
-        return Decision(Action.WAIT)
-    return Decision(Action.WAIT, seen.obstacle) if seen.obstacle else _for_flood(seen, seen.flood)
+        return BrakeDecision(BrakeAction.WAIT)
+    return (
+        BrakeDecision(BrakeAction.WAIT, seen.obstacle)
+        if seen.obstacle
+        else _for_flood(seen, seen.flood)
+    )
 
 
-def _for_flood(seen: Observation, flood: Flood) -> Decision:
+def _for_flood(seen: BrakeInputs, flood: Flood) -> BrakeDecision:
     added = max(flood.added, flood.added_anywhere)
     brake_from = line(flood.rate / seen.quota, seen.takeover, min(added, flood.copied) / seen.quota)
     # The high end of the estimate can be history. So a writer is the cause only if, by the likely value, no
     # rescue would work after it had added as much again.
-    is_cause = seen.live.likely + seen.stranded + added >= HEADROOM_LIMIT * seen.quota
+    is_cause = seen.live.likely + seen.fragmented + added >= HEADROOM_LIMIT * seen.quota
     due = seen.is_growing and is_cause and seen.taken >= brake_from
     if seen.is_full and not (due and added >= RESERVE * seen.quota):
-        return Decision(Action.WAIT, "History or other objects have filled etcd.")
-    if any(map(is_trial, seen.brakes)) or Result.RUNNING in seen.trials.values():
-        return Decision(Action.WAIT, _ON_TRIAL)
+        return BrakeDecision(BrakeAction.WAIT, "History or other objects have filled etcd.")
+    if (
+        any(map(is_test_brake, seen.brakes))
+        or BrakeTestResult.RUNNING in seen.test_results.values()
+    ):
+        return BrakeDecision(BrakeAction.WAIT, _ON_TRIAL)
     narrow = without_common_manager(flood.source.scope)
-    if narrow.lacks_user and not can_try(flood):
-        return Decision(Action.WAIT, f"{_NO_BRAKE}a wrong guess of the user would show too late.")
+    if narrow.lacks_user and not can_test(flood):
+        return BrakeDecision(
+            BrakeAction.WAIT, f"{_NO_BRAKE}a wrong guess of the user would show too late."
+        )
     needs_user = narrow.lacks_user or (_has_moved(narrow, seen) and _anywhere(narrow).lacks_user)
     is_near = seen.is_growing and seen.taken + 2 * RESERVE >= brake_from
-    if needs_user and is_near and seen.users is None and can_try(flood):
-        return Decision(Action.FIND_USER, _ROOM_LEFT, narrow)
-    return _narrowest(seen, flood, narrow) if due else Decision(Action.WAIT, _ROOM_LEFT)
+    if needs_user and is_near and seen.users is None and can_test(flood):
+        return BrakeDecision(BrakeAction.FIND_USER, _ROOM_LEFT, narrow)
+    return _narrowest(seen, flood, narrow) if due else BrakeDecision(BrakeAction.WAIT, _ROOM_LEFT)
 
 
-def _narrowest(seen: Observation, flood: Flood, narrow: BrakeScope) -> Decision:
-    may_come_back = seen.taken + flood.rate * TRIAL_SECONDS / seen.quota < 1
+def _narrowest(seen: BrakeInputs, flood: Flood, narrow: BrakeScope) -> BrakeDecision:
+    may_come_back = seen.taken + flood.rate * TEST_BRAKE_SECONDS / seen.quota < 1
     why = f"{_NO_BRAKE}it cannot tell which user creates them."
     for scope in _scopes(seen, narrow):
         covering = {scope, _anywhere(scope)} & {each.scope for each in seen.brakes}
-        result = seen.trials.get(scope)
+        result = seen.test_results.get(scope)
         if covering and not seen.is_full:
             why = f"The brake on {covering.pop()} does not stop them."
-        elif result is Result.STOPPED:
-            return Decision(Action.WAIT, _ON_TRIAL)
+        elif result is BrakeTestResult.STOPPED:
+            return BrakeDecision(BrakeAction.WAIT, _ON_TRIAL)
         elif scope.user and result is None and may_come_back:
-            return Decision(Action.TRY, _ON_TRIAL, scope)
+            return BrakeDecision(BrakeAction.TRY, _ON_TRIAL, scope)
         else:
-            return Decision(Action.SET, _ROOM_LEFT, scope)
-    return Decision(Action.WAIT, why)
+            return BrakeDecision(BrakeAction.SET, _ROOM_LEFT, scope)
+    return BrakeDecision(BrakeAction.WAIT, why)
 
 
-def _scopes(seen: Observation, narrow: BrakeScope) -> Iterator[BrakeScope]:
+def _scopes(seen: BrakeInputs, narrow: BrakeScope) -> Iterator[BrakeScope]:
     """Yield what could be braked. All namespaces come first only for a writer that was braked in another."""
 
     def with_users(scope: BrakeScope) -> list[BrakeScope]:
@@ -164,7 +178,7 @@ def _anywhere(scope: BrakeScope) -> BrakeScope:
     return without_common_manager(replace(scope, namespace=""))
 
 
-def _has_moved(scope: BrakeScope, seen: Observation) -> bool:
-    earlier = *(each.scope for each in seen.brakes if each.automatic), *seen.trials
+def _has_moved(scope: BrakeScope, seen: BrakeInputs) -> bool:
+    earlier = *(each.scope for each in seen.brakes if each.automatic), *seen.test_results
     elsewhere = (each for each in earlier if each.namespace != scope.namespace)
     return any(replace(each, namespace=scope.namespace) == scope for each in elsewhere)

@@ -24,7 +24,7 @@ from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.cluster import ClusterClient
 from etcdmaint.etcd.types import KeyValue, MemberStatus, prefix_end
-from etcdmaint.health._history import RestoreDetector
+from etcdmaint.health._restore_detection import RestoreDetector
 from etcdmaint.protection._floods.flood import STEP, Change, Flood, Inflow, with_deleted_sizes
 from etcdmaint.protection._reasons import NotProtected
 from etcdmaint.storage.estimate import Packer

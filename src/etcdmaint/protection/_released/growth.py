@@ -6,7 +6,7 @@ import math
 
 from etcdmaint.health.room import ValueSizes
 from etcdmaint.protection._early_compaction import growth
-from etcdmaint.protection._early_compaction.decision import Observation, step_size
+from etcdmaint.protection._early_compaction.decision import CompactionInputs, step_size
 from etcdmaint.protection._early_compaction.growth import GrowthSample, Retention
 
 _PAUSE_SECONDS, _INTERVALS, _LEAST_SHARE = 0.5, 3, 0.01
@@ -42,7 +42,7 @@ class Growth(growth.Growth):
         spare: float = math.inf,
     ) -> int:
         """As `step_size`. The copies also fit into `spare` bytes."""
-        seen = Observation(
+        seen = CompactionInputs(
             retention,
             snapshots_seen=snapshots_seen,
             values=values,

@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 
 from etcdmaint.clock import Clock
-from etcdmaint.compaction._decision import Room, decide_room
+from etcdmaint.compaction._decision import CompactionRoom, decide_room
 from etcdmaint.compaction.manual import read_compacted
 from etcdmaint.errors import NoDiskSpace, RPCTimeout
 from etcdmaint.etcd.client import MemberClient
@@ -26,13 +26,13 @@ Values = Callable[[], Awaitable[ValueSizes | None]]
 """Returns the values that a compaction leaves, or None if they are not known."""
 
 
-async def lacking_for_copies(target: Target, seen: Observation, *counts: Values) -> str:
+async def why_disk_may_fill(target: Target, seen: Observation, *counts: Values) -> str:
     """Return why a compaction could fill a known volume, or "". Raises as the `counts` do.
 
     Until the values are counted, all bytes in use may be copied. Each of the `counts` is asked only if
     what is known by then does not fit. A sample would not do: it can miss the large values.
     """
-    room = Room(is_full=True, disks=known_disks(target, seen))
+    room = CompactionRoom(is_full=True, disks=known_disks(target, seen))
     verdict = decide_room(room)
     for count in counts:
         if not verdict.is_all:
@@ -40,7 +40,7 @@ async def lacking_for_copies(target: Target, seen: Observation, *counts: Values)
     return verdict.reason
 
 
-class RoundCheck:
+class RoundDiskCheck:
     """Checks the regular rounds of one compactor. A store that does not change is counted once."""
 
     def __init__(self, clock: Clock, timeout: float) -> None:
@@ -60,5 +60,5 @@ class RoundCheck:
         if target.volume_size and not any(seen.voices()):
             raise RPCTimeout("etcd is full, and is not compacted: no member has told its size")
         count = partial(self._live.count_values, member, revision)
-        if lacking := await lacking_for_copies(target, seen, count):
+        if lacking := await why_disk_may_fill(target, seen, count):
             raise NoDiskSpace(f"etcd is full, and is not compacted: {lacking}")

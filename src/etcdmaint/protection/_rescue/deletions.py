@@ -23,7 +23,7 @@ class _Range:
     largest: int = 0
 
 
-class Deletions:
+class DeletionEstimator:
     """Divides a store with so many bytes `in_use` into ranges of about equal size."""
 
     def __init__(self, in_use: int) -> None:

@@ -29,7 +29,7 @@ from etcdmaint.defrag._locking.tickets import (
     restock,
 )
 from etcdmaint.defrag._member.turns import read_turns
-from etcdmaint.defrag._presence import CUT_OFF_CURE, Presence, is_running
+from etcdmaint.defrag._presence import CUT_OFF_REMEDY, Presence, is_running
 from etcdmaint.defrag._root import require_root
 from etcdmaint.defrag.record import Ending, RunOver
 from etcdmaint.defrag.rule import MemberSizes
@@ -325,7 +325,7 @@ class Healer:
         elif rescued.reason == ForeignDefragmentation.reason:
             self._retry_at += deps.timing.lock_margin
         elif rescued.cut_off:
-            why = f"Not rescued: {rescued.message}. {CUT_OFF_CURE}."
+            why = f"Not rescued: {rescued.message}. {CUT_OFF_REMEDY}."
             return Condition(False, MemberUnreachable.reason, why)
         elif rescued.disarmed:
             self._failures, self._retry_at, self._saw_outage = 0, -math.inf, False

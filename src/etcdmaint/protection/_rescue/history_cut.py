@@ -46,7 +46,7 @@ class ProgressReporter(Protocol):
         """Wait so many seconds, or until asked to stop."""
 
 
-class HistoryCut:
+class RescueCompaction:
     """`revision` is 0 until the members are asked to compact. `done` has those that have finished."""
 
     def __init__(

@@ -39,9 +39,9 @@ from etcdmaint.health._disk import disk_of
 from etcdmaint.health.observation import judge
 from etcdmaint.health.quota import HEADROOM_LIMIT
 from etcdmaint.health.versions import refused_releases
-from etcdmaint.protection._fuse import Fuse
+from etcdmaint.protection._raft_log_guard import RaftLogGuard
 from etcdmaint.protection._reasons import NotProtected
-from etcdmaint.protection._rescue.copies import Values, lacking_for_copies
+from etcdmaint.protection._rescue.copies import Values, why_disk_may_fill
 from etcdmaint.protection._rescue.live_data import too_large
 from etcdmaint.protection.sampler import Sampler
 from etcdmaint.target import Target
@@ -71,9 +71,11 @@ class _Limits:
 class Obstacles:
     """Judges the cluster that the sampler has seen. Its methods raise EtcdError."""
 
-    def __init__(self, deps: RunDependencies, sampler: Sampler, fuse: Fuse | None = None) -> None:
+    def __init__(
+        self, deps: RunDependencies, sampler: Sampler, fuse: RaftLogGuard | None = None
+    ) -> None:
         self._deps = deps
-        self._fuse = fuse or Fuse(deps.clock, sampler)
+        self._fuse = fuse or RaftLogGuard(deps.clock, sampler)
         self._sampler = sampler
         self._limits: dict[int, _Limits] = {}
         self._read_for: tuple[Target, frozenset[AlarmKind]] | None = None
@@ -123,11 +125,17 @@ class Obstacles:
         `again`: this outage follows closely on another, so its writer is still at work.
         `held`: early compaction has left it to NOSPACE to stop that writer, so it is at work too.
         `share`: how much of the quota the live data may take.
-        `counts`: as for `lacking_for_copies`. Without any, only the room for the defragmentation is checked.
+        `counts`: as for `why_disk_may_fill`. Without any, only the room for the defragmentation is checked.
         """
         timeout = self._deps.timing.rpc_timeout
         obstacle = await self._fuse.check_when_full(
-            cluster, member, target, live, again=again or held, timeout=timeout, takes_over=True
+            cluster,
+            member,
+            target,
+            live,
+            is_repeated_outage=again or held,
+            timeout=timeout,
+            takes_over=True,
         )
         # If no member is full, the alarm only has to be disarmed.
         if obstacle is None and (full := self._full):
@@ -167,11 +175,11 @@ class Obstacles:
         await self._read_limits(cluster, member, target, self._full)
         metrics = {member_id: each.metrics for member_id, each in self._limits.items()}
         seen = replace(self._sampler.observation, metrics=metrics)
-        if await lacking_for_copies(target, seen):
+        if await why_disk_may_fill(target, seen):
             live = live[-1:]  # the values have to be counted anyway
         if obstacle := await self._of_sizes(cluster, member, target, self._full, live, share):
             return obstacle
-        lacking = await lacking_for_copies(target, seen, *counts) if counts else ""
+        lacking = await why_disk_may_fill(target, seen, *counts) if counts else ""
         return Condition(False, NoDiskSpace.reason, lacking) if lacking else None
 
     def _of_cluster(self, target: Target, members: Sequence[Member]) -> Condition | None:

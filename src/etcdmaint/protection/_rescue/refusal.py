@@ -36,7 +36,7 @@ class WithdrawnRefusal:
         """Note that another client has ended the outage."""
         self._due = min(self._due, now + _RESCUER_REPORTS_WITHIN)
 
-    def tell_if_due(self, incidents: tuple[Incident, ...], now: float) -> tuple[Incident, ...]:
+    def restore_if_due(self, incidents: tuple[Incident, ...], now: float) -> tuple[Incident, ...]:
         """Return the incidents with the reason, once a replica has had the time to report its rescue."""
         if now < self._due:
             return incidents

@@ -59,8 +59,8 @@ from etcdmaint.health.room import disk_need, wal_of_history
 from etcdmaint.health.versions import refused_releases
 from etcdmaint.protection._floods.late_brake import LateBrake, NotBraked
 from etcdmaint.protection._rescue.history_cut import HistoryCompactor as HistoryCompactor
-from etcdmaint.protection._rescue.history_cut import HistoryCut
 from etcdmaint.protection._rescue.history_cut import ProgressReporter as ProgressReporter
+from etcdmaint.protection._rescue.history_cut import RescueCompaction
 
 # A file with a smaller share of free pages is not worth a defragmentation.
 _FREE_SHARE = Fraction(1, 10)
@@ -155,12 +155,12 @@ class Rescue:
     _sweeps: list[RunResult] = field(default_factory=list, init=False)
     _unsafe: dict[str, str] = field(default_factory=dict, init=False)
     _presence: Presence = field(init=False)
-    _cut: HistoryCut = field(init=False)
+    _cut: RescueCompaction = field(init=False)
     _finished: set[int] = field(default_factory=set, init=False)
     """The members that have had their turn since history was dropped."""
 
     def __post_init__(self) -> None:
-        self._cut = HistoryCut(self.deps, self.history, self.reporter, self._tickets)
+        self._cut = RescueCompaction(self.deps, self.history, self.reporter, self._tickets)
 
     @property
     def _tickets(self) -> TicketLock:
@@ -283,7 +283,7 @@ class Rescue:
                 if len(self._cut.done) + len(self._finished) > progress:
                     advanced = now
                 unsettled = presence.changed_at >= began - timing.absence_limit
-                awaited = presence.unseen and now - first < meeting
+                awaited = presence.has_unseen_member and now - first < meeting
                 if not (unsettled or awaited) or now - advanced > timing.settle_limit:
                     raise
                 if failure.reason != told:
@@ -300,7 +300,7 @@ class Rescue:
     def harms(self) -> bool:
         """Whether a member has failed in a way that another attempt would repeat, and that takes it down."""
         return any(
-            (row.reason == "MemberRestarted" and self._presence.is_harmed(row.member_id))
+            (row.reason == "MemberRestarted" and self._presence.is_harmed_by_turn(row.member_id))
             or (row.reason == NoDiskSpace.reason and row.outcome is Outcome.FAILED)
             for run in self._sweeps
             for row in run.state.rows

@@ -91,7 +91,7 @@ def changed(
     return new.model_copy(update={"progress": progress if new.revision else None})
 
 
-def enter(
+def enter_phase(
     status: MigrationStatus, phase: MigrationPhase, reason: str, message: str, **fields: Any
 ) -> Step:
     """End this reconcile's work on the migration, in a phase."""

@@ -22,13 +22,13 @@ from etcdmaint.rollout._decision.actions import (
     Turn,
     changed,
     confirm,
-    enter,
+    enter_phase,
     whose_turn,
 )
 from etcdmaint.rollout._decision.publishing import hold_reason
 from etcdmaint.rollout._decision.resource import migrate
 from etcdmaint.rollout._frames_left import audited_frames, ever_selected, is_left_to_rewrite
-from etcdmaint.rollout._order import in_order
+from etcdmaint.rollout._order import in_migration_order
 from etcdmaint.rollout._selected import selected_by
 from etcdmaint.rollout.observation import (
     Observation,
@@ -80,7 +80,7 @@ def started_over(status: MigrationStatus, **fields: Any) -> MigrationStatus:
 
 def _restart(status: MigrationStatus, message: str) -> Step:
     status = started_over(status, hash=status.hash, min_sizes=status.min_sizes)
-    return enter(status, MigrationPhase.MIGRATING, "Restarted", message)
+    return enter_phase(status, MigrationPhase.MIGRATING, "Restarted", message)
 
 
 def _is_contradicted(seen: Observation, status: MigrationStatus) -> bool:
@@ -115,7 +115,7 @@ def next_step(seen: Observation, status: MigrationStatus) -> Step:
     if status.has_ended:
         return _restart(status, "the migration starts again")
     if pause := pause_of(seen.obj, seen.etcd.target):
-        return enter(status, MigrationPhase.WAITING, "Paused", pause)
+        return enter_phase(status, MigrationPhase.WAITING, "Paused", pause)
     if status.revision is None:
         return _plan(seen, status)
     if Action.READ_PROGRESS not in seen.done:
@@ -129,7 +129,9 @@ def _plan(seen: Observation, status: MigrationStatus) -> Step:
         return confirm(seen, status)
     if Action.PLAN not in seen.done:
         return status, Action.PLAN
-    pending = [row.name for row in in_order(seen.plan, seen.usage) if row.name in seen.served]
+    pending = [
+        row.name for row in in_migration_order(seen.plan, seen.usage) if row.name in seen.served
+    ]
     # What is not served may stay uncompressed. Its frames must not be forgotten.
     pending += [row.name for row in seen.plan if row.may_grow and row.name not in pending]
     fields: dict[str, Any] = {"revision": seen.revision, "pending": tuple(pending)}
@@ -139,10 +141,10 @@ def _plan(seen: Observation, status: MigrationStatus) -> Step:
     fields["unverified"] = tuple(sorted(hidden)) or None
     if not pending:
         message = "no resource needs a migration"
-        return enter(status, MigrationPhase.COMPLETE, "Complete", message, **fields)
+        return enter_phase(status, MigrationPhase.COMPLETE, "Complete", message, **fields)
     fields["compressed"] = tuple(sorted({*status.compressed, *pending}))
     message = f"to migrate: {format_list(pending)}"
-    return enter(status, MigrationPhase.MIGRATING, "Planned", message, **fields)
+    return enter_phase(status, MigrationPhase.MIGRATING, "Planned", message, **fields)
 
 
 def _reclaim(seen: Observation, status: MigrationStatus) -> Step:
@@ -154,25 +156,25 @@ def _reclaim(seen: Observation, status: MigrationStatus) -> Step:
         if seen.compacted:
             return status, Action.START_DEFRAG
         message = f"waiting for etcd to be compacted to revision {status.migrated_revision}"
-        return enter(status, MigrationPhase.COMPACTING, "WaitingForCompaction", message)
+        return enter_phase(status, MigrationPhase.COMPACTING, "WaitingForCompaction", message)
     if run.phase is Phase.FAILED:
         message = f"EtcdDefrag {name} has failed; delete it to try again: {run.message}"
-        return enter(status, MigrationPhase.FAILED, "DefragFailed", message)
+        return enter_phase(status, MigrationPhase.FAILED, "DefragFailed", message)
     if run.phase is not Phase.COMPLETE:
         message = f"waiting for EtcdDefrag {name}"
         if run.waiting:
             message += f": {run.message}"
-        return enter(status, MigrationPhase.DEFRAGMENTING, "Defragmenting", message)
+        return enter_phase(status, MigrationPhase.DEFRAGMENTING, "Defragmenting", message)
     if status.incomplete:
         message = (
             f"some {format_list(status.incomplete)} were not rewritten. `etcdmaint compression migrate` "
             "tries again, and lists them"
         )
-        return enter(status, MigrationPhase.FAILED, OBJECTS_LEFT, message)
+        return enter_phase(status, MigrationPhase.FAILED, OBJECTS_LEFT, message)
     message = f"{format_list(status.migrated)} are migrated, and etcd is defragmented"
     if status.unverified:
         message += (
             f". {format_list(status.unverified)} are encrypted, so only `etcdmaint storage verify-downgrade` "
             "can verify that none is compressed"
         )
-    return enter(status, MigrationPhase.COMPLETE, "Complete", message)
+    return enter_phase(status, MigrationPhase.COMPLETE, "Complete", message)

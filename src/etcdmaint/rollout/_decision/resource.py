@@ -18,7 +18,7 @@ from etcdmaint.rollout._decision.actions import (
     Action,
     Step,
     confirm,
-    enter,
+    enter_phase,
     is_handed_back,
 )
 from etcdmaint.rollout.migrations import MIGRATIONS, succeeded, waits_for_webhook
@@ -44,7 +44,7 @@ def migrate(seen: Observation, status: MigrationStatus) -> Step:
         pending = (*started, *(each for each in status.pending if each not in started))
         fields = {"pending": pending, "written": None, "written_at": None}
         message = f"StorageVersionMigrations migrate {format_list(started)}"
-        return enter(status, MigrationPhase.MIGRATING, "Running", message, **fields)
+        return enter_phase(status, MigrationPhase.MIGRATING, "Running", message, **fields)
     if resource not in seen.served:
         if Action.SCAN_RESOURCE not in seen.done:
             return status, Action.SCAN_RESOURCE
@@ -55,15 +55,15 @@ def migrate(seen: Observation, status: MigrationStatus) -> Step:
     if not seen.may_create_migrations:
         # Tenants can create this kind, and a StorageVersionMigration writes in every namespace.
         message = f"the chart's compression.migrationObject is not this object: set it, or {_by_hand(seen)}"
-        return enter(status, MigrationPhase.BLOCKED, "NotAllowed", message)
+        return enter_phase(status, MigrationPhase.BLOCKED, "NotAllowed", message)
     if seen.migrations is None:
         message = f"the API server does not serve {MIGRATIONS.api_version}: {_by_hand(seen)}"
-        return enter(status, MigrationPhase.BLOCKED, "NotServed", message)
+        return enter_phase(status, MigrationPhase.BLOCKED, "NotServed", message)
     if name in seen.migrations:
         return _follow(seen, status, name, seen.migrations[name])
     if running := [other for other, obj in seen.migrations.items() if succeeded(obj) is None]:
         message = f"StorageVersionMigration {running[0]} has to end first"
-        return enter(status, MigrationPhase.WAITING, "OtherMigration", message)
+        return enter_phase(status, MigrationPhase.WAITING, "OtherMigration", message)
     return _begin(seen, status, name)
 
 
@@ -89,7 +89,7 @@ def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
         if seen.size.unread:
             reason = "SizeUnknown"
             why = f"{resource} are encrypted, and etcd may have no room to write all at once"
-        return enter(status, MigrationPhase.BLOCKED, reason, f"{why}: {_by_hand(seen)}")
+        return enter_phase(status, MigrationPhase.BLOCKED, reason, f"{why}: {_by_hand(seen)}")
     # A remembered size is good enough to refuse, and not to begin. After a scan, the room is measured again.
     if Action.SCAN_RESOURCE not in seen.done:
         return status, Action.SCAN_RESOURCE
@@ -104,7 +104,7 @@ def _begin(seen: Observation, status: MigrationStatus, name: str) -> Step:
     if Action.START_MIGRATION not in seen.done:
         return status, Action.START_MIGRATION
     message = f"StorageVersionMigration {name} migrates {resource}"
-    return enter(status, MigrationPhase.MIGRATING, "Running", message, written_at=None)
+    return enter_phase(status, MigrationPhase.MIGRATING, "Running", message, written_at=None)
 
 
 def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Json) -> Step:
@@ -127,11 +127,11 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
     latest = seen.now + timedelta(seconds=CLOCK_SKEW_SECONDS)
     if status.written_at is None or status.written_at > latest or written > (status.written or 0):
         progress = {"written": written, "written_at": seen.now}
-        return enter(status, MigrationPhase.MIGRATING, "Running", message, **progress)
+        return enter_phase(status, MigrationPhase.MIGRATING, "Running", message, **progress)
     at_webhook = waits_for_webhook(migration)
     limit = min(seen.stuck_seconds, _WEBHOOK_WAIT_SECONDS) if at_webhook else seen.stuck_seconds
     if (seen.now - status.written_at).total_seconds() <= limit:
-        return enter(status, MigrationPhase.MIGRATING, "Running", message)
+        return enter_phase(status, MigrationPhase.MIGRATING, "Running", message)
     # From now on only its own room is watched. The others begin again when theirs is measured.
     has_company = any(
         succeeded(each) is None for each in _started_companions(seen, status).values()
@@ -152,7 +152,7 @@ def _follow(seen: Observation, status: MigrationStatus, name: str, migration: Js
         f"the migration of {resource} has written nothing for {format_duration(seen.stuck_seconds)}: "
         f"{see} and the log of kube-controller-manager; `etcdmaint storage scan` finds damaged objects"
     )
-    return enter(status, MigrationPhase.MIGRATING, "MigrationStuck", message)
+    return enter_phase(status, MigrationPhase.MIGRATING, "MigrationStuck", message)
 
 
 def _verify(seen: Observation, status: MigrationStatus, name: str) -> Step:
@@ -194,7 +194,9 @@ def _finish_resource(seen: Observation, status: MigrationStatus, *, whole: bool 
     if not whole:
         message = f"some {resource} were not rewritten"
         fields["incomplete"] = (*status.incomplete, resource)
-        return enter(status, MigrationPhase.MIGRATING, "ResourceIncomplete", message, **fields)
+        return enter_phase(
+            status, MigrationPhase.MIGRATING, "ResourceIncomplete", message, **fields
+        )
     rule = seen.file.policy.rule_for(*group_and_plural(resource))
     if rule.compresses:
         fields["min_sizes"] = status.min_sizes | {resource: rule.min_size}
@@ -202,7 +204,7 @@ def _finish_resource(seen: Observation, status: MigrationStatus, *, whole: bool 
         fields["compressed"] = tuple(each for each in status.compressed if each != resource)
     fields["migrated"] = (*status.migrated, resource)
     message = f"{resource} are migrated"
-    return enter(status, MigrationPhase.MIGRATING, "ResourceMigrated", message, **fields)
+    return enter_phase(status, MigrationPhase.MIGRATING, "ResourceMigrated", message, **fields)
 
 
 def _defer(status: MigrationStatus, phase: MigrationPhase, reason: str, message: str) -> Step:
@@ -210,7 +212,9 @@ def _defer(status: MigrationStatus, phase: MigrationPhase, reason: str, message:
     resource, *others = status.pending
     deferred = tuple(dict.fromkeys([*status.deferred, resource]))
     if set(others) <= set(deferred):
-        return enter(status, phase, reason, message, deferred=deferred)
+        return enter_phase(status, phase, reason, message, deferred=deferred)
     fields = {"pending": (*others, resource), "written": None, "written_at": None}
     message = f"the other resources are migrated first, because {message}"
-    return enter(status, MigrationPhase.MIGRATING, "Deferred", message, deferred=deferred, **fields)
+    return enter_phase(
+        status, MigrationPhase.MIGRATING, "Deferred", message, deferred=deferred, **fields
+    )

@@ -13,12 +13,18 @@ from typing import Final
 
 from etcdmaint.compression.resources import OTHERS, Keyspace, folders, subtree
 from etcdmaint.etcd.types import prefix_end
-from etcdmaint.storage._sampling.parts import COUNTED, FIRST, VALUES, Part, PartReader
+from etcdmaint.storage._sampling.parts import (
+    FIRST_VALUES,
+    MAX_COUNTED_KEYS,
+    VALUES_PER_RESOURCE,
+    RangeSampler,
+    SampledRange,
+)
 from etcdmaint.storage._sampling.resource_finder import FOLDERS
 from etcdmaint.storage.scan import Span
 
 # The keys that etcd may count to find the folders of all applications.
-_MOST_COUNTED: Final = 3 * COUNTED
+_MOST_COUNTED: Final = 3 * MAX_COUNTED_KEYS
 _DEEPEST: Final = 12
 # What stands before the number in `17` or `job-17`, and a name with an ID.
 _BEFORE_NUMBER, _ID = re.compile(rb"(?:[^\d/]*[-_.:])?(?=\d)"), re.compile(rb"\d.*\d")
@@ -26,7 +32,7 @@ _NO_END: Final = b"\0"
 
 
 async def split_at_folders(
-    reader: PartReader, found: dict[Span, list[Part]], spans: list[Span]
+    reader: RangeSampler, found: dict[Span, list[SampledRange]], spans: list[Span]
 ) -> None:
     """Replace these spans of `found` by their folders. It has every key at any time. Raises EtcdError."""
     counted = splits = 0
@@ -36,10 +42,10 @@ async def split_at_folders(
         nonlocal counted, splits
         (start, end), (part,) = span, found[span]
         inner = (each for each in _kinds(part.read[-1].key) if end == _NO_END or each[1] < end)
-        if part.count <= VALUES or not (kind := next(inner, None)):
+        if part.count <= VALUES_PER_RESOURCE or not (kind := next(inner, None)):
             return []
         low, high, is_named = kind
-        behind = await reader.part(high, end, FIRST)
+        behind = await reader.part(high, end, FIRST_VALUES)
         if behind:
             counted, splits = counted + behind.count, splits + is_named
             part.count = max(part.count - behind.count, len(part.read))
@@ -47,8 +53,8 @@ async def split_at_folders(
         part.end, is_apart = high, is_named or not behind
         if is_apart and (passed := sum(entry.key < low for entry in part.read)):
             # These were all read, and stand only for themselves.
-            found[start, low] = [Part(low, passed, part.read[:passed], part.sizes[:passed])]
-            part = Part(high, part.count - passed, part.read[passed:], part.sizes[passed:])
+            found[start, low] = [SampledRange(low, passed, part.read[:passed], part.sizes[:passed])]
+            part = SampledRange(high, part.count - passed, part.read[passed:], part.sizes[passed:])
         start = max(start, low) if is_apart else start
         if behind and not (is_named and counted <= _MOST_COUNTED and splits <= FOLDERS):
             found[start, end] = [part, behind]
@@ -62,7 +68,9 @@ async def split_at_folders(
         spans = [span for some in await reader.link.each(split, spans) for span in some]
 
 
-async def split_at_heaviest(reader: PartReader, found: dict[Span, list[Part]], span: Span) -> None:
+async def split_at_heaviest(
+    reader: RangeSampler, found: dict[Span, list[SampledRange]], span: Span
+) -> None:
     """Tell apart the folder in which a divided span has shown most of its bytes. Raises EtcdError.
 
     Its first keys do not lead there if plain keys or a folder with an ID come before.
@@ -75,14 +83,14 @@ async def split_at_heaviest(reader: PartReader, found: dict[Span, list[Part]], s
     folder = max((each for each in sizes if sizes[each] > half), key=len, default=b"")
     inside = [part for part in parts if part.read[-1].key.startswith(folder)]
     keys = sum(part.count for part in parts)
-    is_cheap = keys - sum(part.count for part in inside) <= COUNTED
+    is_cheap = keys - sum(part.count for part in inside) <= MAX_COUNTED_KEYS
     # One place stands only for itself.
     if len(folder) <= len(_holder(span)) or len(inside) <= 1 or not is_cheap:
         return
     low, high = max(start, folder), prefix_end(folder)
     high = high if end == _NO_END else min(high, end)
-    before = await reader.part(start, low, FIRST) if start < low else None
-    behind = await reader.part(high, end, FIRST) if high != end else None
+    before = await reader.part(start, low, FIRST_VALUES) if start < low else None
+    behind = await reader.part(high, end, FIRST_VALUES) if high != end else None
     first, last = before.count if before else 0, keys - (behind.count if behind else 0)
     del found[span]
     found[low, high] = _cut(parts, (low, high), range(first, last))
@@ -92,16 +100,18 @@ async def split_at_heaviest(reader: PartReader, found: dict[Span, list[Part]], s
         found[high, end] = _cut(parts, (high, end), range(last, keys)) or [behind]
 
 
-def _cut(parts: list[Part], span: Span, places: range) -> list[Part]:
+def _cut(parts: list[SampledRange], span: Span, places: range) -> list[SampledRange]:
     """Return what neighbouring parts have of a span, whose keys are at these places among theirs."""
-    (start, end), kept, passed, taken = span, list[Part](), 0, places.start
+    (start, end), kept, passed, taken = span, list[SampledRange](), 0, places.start
     for part in parts:
         passed += part.count
         rows = zip(part.read, part.sizes, strict=True)
         inside = [(kv, n) for kv, n in rows if start <= kv.key and (end == _NO_END or kv.key < end)]
         if inside:
             count = max(min(passed, places.stop) - taken, len(inside))
-            kept.append(Part(part.end, count, [kv for kv, _ in inside], [n for _, n in inside]))
+            kept.append(
+                SampledRange(part.end, count, [kv for kv, _ in inside], [n for _, n in inside])
+            )
             taken += count
     if kept:
         kept[-1].end = end
@@ -116,7 +126,7 @@ def _holder(span: Span) -> bytes:
     return max(around, key=len, default=b"")
 
 
-def standing_for(key: bytes, span: Span) -> bytes:
+def representative_key(key: bytes, span: Span) -> bytes:
     """Return a key of the same length that names no folder but those which hold all of the span."""
     folder, (start, end) = subtree(key), span
     if folder <= start < end <= prefix_end(folder):
@@ -124,7 +134,7 @@ def standing_for(key: bytes, span: Span) -> bytes:
     return (_holder(span) or OTHERS.encode()).ljust(len(key), b"0")
 
 
-def is_mixed(keyspace: Keyspace, parts: list[Part]) -> bool:
+def is_mixed(keyspace: Keyspace, parts: list[SampledRange]) -> bool:
     """Whether these have several folders that were not told apart. Others may lie between them."""
     keys = (entry.key for part in parts for entry in part.read)
     seen = {subtree(key) for key in keys if not key.startswith(keyspace.owner(key).root)}

@@ -19,15 +19,15 @@ from etcdmaint.etcd.types import prefix_end
 from etcdmaint.storage._sampling.every_nth import every_nth
 from etcdmaint.storage._sampling.folders import (
     is_mixed,
+    representative_key,
     split_at_folders,
     split_at_heaviest,
-    standing_for,
 )
 from etcdmaint.storage._sampling.parts import (
-    FIRST,
-    VALUES,
-    Part,
-    PartReader,
+    FIRST_VALUES,
+    VALUES_PER_RESOURCE,
+    RangeSampler,
+    SampledRange,
     add_resource,
     weighted,
 )
@@ -44,9 +44,9 @@ _NEGLIGIBLE, _FEW_KEYS = 0.02, 0.04
 # A resource is listed with at most so many keys, since each request counts the rest of its part.
 _MOST_LISTED: Final = 100_000
 # Among more keys than this, a Helm history that fills etcd can lie between the places that are read.
-_MANY: Final = 8 * VALUES
+_MANY: Final = 8 * VALUES_PER_RESOURCE
 # So many further values and bytes are read to have the small folders of an application whole.
-_SMALL_VALUES, _SMALL_BYTES = 5 * VALUES, 6 << 20
+_SMALL_VALUES, _SMALL_BYTES = 5 * VALUES_PER_RESOURCE, 6 << 20
 # Sizes are uneven if the largest is so many times the median, and their spread amounts to so many bytes.
 _UNEVEN, _UNEVEN_BYTES = 8, 64 << 20
 
@@ -55,7 +55,7 @@ _UNEVEN, _UNEVEN_BYTES = 8, 64 << 20
 class LiveSample:
     """The parts of each resource. Iterating gives sizes, each with the number of values that it stands for."""
 
-    resources: Mapping[Span, list[Part]] = field(default_factory=dict)
+    resources: Mapping[Span, list[SampledRange]] = field(default_factory=dict)
 
     def __iter__(self) -> Iterator[tuple[int, float]]:
         parts = (part for parts in self.resources.values() for part in parts)
@@ -90,7 +90,7 @@ class LiveSample:
             for entry, number in (row for part in parts for row in weighted(part.read, part.count)):
                 key = entry.key
                 if not is_whole and not key.startswith(keyspace.owner(key).root):
-                    key = standing_for(key, span)
+                    key = representative_key(key, span)
                 found.add([entry._replace(key=key, version=0)], number)
         return found
 
@@ -104,7 +104,7 @@ async def sample_live(
     link: Link | None = None,
 ) -> LiveSample:
     """Sample every resource, or only the keys below a prefix. Raises EtcdError."""
-    sampling = Sampling(PartReader(member, keep_values, link or Link()))
+    sampling = Sampling(RangeSampler(member, keep_values, link or Link()))
     await sampling.count(keyspace, prefix)
     await sampling.refine()
     return LiveSample(sampling.resources)
@@ -113,8 +113,8 @@ async def sample_live(
 class Sampling:
     """A sample in the making. Its `resources` can be used wherever it is cut short. Raises EtcdError."""
 
-    def __init__(self, reader: PartReader) -> None:
-        self.resources: dict[Span, list[Part]] = {}
+    def __init__(self, reader: RangeSampler) -> None:
+        self.resources: dict[Span, list[SampledRange]] = {}
         self.is_counted = False
         """Whether `resources` has every key."""
         self._reader = reader
@@ -133,7 +133,7 @@ class Sampling:
         self._keyspace = keyspace
         if prefix:
             span = prefix, prefix_end(prefix)
-            if part := await self._reader.part(*span, FIRST):
+            if part := await self._reader.part(*span, FIRST_VALUES):
                 self.resources[span] = [part]
         else:
             await (finder := ResourceFinder(self._reader, keyspace, self.resources)).find()
@@ -147,7 +147,10 @@ class Sampling:
         counts = {span: sum(part.count for part in parts) for span, parts in found.items()}
         sizes = {span: sum(part.size for part in parts) for span, parts in found.items()}
         shares = self._shares(counts, sizes)
-        values = {span: max(round(VALUES * shares.get(span, 1)), FIRST) for span in found}
+        values = {
+            span: max(round(VALUES_PER_RESOURCE * shares.get(span, 1)), FIRST_VALUES)
+            for span in found
+        }
         large = {span: size for span, size in sizes.items() if counts[span] > values[span]}
         firsts = (part for parts in found.values() for part in parts)
         negligible = _NEGLIGIBLE * sum(each.count * median(each.sizes) for each in firsts)
@@ -177,7 +180,11 @@ class Sampling:
         order = sorted(found, key=lambda span: -sizes[span]) if largest_first else [*found]
         await reader.link.each(read_more, order)
         total = sum(part.size for parts in found.values() for part in parts)
-        many = [span for span, parts in found.items() if sum(p.count for p in parts) > VALUES]
+        many = [
+            span
+            for span, parts in found.items()
+            if sum(p.count for p in parts) > VALUES_PER_RESOURCE
+        ]
         await reader.link.each(correct, many)
 
     def _shares(self, counts: Mapping[Span, int], sizes: Mapping[Span, float]) -> dict[Span, float]:
@@ -191,19 +198,21 @@ class Sampling:
             total = sum(sizes[each] for each in inside)
             values, size = 0, 0.0
             for each in sorted(inside, key=counts.__getitem__):
-                unread = max(counts[each] - FIRST, 0)
+                unread = max(counts[each] - FIRST_VALUES, 0)
                 values, size = values + unread, size + sizes[each] * unread / counts[each]
                 is_over = len(inside) > 1 and (values > _SMALL_VALUES or size > _SMALL_BYTES)
-                if is_over or counts[each] > VALUES:
+                if is_over or counts[each] > VALUES_PER_RESOURCE:
                     shares[each] = sizes[each] / total
         return shares
 
 
-def _is_secrets(parts: list[Part]) -> bool:
+def _is_secrets(parts: list[SampledRange]) -> bool:
     return b"/secrets/" in parts[0].read[0].key
 
 
-async def _corrected(reader: PartReader, parts: list[Part], total: float) -> list[Part]:
+async def _corrected(
+    reader: RangeSampler, parts: list[SampledRange], total: float
+) -> list[SampledRange]:
     """Read every nth value where the first ones of the parts may mislead, in a store of `total` bytes."""
     keys = sum(part.count for part in parts)
     sizes = [size for part in parts for size in part.sizes]

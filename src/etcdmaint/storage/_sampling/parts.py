@@ -19,11 +19,11 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.etcd.types import KeyValue, RangeResult, common_prefix, prefix_end
 from etcdmaint.storage.footprint import Footprint, packed_sizes
 
-FIRST: Final = 12
+FIRST_VALUES: Final = 12
 """The values that are read of a resource with the first request."""
-VALUES: Final = 192
+VALUES_PER_RESOURCE: Final = 192
 """So many values of a resource are read."""
-COUNTED: Final = 300_000
+MAX_COUNTED_KEYS: Final = 300_000
 """Beyond its first division, no more keys of a resource are counted."""
 # The most values of one request, and the most guesses for a resource.
 _PAGE, _REQUESTS = 24, 64
@@ -39,7 +39,7 @@ _END_OF_WORD: Final = re.compile(rb"[-.:/]|0{4,}")
 
 
 @dataclass(slots=True)
-class Part:
+class SampledRange:
     """`count` neighbouring keys before `end`. Some of them were `read`, and have these `sizes`."""
 
     end: bytes
@@ -98,7 +98,7 @@ class Part:
 
 
 @dataclass(frozen=True)
-class PartReader:
+class RangeSampler:
     """Reads from one member, by its own word. Its methods raise EtcdError."""
 
     member: MemberClient
@@ -109,12 +109,12 @@ class PartReader:
         async with self.link.slots:
             return await self.member.range(start, end, serializable=True, **options)
 
-    async def part(self, start: bytes, end: bytes, limit: int) -> Part | None:
+    async def part(self, start: bytes, end: bytes, limit: int) -> SampledRange | None:
         answer = await self.range(start, end, limit=limit)
         read = [each if self.keep_values else each._replace(value=b"") for each in answer.kvs]
-        return Part(end, answer.count, read, packed_sizes(answer.kvs)) if read else None
+        return SampledRange(end, answer.count, read, packed_sizes(answer.kvs)) if read else None
 
-    async def more(self, part: Part, start: bytes, limit: int) -> int:
+    async def more(self, part: SampledRange, start: bytes, limit: int) -> int:
         """Add values from `start` on to a part. Return how many keys etcd has counted."""
         limit = min(limit, part.unread)
         if limit > 0 and (rest := await self.part(start, part.end, limit)):
@@ -123,28 +123,30 @@ class PartReader:
             return rest.count
         return 0
 
-    async def whole(self, part: Part) -> None:
+    async def whole(self, part: SampledRange) -> None:
         """Read the rest of a part, in pages that grow while the values are small."""
         limit = first = len(part.read)
         while await self.more(part, part.read[-1].key + b"\0", limit):
             limit = max(first, min(_PAGE, _PAGE_BYTES // max(*part.sizes, 1)))
         part.count = len(part.read)
 
-    async def divide(self, parts: list[Part], wanted: int, negligible: float, values: int) -> None:
+    async def divide(
+        self, parts: list[SampledRange], wanted: int, negligible: float, values: int
+    ) -> None:
         """Divide the part that seems to hide most bytes, again and again. Its first values stand for it.
 
         So many `values` are read. A few parts are enough if they show only a `negligible` number of bytes.
         """
-        counted, saved, beginnings = sum(each.count for each in parts[1:]), 0, list[Part]()
+        counted, saved, beginnings = sum(each.count for each in parts[1:]), 0, list[SampledRange]()
         for _ in range(_REQUESTS):
             if len(parts) >= _LEAST_PARTS and sum(each.size for each in parts) < negligible:
                 return
             # A few small values may stand before many large ones.
             least = max(fmean([size for part in parts for size in part.sizes]), 1)
             part = max(parts, key=lambda each: each.unread * max(fmean(each.sizes), least))
-            left = min(wanted - len(parts), (COUNTED - counted) // max(part.unread, 1))
+            left = min(wanted - len(parts), (MAX_COUNTED_KEYS - counted) // max(part.unread, 1))
             # A guess with a few keys behind it has divided nothing.
-            divided = 10 * counted > min(part.unread, COUNTED) or len(parts) >= wanted
+            divided = 10 * counted > min(part.unread, MAX_COUNTED_KEYS) or len(parts) >= wanted
             if part.unread <= 0 or (left <= 0 and divided):
                 break
             middle, limit = part.middle(), max(_limit(parts, max(left, 1), values - saved), 1)
@@ -158,12 +160,12 @@ class PartReader:
                 part.count = max(part.count - behind.count, len(part.read))
             part.end, part.misses = middle, 0 if behind else part.misses + 1
         for done, part in enumerate(beginnings):
-            if counted + part.unread <= COUNTED:
+            if counted + part.unread <= MAX_COUNTED_KEYS:
                 limit = _limit(parts, len(beginnings) - done, values)
                 counted += await self.more(part, part.further(), limit)
 
 
-def add_resource(footprint: Footprint, parts: Sequence[Part]) -> None:
+def add_resource(footprint: Footprint, parts: Sequence[SampledRange]) -> None:
     """Count the parts of one resource. One that was read whole, or is `alike`, says nothing of the others."""
     footprint.add_parts(
         [(each.count, each.sizes) for each in parts if each.unread and not each.alike]
@@ -181,7 +183,7 @@ def weighted(entries: Sequence[KeyValue], values: int) -> list[tuple[KeyValue, i
     return list((+weights).items())
 
 
-def _limit(parts: list[Part], requests: int, values: int) -> int:
+def _limit(parts: list[SampledRange], requests: int, values: int) -> int:
     """Share out those of the `values` that are not yet read among so many requests."""
     return min((values - sum(len(part.read) for part in parts)) // requests, _PAGE)
 

@@ -22,7 +22,7 @@ class Steps:
         self.compacted, self.gain, self.faults, self.attempts = 0, 0, [], []
         self.is_done = AsyncMock(return_value=False)
         self.is_full = AsyncMock(return_value=False)
-        self.foresee_slow_steps = AsyncMock(return_value=None)
+        self.predict_slow_steps = AsyncMock(return_value=None)
 
     async def run(self):
         self.attempts.append(self.clock.time)

@@ -55,7 +55,7 @@ class Starved(Replica):
             "compactor": self.contenders[0].routine_for(self.contender),
             "floods": self.floods.routine_for(self.store),
         }
-        holds_back = self.operator._deps.precedence.holds_back
+        holds_back = self.operator._deps.precedence.should_delay
         waiting = {name for name, cluster in jobs.items() if cluster and holds_back(cluster)}
         return waiting | {"run"} if self.run_deps.yields_to_rescue() else waiting
 

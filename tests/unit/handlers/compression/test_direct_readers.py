@@ -22,7 +22,7 @@ GATEWAY, ETCD = ({"--etcd-servers": f"https://127.0.0.1:{port}"} for port in (23
 @pytest.mark.parametrize("answer", [OLD, NEW, KubeError("no answer")])
 async def test_only_a_new_release_excuses_a_bypass(monkeypatch, published, answer):
     routes = {"configmaps": Routes(2, 1, "b is direct", bypassed=True, direct=("b",))}
-    monkeypatch.setattr(frames, "probe", AsyncMock(return_value=routes))
+    monkeypatch.setattr(frames, "probe_routes", AsyncMock(return_value=routes))
     monkeypatch.setattr(_readers, "api_server_addresses", AsyncMock(return_value=published))
     controller = Mock(_configurations=[], _api_servers_read_frames=AsyncMock(return_value=False))
     controller._deps.api.at = lambda address: AsyncMock(

@@ -11,7 +11,7 @@ from etcdmaint.etcd.client import MemberClient
 from etcdmaint.handlers.compression import frames
 from etcdmaint.handlers.compression.controller import CompressionController, CompressionIntervals
 from etcdmaint.kube.api_servers import Routes
-from etcdmaint.rollout._readers import old_servers, readable
+from etcdmaint.rollout._readers import old_servers, readable_condition
 from etcdmaint.rollout.fleet import Fleet
 from etcdmaint.storage.gateway_keys import read_keys
 from etcdmaint.target import Target
@@ -137,5 +137,5 @@ async def test_every_old_api_server_is_found(versions, old):
 )
 def test_one_resource_that_may_be_unreadable_is_enough(name, route, status):
     routes = dict.fromkeys(("configmaps", "pods"), Routes(2, 2)) | {name: route}
-    found = readable(routes, ["b"])
+    found = readable_condition(routes, ["b"])
     assert (found.status, name in found.message) == (status, True)

@@ -36,7 +36,7 @@ async def world(monkeypatch, etcd):
     monkeypatch.setattr(Dependencies, "dial", AsyncMock(return_value=etcd))
     monkeypatch.setattr(controller, "read_keys", read_keys)
     monkeypatch.setattr(controller, "GatewayPublisher", lambda *_: policies)
-    monkeypatch.setattr(_readable, "probe", AsyncMock(return_value={"configmaps": DIRECT}))
+    monkeypatch.setattr(_readable, "probe_routes", AsyncMock(return_value={"configmaps": DIRECT}))
     monkeypatch.setattr(_readable, "old_servers", AsyncMock(return_value=DIRECT.direct))
     async with world.running():
         yield world

@@ -53,8 +53,8 @@ async def test_frames_do_not_count_as_readable_while_their_probe_is_refused(monk
     monkeypatch.setattr(_readers, "read_records", AsyncMock(return_value=gateways))
     monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
-    found = await _readers.probe(checker, Mock(), ["configmaps"])
-    condition = _readers.readable(found, old=["a:6443"])
+    found = await _readers.probe_routes(checker, Mock(), ["configmaps"])
+    condition = _readers.readable_condition(found, old=["a:6443"])
     assert condition.status is None
     assert "right to get and list configmaps named etcdmaint-probe" in condition.message
 
@@ -74,9 +74,9 @@ async def test_a_refused_probe_hides_no_old_server_that_the_next_resource_shows(
     monkeypatch.setattr(routes, "count_probes", AsyncMock(return_value=0))
     monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value=""))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
-    found = await _readers.probe(checker, Mock(), ["widgets.example.com", "configmaps"])
-    assert _readers.readable(found, old=["a:6443"]).status is False
-    assert "right to get and list widgets" in _readers.readable(found, old=[]).message
+    found = await _readers.probe_routes(checker, Mock(), ["widgets.example.com", "configmaps"])
+    assert _readers.readable_condition(found, old=["a:6443"]).status is False
+    assert "right to get and list widgets" in _readers.readable_condition(found, old=[]).message
 
 
 @pytest.mark.parametrize("hosts", ["a", "ab"], ids=["all answer", "one is down"])
@@ -89,6 +89,6 @@ async def test_under_an_alarm_only_the_first_resource_is_probed(monkeypatch, hos
     monkeypatch.setattr(routes, "count_probes", count)
     monkeypatch.setattr(routes, "reporting_fault", AsyncMock(return_value="NOSPACE"))
     checker = routes.RouteChecker(servers, FakeClock(), "/registry", 600)
-    found = await _readers.probe(checker, Mock(), ["configmaps", "widgets.example.com"])
+    found = await _readers.probe_routes(checker, Mock(), ["configmaps", "widgets.example.com"])
     assert [each.fault for each in found.values()] == ["NOSPACE", "NOSPACE"]
     assert {"widgets" in call.args[-1] for call in count.call_args_list} == {False}

@@ -8,7 +8,7 @@ from etcdmaint.api.defrag import ETCD_DEFRAGS
 from etcdmaint.defrag.record import Phase, RunState
 from etcdmaint.errors import InvalidInput, LeadershipLost, RPCTimeout
 from etcdmaint.handlers.defrag import DefragController
-from etcdmaint.handlers.runtime._failing import show_failing
+from etcdmaint.handlers.runtime._failing import export_failures
 from etcdmaint.kube.client import Conflict, Forbidden, NotFound, Rejected, Unavailable
 from tests.unit.clock import settle
 from tests.unit.handlers.runtime.environments import Api, deps
@@ -18,7 +18,7 @@ from tests.unit.handlers.scraping import shown
 
 def exported(controller, name, **labels):
     """As in the operator, the kind has more than one controller."""
-    with shown(lambda: show_failing([(controller.failing, len([*controller]))] * 2)) as value:
+    with shown(lambda: export_failures([(controller.failing, len([*controller]))] * 2)) as value:
         return value(name, kind=controller.resource.kind, **labels)
 
 

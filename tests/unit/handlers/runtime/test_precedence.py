@@ -13,7 +13,7 @@ PROMPT, THROTTLED = 0.001, 0.06
 def beat(precedence, lags, *, rescuing=True):
     precedence.is_rescuing = lambda: rescuing
     for lag in lags:
-        precedence.note_beat(lag)
+        precedence.record_heartbeat(lag)
 
 
 @pytest.mark.parametrize(
@@ -31,7 +31,7 @@ def beat(precedence, lags, *, rescuing=True):
 def test_work_waits_only_for_a_rescue_in_a_loop_that_keeps_lagging(lags, rescuing, waits):
     precedence = Precedence()
     beat(precedence, lags, rescuing=rescuing)
-    assert precedence.holds_back(CLUSTER) is waits
+    assert precedence.should_delay(CLUSTER) is waits
 
 
 def starved_house():

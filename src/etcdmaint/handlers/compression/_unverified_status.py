@@ -12,7 +12,7 @@ from etcdmaint.kube.client import Json, KubeError
 _CLAIMS = (CompressionCondition.READY, CompressionCondition.CONVERGED)
 
 
-def in_doubt(error: KubeError, now: datetime, obj: Json) -> Json | None:
+def with_claims_unknown(error: KubeError, now: datetime, obj: Json) -> Json | None:
     """Return the status with those claims Unknown; None if it makes none. Bad news stands."""
     status = StorageCompressionStatus.of(obj)
     unknown = Condition(None, error.reason, f"the API servers cannot be checked: {error}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from etcdmaint.etcd.endpoint import Endpoint
 
 
-class ReadablePages(dict[int, Endpoint]):
+class ReadableMetrics(dict[int, Endpoint]):
     """Where each member's page was last read by any connection to its cluster, by member ID.
 
     An entry outlasts a timeout, which may be this process's own fault, but no other failure.

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 
 
-class Pacer:
+class LoopThrottle:
     """A line of callers, of which one goes on in every second pass."""
 
     def __init__(self) -> None:

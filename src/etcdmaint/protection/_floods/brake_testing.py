@@ -13,12 +13,12 @@ from typing import Final
 from etcdmaint.api.brake import Brake
 from etcdmaint.protection._floods.flood import Flood
 
-TRIAL_SECONDS: Final = 20
-TRIAL_REASON: Final = "etcdmaint tests whether this user fills etcd."
-_WINDOW: Final = TRIAL_SECONDS / 2
+TEST_BRAKE_SECONDS: Final = 20
+TEST_BRAKE_REASON: Final = "etcdmaint tests whether this user fills etcd."
+_WINDOW: Final = TEST_BRAKE_SECONDS / 2
 
 
-class Result(Enum):
+class BrakeTestResult(Enum):
     """What the flood has done since a brake was set."""
 
     RUNNING = auto()
@@ -27,9 +27,9 @@ class Result(Enum):
     CAME_BACK = auto()
 
 
-def is_trial(brake: Brake) -> bool:
+def is_test_brake(brake: Brake) -> bool:
     """Whether this is the short first brake on a user."""
-    return brake.automatic and brake.reason == TRIAL_REASON
+    return brake.automatic and brake.reason == TEST_BRAKE_REASON
 
 
 def _window(flood: Flood) -> float:
@@ -37,13 +37,13 @@ def _window(flood: Flood) -> float:
     return max(_WINDOW, 2 * flood.largest / flood.rate)
 
 
-def can_try(flood: Flood) -> bool:
+def can_test(flood: Flood) -> bool:
     """Whether a wrong guess would show within a trial."""
     return _window(flood) <= _WINDOW
 
 
 @dataclass(slots=True)
-class Trial:
+class BrakeTest:
     """Follows the bytes that a scope has gained. They were `gained` at the monotonic time `at`."""
 
     flood: Flood
@@ -51,7 +51,7 @@ class Trial:
     gained: float
     is_first: bool = False
     """Whether nothing has spoken for this user yet."""
-    result: Result = Result.RUNNING
+    result: BrakeTestResult = BrakeTestResult.RUNNING
     _braked: bool = True
     _enforced: bool = False
 
@@ -63,16 +63,20 @@ class Trial:
         seconds = max(_window(self.flood), now - self.at if self._braked else 0)
         return gained - self.gained >= self.flood.rate * seconds / 3
 
-    def look(self, now: float, gained: float, *, braked: bool, enforced: bool) -> None:
+    def update(self, now: float, gained: float, *, braked: bool, enforced: bool) -> None:
         """Update the result. Growth counts against a brake only if it was `enforced` before and after."""
         self._braked = braked
         if self.has_grown(now, gained):
             if braked:
-                self.result = Result.WENT_ON if enforced and self._enforced else Result.RUNNING
-            elif self.result is Result.STOPPED:
-                self.result = Result.CAME_BACK
+                self.result = (
+                    BrakeTestResult.WENT_ON
+                    if enforced and self._enforced
+                    else BrakeTestResult.RUNNING
+                )
+            elif self.result is BrakeTestResult.STOPPED:
+                self.result = BrakeTestResult.CAME_BACK
         elif braked and now - self.at >= _window(self.flood):
-            self.result = Result.STOPPED
+            self.result = BrakeTestResult.STOPPED
         else:
             return
         self.at, self.gained, self._enforced = now, gained, enforced

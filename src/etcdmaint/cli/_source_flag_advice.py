@@ -78,12 +78,12 @@ _AFTER_REFUSAL: Mapping[str, Mapping[str, str]] = {
 }
 
 
-def note_ways(*ways: str) -> None:
+def remember_source_flags(*ways: str) -> None:
     """Note the flag that names the running command's etcd, and the command if it refuses more flags."""
     _WAYS.set(ways)
 
 
-def is_way(flag: str) -> bool:
+def is_source_flag(flag: str) -> bool:
     """Whether this flag names the running command's etcd."""
     return flag in _WAYS.get()
 
@@ -98,9 +98,13 @@ def refusal_advice(reason: str) -> str:
     return _look_up(_AFTER_REFUSAL, reason)
 
 
-def another_user() -> str:
+def another_user_advice() -> str:
     """Return the words for running a command as another user of etcd."""
-    return f"put another user into {_SECRETS}" if is_way("--connection") else "give another --user"
+    return (
+        f"put another user into {_SECRETS}"
+        if is_source_flag("--connection")
+        else "give another --user"
+    )
 
 
 def _look_up(table: Mapping[str, Mapping[str, str]], reason: str) -> str:

@@ -19,14 +19,14 @@ _FIELD = re.compile(rb"\n([\w-]+):([^\r]*)")
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class MetricsResponse:
     """The `page` is None unless the status is 200. `reusable`: the connection can take another request."""
 
     page: bytes | None
     reusable: bool = False
 
 
-async def request_page(streams: Streams, host: str) -> Answer:
+async def request_metrics(streams: Streams, host: str) -> MetricsResponse:
     """Ask for the page. Raises OSError, or ValueError if the answer is not HTTP, not whole, or too large."""
     reader, writer = streams
     # etcd may be told which hosts it goes by (--host-whitelist): by the one it advertises.
@@ -37,12 +37,12 @@ async def request_page(streams: Streams, host: str) -> Answer:
         raise ValueError from None
 
 
-async def _read_answer(reader: asyncio.StreamReader) -> Answer:
+async def _read_answer(reader: asyncio.StreamReader) -> MetricsResponse:
     if await reader.readexactly(5) != b"HTTP/":
         raise ValueError
     head = (await reader.readuntil(b"\r\n\r\n")).lower()
     if not re.match(rb"1\.[01] 200\b", head):
-        return Answer(None)
+        return MetricsResponse(None)
     fields = {name: value.strip() for name, value in _FIELD.findall(head)}
     reusable = head.startswith(b"1.1") and fields.get(b"connection") != b"close"
     body = bytearray()
@@ -64,7 +64,7 @@ async def _read_answer(reader: asyncio.StreamReader) -> Answer:
             body += piece
             _check_size(len(body))
     # Some proxies drop Content-Encoding, or compress a second time. No text begins as gzip does.
-    return Answer(_decompressed(_decompressed(bytes(body))), reusable)
+    return MetricsResponse(_decompressed(_decompressed(bytes(body))), reusable)
 
 
 def _decompressed(body: bytes) -> bytes:

@@ -16,7 +16,7 @@ _ONLY_KUBECONFIG = (
 )
 
 
-def naming_flags() -> str:
+def list_source_flags() -> str:
     """List the flags by which the running command can be told its etcd."""
     context = click.get_current_context()
     options = (each for each in context.command.params if isinstance(each, click.Option))
@@ -37,12 +37,12 @@ def nothing_listens(error: BaseException) -> bool:
 
 
 @contextmanager
-def explained() -> Iterator[None]:
+def explaining_default_endpoint() -> Iterator[None]:
     """Replace the advice to check --endpoints and the network."""
     try:
         yield
     except (MemberUnreachable, ExceptionGroup) as raised:
         if not nothing_listens(error := cause(raised)):
             raise
-        advice = f"No etcd was named: give {naming_flags()}. {_ONLY_KUBECONFIG}"
+        advice = f"No etcd was named: give {list_source_flags()}. {_ONLY_KUBECONFIG}"
         raise click.ClickException(f"{one_line(str(error)).rstrip('.')}. {advice}") from error

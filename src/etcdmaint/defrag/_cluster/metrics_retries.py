@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from etcdmaint.defrag.run import RunDependencies
-from etcdmaint.etcd._readable_pages import ReadablePages
+from etcdmaint.etcd._readable_metrics import ReadableMetrics
 from etcdmaint.health.observation import Observation
 
 # With the usual timeout of 2 s, these tries take about a minute.
@@ -17,7 +17,7 @@ _TRIES: Final = 5
 _LONGER: Final = 5
 
 
-class LatePages:
+class MetricsRetries:
     """The tries of one run. `timeouts` has the longer one of each member whose page has been late."""
 
     def __init__(self, deps: RunDependencies) -> None:
@@ -25,7 +25,7 @@ class LatePages:
         self._deps = deps
         self._tries = 0
 
-    def awaited(self, seen: Observation, readable: ReadablePages) -> list[int]:
+    def awaited(self, seen: Observation, readable: ReadableMetrics) -> list[int]:
         """Return the members whose pages are tried again. After the last try, those count as unreadable."""
         late = [m.id for m in seen.members if m.id in readable and seen.metrics.get(m.id) is None]
         # A wait would prolong an outage.

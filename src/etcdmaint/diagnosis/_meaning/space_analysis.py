@@ -12,8 +12,8 @@ from functools import cached_property
 
 from etcdmaint.diagnosis._meaning import snapshots, volume
 from etcdmaint.diagnosis._meaning.quotas import (
-    ROOMY,
-    amount,
+    TARGET_USAGE,
+    comparable_quota,
     files_of,
     shared_has_room,
     shared_quota,
@@ -42,7 +42,7 @@ def account(facts: Facts, member: MemberReport) -> dict[str, int]:
     parts = divide(in_use, {LIVE: facts.live or 0, **certain, OLD: old, SLACK: facts.slack})
     left = parts.pop(UNEXPLAINED)
     possible = {name: size - certain[name] for name, size in facts.other.items()}
-    if leaner := snapshots.leanest(facts, member):
+    if leaner := snapshots.leanest_member(facts, member):
         possible[SURPLUS] = in_use - (leaner.db_size_in_use or 0)
     more = divide(left, possible)
     parts[FREE] = member.reclaimable or 0
@@ -70,7 +70,7 @@ def _flooded(facts: Facts) -> tuple[Evidence, ...]:
 
 
 @dataclass(frozen=True)
-class Fill:
+class SpaceAnalysis:
     """Each question on space, answered once. Sizes are in bytes, and times in seconds."""
 
     facts: Facts
@@ -99,7 +99,10 @@ class Fill:
     @cached_property
     def quota(self) -> float:
         """The one that counts for the data: 0 if it is not known, and infinite for none."""
-        own, shared = amount(self.member.quota), amount(shared_quota(files_of(self.facts)))
+        own, shared = (
+            comparable_quota(self.member.quota),
+            comparable_quota(shared_quota(files_of(self.facts))),
+        )
         return own if own and not self.has_smaller_quota else shared
 
     @property
@@ -111,8 +114,8 @@ class Fill:
     def has_smaller_quota(self) -> bool:
         """Whether its quota is what limits this member, and that of the others would not."""
         files = files_of(self.facts)
-        is_limit = self.is_nearly_full or not volume.limiting(self.facts)
-        is_smaller = 0 < amount(self.member.quota) < amount(shared_quota(files))
+        is_limit = self.is_nearly_full or not volume.limiting_volumes(self.facts)
+        is_smaller = 0 < comparable_quota(self.member.quota) < comparable_quota(shared_quota(files))
         return is_limit and is_smaller and shared_has_room(files)
 
     @cached_property
@@ -128,7 +131,7 @@ class Fill:
         return ByteRange(*sizes).within(self.member.db_size_in_use or 0)
 
     @property
-    def beside_keys(self) -> int:
+    def non_key_bytes(self) -> int:
         """What leases, users and roles take."""
         return sum(self.parts[name] for name in self.facts.other)
 
@@ -139,26 +142,29 @@ class Fill:
         return self.facts.live is not None and 4 * unread <= self.size
 
     @property
-    def stays(self) -> int:
+    def unreclaimable_bytes(self) -> int:
         """What a compaction and a defragmentation leave. What was not counted may all be live."""
         if not self.is_counted:
             return self.size - self.parts[FREE] - self.parts.get(SURPLUS, 0)
-        return self.parts[LIVE] + self.beside_keys // 2  # The pages of leases may be half empty.
+        return self.parts[LIVE] + self.non_key_bytes // 2  # The pages of leases may be half empty.
 
     def is_enough(self, gain: int) -> bool:
         """Whether so many bytes end the finding, and are two thirds of what is missing."""
-        quota = amount(self.member.quota) or math.inf
-        return self.size - gain <= NEARLY_FULL * quota and 1.5 * gain >= self.size - ROOMY * quota
+        quota = comparable_quota(self.member.quota) or math.inf
+        return (
+            self.size - gain <= NEARLY_FULL * quota
+            and 1.5 * gain >= self.size - TARGET_USAGE * quota
+        )
 
     @property
     def reclaiming_suffices(self) -> bool:
         """Whether a nearly full file needs no more than a compaction and a defragmentation."""
-        return not self.is_nearly_full or self.is_enough(self.size - self.stays)
+        return not self.is_nearly_full or self.is_enough(self.size - self.unreclaimable_bytes)
 
     @property
     def rescue_suffices(self) -> bool:
         """Whether a rescue certainly leaves the headroom that it needs to disarm NOSPACE."""
-        return self.live.most + self.beside_keys < HEADROOM_LIMIT * self.room
+        return self.live.most + self.non_key_bytes < HEADROOM_LIMIT * self.room
 
     @property
     def is_compacting(self) -> bool:
@@ -181,11 +187,11 @@ class Fill:
         return self.parts[OLD] + (self.parts[UNEXPLAINED] if self.has_uncounted_history else 0)
 
     @cached_property
-    def blamed(self) -> str:
+    def blamed_part(self) -> str:
         """The part that is the cause: the largest, unless that is live data for which etcd has room."""
         most = max(self.parts, key=self.parts.__getitem__)
         # Live data that grows would take the free pages.
-        spare = (OLD, FREE) if self.armed or self.left == math.inf else (OLD,)
+        spare = (OLD, FREE) if self.armed or self.seconds_left == math.inf else (OLD,)
         fits = 0 < self.live.most <= NEARLY_FULL * self.room < math.inf and not self.excess
         if most == LIVE and fits and 5 * sum(self.parts[name] for name in spare) > self.room:
             return max(spare, key=self.parts.__getitem__)
@@ -200,12 +206,14 @@ class Fill:
             too_much = self.exceeds(self.live.least, HEADROOM_LIMIT if helps else NEARLY_FULL)
         else:
             lacks_room = self._largest_grows or not self.reclaiming_suffices
-            too_much = self.is_nearly_full and lacks_room and self.exceeds(self.live.least, ROOMY)
+            too_much = (
+                self.is_nearly_full and lacks_room and self.exceeds(self.live.least, TARGET_USAGE)
+            )
         return self.facts.largest[0] if too_much and self.facts.largest else None
 
     @property
     def _largest_grows(self) -> bool:
-        seen = self.facts.growing[:1] if self.leak < HOUR else ()
+        seen = self.facts.growing[:1] if self.seconds_left_by_new_keys < HOUR else ()
         most = self.facts.largest[:1]
         is_seen = any(each.resource == other.resource for each in most for other in seen)
         return is_seen or any(each in self.flooded for each in most)
@@ -234,7 +242,7 @@ class Fill:
         )
 
     @cached_property
-    def left(self) -> float:
+    def seconds_left(self) -> float:
         """Until etcd is full, or may be if history is kept longer than could be seen."""
         pace = self.facts.pace
         possible = pace.full_in(pace.kept.most) if pace else math.inf
@@ -242,18 +250,21 @@ class Fill:
         return min(certain, possible if possible < FAR_SECONDS else math.inf)
 
     @property
-    def leak(self) -> float:
+    def seconds_left_by_new_keys(self) -> float:
         """Until new keys alone fill etcd. No compaction helps against them."""
         return self.facts.pace.full_in(0) if self.facts.pace else math.inf
 
     @cached_property
     def history_fills(self) -> bool:
         """Whether etcd would last much longer without the history of the present writes."""
-        if self.left == math.inf:
+        if self.seconds_left == math.inf:
             return False
         if self.facts.pace is None:
             return self.facts.rewriting or bool(self.facts.never_compacted)
-        return self.facts.pace.history_rate > 0 and self.leak > 1.5 * self.left
+        return (
+            self.facts.pace.history_rate > 0
+            and self.seconds_left_by_new_keys > 1.5 * self.seconds_left
+        )
 
     @property
     def has_much_history(self) -> bool:
@@ -267,24 +278,24 @@ class Fill:
         A first sync looks like that. Writes that go on end this while an hour is still left.
         """
         is_small = 10 * (self.member.db_size_in_use or 0) < (self.member.limit or 0)
-        return is_small and self.left > HOUR and self.facts.full_by != BY_OPERATOR
+        return is_small and self.seconds_left > HOUR and self.facts.full_by != BY_OPERATOR
 
     @property
     def is_flooded(self) -> bool:
         """Whether the present writers have to be stopped, however large the file is."""
-        is_soon = self.left < HOUR or self.leak < FAR_SECONDS
+        is_soon = self.seconds_left < HOUR or self.seconds_left_by_new_keys < FAR_SECONDS
         return is_soon and self.facts.is_written and not self.armed
 
     @property
     def writer_can_wait(self) -> bool:
         """Whether a nearly full file is more urgent than its writers, and can shrink."""
         can_shrink = self.is_nearly_full and self.reclaiming_suffices and not self.excess
-        return can_shrink and self.left >= HOUR
+        return can_shrink and self.seconds_left >= HOUR
 
     @property
     def has_levelled_off(self) -> bool:
         """Whether much history stays as it is, at a retention that someone chose."""
         pace = self.facts.pace
-        steady = pace and pace.kept.regular and pace.history_rate and self.left == math.inf
+        steady = pace and pace.kept.regular and pace.history_rate and self.seconds_left == math.inf
         grows = self.armed or self.member.usage >= 1 or self.facts.file_growth(HISTORY_SECONDS)
         return bool(steady and self.has_much_history and not (grows or self.facts.flood_reported))

@@ -34,7 +34,7 @@ def _largest(sizes: Iterable[int], reach: float) -> Iterator[int]:
             reach -= min(size, PAGE)
 
 
-class ValuesBeside:
+class AdjacentValues:
     """Compares the store at the `compacted` revision with the store at a later `revision`."""
 
     def __init__(self, compacted: int, revision: int) -> None:

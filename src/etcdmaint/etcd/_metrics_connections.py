@@ -12,7 +12,7 @@ import math
 from dataclasses import dataclass
 from weakref import WeakSet
 
-from etcdmaint.etcd._page_request import Streams, request_page
+from etcdmaint.etcd._metrics_request import Streams, request_metrics
 from etcdmaint.etcd.endpoint import Endpoint
 
 # Seconds. A connection is kept for so long, and only if its page was also read so shortly before.
@@ -34,7 +34,7 @@ class _Unused:
 _ALL_UNUSED = WeakSet[_Unused]()
 
 
-class KeptPages:
+class MetricsConnections:
     """At most one unused connection for each page of one client. Its owner closes it."""
 
     def __init__(self) -> None:
@@ -54,12 +54,12 @@ class KeptPages:
         return None
 
     async def read(self, endpoint: Endpoint, streams: Streams, timeout: float) -> bytes | None:
-        """Read the page as `request_page` does, and then keep the connection or drop it."""
+        """Read the page as `request_metrics` does, and then keep the connection or drop it."""
         loop = asyncio.get_running_loop()
         began = loop.time()
         is_kept = False
         try:
-            answer = await request_page(streams, endpoint.target)
+            answer = await request_metrics(streams, endpoint.target)
             # A slow member would be taken for dead the next time, and be asked twice.
             if answer.reusable and loop.time() - began < timeout * _PATIENCE:
                 is_kept = self._keep(endpoint, streams)

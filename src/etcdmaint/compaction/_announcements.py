@@ -15,7 +15,7 @@ from etcdmaint.clock import Clock
 from etcdmaint.compaction.election import KEY
 from etcdmaint.errors import EtcdError
 from etcdmaint.etcd.cluster import voters_of
-from etcdmaint.health._compacted import CompactionWitness, told_by
+from etcdmaint.health._compacted import CompactionObserver, compacted_revision_in
 from etcdmaint.health.survey import METRICS_SECONDS
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ class Announcement:
 
 
 @dataclass(slots=True)
-class Outcome:
+class AnnouncementTracker:
     """The compactions of one store that are known to be carried out, and the announcements after them."""
 
     clock: Clock
@@ -84,7 +84,7 @@ class Outcome:
         self._has_baseline = False
 
     async def confirm(
-        self, witness: CompactionWitness, cluster: ClusterClient, interval: float, head: int
+        self, witness: CompactionObserver, cluster: ClusterClient, interval: float, head: int
     ) -> None:
         """Take in what the witness has seen, and ask etcd only if that is too old.
 
@@ -96,7 +96,7 @@ class Outcome:
             # Only once: the witness may learn of a restore before the next round does.
             if self.revision > self._noted:
                 self._noted = self.revision
-                witness.note(self.revision, head, self._now)
+                witness.record(self.revision, head, self._now)
         if not self.pending:
             return
         oldest = self.pending[0]
@@ -133,7 +133,7 @@ class Outcome:
 
     async def _ask(
         self,
-        witness: CompactionWitness,
+        witness: CompactionObserver,
         cluster: ClusterClient,
         wanted: Announcement,
         head: int,
@@ -144,18 +144,18 @@ class Outcome:
         told = await _read_metrics(cluster, list(voters), wanted.revision)
         member = list(voters.values())[self._turn % len(voters)]
         if told is not None:
-            witness.note(told, head, self._now)
+            witness.record(told, head, self._now)
         elif witness.seen is None:
-            await witness.look(member, KEY, head, self._now)
+            await witness.poll(member, KEY, head, self._now)
         self._take_in(witness)
         # The only member with /metrics may lag, so a read has the last word.
         needs_read = told is None or is_overdue
         seen = witness.seen
         if needs_read and seen and wanted in self.pending and wanted.revision > seen.kept:
-            await witness.is_gone(member, KEY, wanted.revision - 1, self._now)
+            await witness.is_compacted(member, KEY, wanted.revision - 1, self._now)
             self._take_in(witness)
 
-    def _take_in(self, witness: CompactionWitness) -> None:
+    def _take_in(self, witness: CompactionObserver) -> None:
         if (seen := witness.seen) is None:
             return
         done = [each for each in self.pending if each.revision <= seen.revision]
@@ -184,6 +184,6 @@ async def _read_metrics(cluster: ClusterClient, voters: Sequence[int], wanted: i
     pages = []
     for voter in voters:
         pages.append(await cluster.metrics(voter, timeout=METRICS_SECONDS))
-        if (told_by(pages) or 0) >= wanted:
+        if (compacted_revision_in(pages) or 0) >= wanted:
             break
-    return told_by(pages)
+    return compacted_revision_in(pages)

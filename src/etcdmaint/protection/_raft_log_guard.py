@@ -26,12 +26,12 @@ from etcdmaint.health._disk import disk_of
 from etcdmaint.health._next_fill import (
     ANY_OVERLOAD,
     ANY_WRITER,
-    Fill,
+    NextFill,
     Overload,
+    describe_overload,
     first_overload,
     keeps_log_in_memory,
     smallest_quota,
-    what_to_do,
 )
 from etcdmaint.health._stored_log import TTL, load_counts, store_counts, with_counts
 from etcdmaint.health.quota import HEADROOM_LIMIT
@@ -52,7 +52,7 @@ _ENTRIES = 5000
 _ROOM_TO_STORE = 1 << 20
 
 
-class Fuse:
+class RaftLogGuard:
     """Follows the logs of the members that the sampler has seen.
 
     `cause` is who wrote most of late, if the caller knows.
@@ -75,7 +75,7 @@ class Fuse:
         if (found := self._hold) is None:
             return None
         reason = NotProtected.LOG_IN_MEMORY if found.of_memory else NoDiskSpace.reason
-        why = what_to_do(found, _writer(self.cause), is_full=bool(self._sampler.alarms))
+        why = describe_overload(found, _writer(self.cause), is_full=bool(self._sampler.alarms))
         return Condition(False, NotProtected.HOLDS if found is ANY_OVERLOAD else reason, why)
 
     def watched(self, target: Target) -> list[int]:
@@ -101,7 +101,9 @@ class Fuse:
             self._written, self._index = written, index
             await self._read(cluster, target)
 
-    async def check(self, cluster: ClusterClient, target: Target, fill: Fill) -> Condition | None:
+    async def check(
+        self, cluster: ClusterClient, target: Target, fill: NextFill
+    ) -> Condition | None:
         """Return the `hold` if a member cannot bear what an early compaction lets in."""
         await self._read(cluster, target, lets_in=True)
         self._hold, self._asked_at = self._overload(target, fill), self._clock.monotonic()
@@ -114,14 +116,14 @@ class Fuse:
         target: Target,
         live: Sequence[Callable[[], Awaitable[int]]],
         *,
-        again: bool,
+        is_repeated_outage: bool,
         timeout: float,
         takes_over: bool = False,
     ) -> Condition | None:
         """Under NOSPACE: return the `hold`, which then lasts until a person ends it. Raises EtcdError.
 
         `live` tell the size of the live data, each better than the one before. The next is asked only to
-        confirm a hold. `again`: this outage follows closely on another.
+        confirm a hold. `is_repeated_outage`: this outage follows closely on another.
         `takes_over`: the time of a ticket that is held has run out.
         """
         tickets = Tickets()
@@ -131,7 +133,7 @@ class Fuse:
             if self._clock.monotonic() >= self._renew_at:
                 await self._read(cluster, target)
             return self.hold
-        limit, goes_on = HEADROOM_LIMIT * self._quota, again or self._hold is not None
+        limit, goes_on = HEADROOM_LIMIT * self._quota, is_repeated_outage or self._hold is not None
         sizes, is_taken = self._sampler.sizes.values(), tickets.held and not takes_over
         is_under_way = is_taken or is_half_done(sizes, tickets)
         if is_under_way and not tickets.left_to_a_person:
@@ -139,13 +141,13 @@ class Fuse:
         found = None
         if count_full(sizes):
             await self._read(cluster, target, lets_in=True)
-            found = self._overload(target, Fill.after_rescue(self._quota, goes_on=goes_on))
+            found = self._overload(target, NextFill.after_rescue(self._quota, goes_on=goes_on))
         if tickets.left_to_a_person:
             found = found or ANY_OVERLOAD
         else:
             for measure in live:
                 if found and 0 < (size := await measure()) <= limit:
-                    fill = Fill.after_rescue(self._quota, size, goes_on=goes_on)
+                    fill = NextFill.after_rescue(self._quota, size, goes_on=goes_on)
                     found = self._overload(target, fill)
                 elif found and size and measure is live[-1]:
                     found = None  # There is no next fill, and a rescue is not the cure.
@@ -160,7 +162,7 @@ class Fuse:
     def _quota(self) -> int:
         return smallest_quota(each.quota for each in self._sampler.sizes.values())
 
-    def _overload(self, target: Target, fill: Fill) -> Overload | None:
+    def _overload(self, target: Target, fill: NextFill) -> Overload | None:
         since = self._clock.monotonic() - _READING_KEEPS
         pages = {member_id: page for member_id, (at, page) in self._readings.items() if at > since}
         seen = with_counts(
