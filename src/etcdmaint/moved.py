@@ -175,6 +175,9 @@ NAMES = {
         "etcdmaint.diagnosis.time_left": "HISTORY_SECONDS SOON_SECONDS",
         "etcdmaint.health.quota": "NEARLY_FULL",
     },
+    "etcdmaint.defrag.scheduling.policy_record": {
+        "etcdmaint.defrag.scheduling._run_results": "with_results"
+    },
     "etcdmaint.diagnosis.evidence": {
         "etcdmaint.diagnosis._groups": "may_be_deleted sample_to_judge with_disposal"
     },

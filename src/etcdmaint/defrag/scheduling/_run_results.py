@@ -41,15 +41,15 @@ _LONGEST_INTERVAL: Final = timedelta(days=30)
 """The maximum of `when.minIntervalSeconds`. An older defragmentation cannot delay a run."""
 
 
-def with_results(situation: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
+def with_results(it: Situation, *, edited: bool) -> EtcdDefragPolicyStatus:
     """Return the policy's status, updated with the last attempt and with the runs that have newly finished.
 
     `edited` says that the spec has changed, which resets the counters.
     """
-    results = _Results(situation, edited=edited)
-    if situation.attempt is not None:
-        results.add_attempt(situation.attempt)
-    for run in _newly_finished(situation):
+    results = _Results(it, edited=edited)
+    if it.attempt is not None:
+        results.add_attempt(it.attempt)
+    for run in _newly_finished(it):
         results.add_finished_run(run)
     results.check_alarm()
     results.check_deleted_run()
