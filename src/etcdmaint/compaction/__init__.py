@@ -1,13 +1,12 @@
-"""Keeps history short, by the compaction election that kube-apiservers hold among themselves.
+"""Compacts etcd's history, by the election that kube-apiservers hold on the key `compact_rev_key`.
 
-It knows etcd and time, and neither Kubernetes objects nor Prometheus. Where to look for what:
+Begin with `election`, which runs one round of that election, and with `compactor`, the daemon that runs a
+round in each interval. The package knows etcd and time, and neither Kubernetes objects nor Prometheus.
 
-- Who compacts in this interval, and up to which revision? `election`: one transaction on `compact_rev_key`.
-- What holds that election in the background? `compactor`, the daemon: one task for each etcd cluster.
 - How far is a cluster compacted, and by whom? `progress`.
-- Was an announced compaction carried out? `_announcements`, which asks `etcdmaint.health._compacted`.
-- What does `etcdmaint compact` do, also on a full etcd? `manual`.
-- Does a compaction have room, and how far? `_decision`, for every caller.
-- How is one that does not fit taken in steps? `_steps`.
+- Was a compaction that another client announced carried out? `_announcements`.
+- How is the history read, and compacted without the election? `manual`.
+- Do the pages that a compaction copies fit, and for how many revisions? `_decision`, for every caller.
+- How is a compaction that does not fit divided into steps? `_steps`.
 - When is etcd compacted before the interval is over? `etcdmaint.protection._early_compaction`.
 """

@@ -1,7 +1,8 @@
-"""Holds what other compactors announce in compact_rev_key against what etcd shows.
+"""Checks whether the compactions that other clients announce in `compact_rev_key` are really carried out.
 
-A winner may lack the right to compact, and a mirror copies the key without the compaction. So an announcement
-is no success until `health._compacted` has seen it carried out. Only the leading replica asks.
+The winner of an election writes a revision into that key, and then compacts to it. But it may lack the right
+to compact, and a mirror copies the key without the compaction. So an *announcement* stays pending until etcd
+shows the compaction. `Progress` adds the announcements. Only the operator's leading replica calls `confirm`.
 """
 
 from __future__ import annotations
@@ -23,12 +24,16 @@ if TYPE_CHECKING:
 
 ROUND_SECONDS: Final = 5.0
 """How long a round may take."""
-_REMEMBERED: Final = 16
+_MAX_PENDING: Final = 16
 
 
 @dataclass(frozen=True, slots=True)
 class Announcement:
-    """A revision in the key. `at` is None if it stood there at the start. `since` is monotonic."""
+    """A revision that another client has written into the key.
+
+    `at` is when that was seen, or None if the key had it at the first read. `since` is the monotonic time from
+    which the wait for it counts.
+    """
 
     revision: int
     at: datetime | None
@@ -49,23 +54,25 @@ class AnnouncementTracker:
     is_broken: bool = False
     """Whether etcd has shown that no announcement of the last two intervals is carried out."""
     error: EtcdError | None = None
-    """Why etcd did not tell that."""
+    """Why etcd could not be asked about an overdue announcement."""
     is_followed: bool = False
-    """Whether this replica asks etcd."""
+    """Whether this replica confirms announcements."""
     pending: list[Announcement] = field(default_factory=list)
     _has_baseline: bool = False
+    """Whether etcd's compacted revision was seen once, so that a later one can show progress."""
     _asked_for: Announcement | None = None
-    _noted: int = 0
-    _turn: int = 0
+    """The announcement about which etcd was asked last."""
+    _reported_revision: int = 0
+    _voter_index: int = 0
 
     def announce(self, revision: int, at: datetime | None) -> None:
-        """Another client has written this revision into the key."""
+        """Add a revision that another client has written into the key to the pending ones."""
         self.pending.append(Announcement(revision, at, self.clock.monotonic()))
-        # The oldest says since when one waits, and the newest are asked for.
-        del self.pending[1:-_REMEMBERED]
+        # Keep the oldest, which shows how long the wait has lasted, and the newest, about which etcd is asked.
+        del self.pending[1:-_MAX_PENDING]
 
     def succeed(self, revision: int, at: datetime) -> None:
-        """A compaction to this revision is carried out."""
+        """Record that a compaction to this revision was carried out at this time."""
         self._settle(revision)
         self.at = max(at, self.at or at)
         self.is_current = True
@@ -73,11 +80,11 @@ class AnnouncementTracker:
         self.error = None
 
     def wait_anew(self) -> None:
-        """The interval has changed: give the announcements two of the new one."""
+        """Start the wait for each pending announcement again, because the interval has changed."""
         self.pending = [replace(each, since=self.clock.monotonic()) for each in self.pending]
 
     def unfollow(self) -> None:
-        """This replica asks no more."""
+        """Forget what `confirm` has concluded, because this replica no longer calls it."""
         self.is_followed = False
         self.is_broken = False
         self.error = None
@@ -86,16 +93,17 @@ class AnnouncementTracker:
     async def confirm(
         self, witness: CompactionObserver, cluster: ClusterClient, interval: float, head: int
     ) -> None:
-        """Take in what the witness has seen, and ask etcd only if that is too old.
+        """Settle announcements by what the observer knows, and ask etcd if they have waited too long.
 
-        `head` is a recent revision of the store.
+        It sets `is_broken` if the oldest is still not carried out after two intervals. `head` is a recent
+        revision of the store.
         """
         self.is_followed = True
         if witness.seen is not None:
-            self._take_in(witness)
+            self._apply_observation(witness)
             # Only once: the witness may learn of a restore before the next round does.
-            if self.revision > self._noted:
-                self._noted = self.revision
+            if self.revision > self._reported_revision:
+                self._reported_revision = self.revision
                 witness.record(self.revision, head, self._now)
         if not self.pending:
             return
@@ -103,16 +111,17 @@ class AnnouncementTracker:
         waited = self.clock.monotonic() - oldest.since
         is_overdue = waited > 2 * interval + ROUND_SECONDS
         newest = self._newest()
+        # While compactions are current, the observer gets one interval to see the next one without a request.
         is_wanted = not self.is_current or waited > interval + ROUND_SECONDS
         is_new = newest is not None and newest != self._asked_for
-        is_open = not self.is_broken and (self.error is None or self.error.retryable)
-        if not ((is_wanted and is_new) or (is_overdue and is_open)):
+        is_undecided = not self.is_broken and (self.error is None or self.error.retryable)
+        if not ((is_wanted and is_new) or (is_overdue and is_undecided)):
             return
         self._asked_for = newest
         try:
             await self._ask(witness, cluster, newest or oldest, head, is_overdue=is_overdue)
         except EtcdError as error:
-            self._turn += 1
+            self._voter_index += 1
             self.error = error if is_overdue else None
             return
         self.error = None
@@ -125,7 +134,7 @@ class AnnouncementTracker:
         return self.clock.now().timestamp()
 
     def _newest(self) -> Announcement | None:
-        """The last announcement whose round is over."""
+        """Return the last announcement whose winner has had the time to compact."""
         *earlier, last = self.pending
         if self.clock.monotonic() - last.since >= ROUND_SECONDS:
             return last
@@ -140,41 +149,45 @@ class AnnouncementTracker:
         *,
         is_overdue: bool,
     ) -> None:
+        """Find out whether `wanted` is carried out, by /metrics or by a read. Raises EtcdError."""
         voters = voters_of(cluster)
-        told = await _read_metrics(cluster, list(voters), wanted.revision)
-        member = list(voters.values())[self._turn % len(voters)]
-        if told is not None:
-            witness.record(told, head, self._now)
+        by_metrics = await _read_metrics(cluster, list(voters), wanted.revision)
+        member = list(voters.values())[self._voter_index % len(voters)]
+        if by_metrics is not None:
+            witness.record(by_metrics, head, self._now)
         elif witness.seen is None:
             await witness.poll(member, KEY, head, self._now)
-        self._take_in(witness)
+        self._apply_observation(witness)
         # The only member with /metrics may lag, so a read has the last word.
-        needs_read = told is None or is_overdue
-        seen = witness.seen
-        if needs_read and seen and wanted in self.pending and wanted.revision > seen.kept:
+        needs_read = by_metrics is None or is_overdue
+        observed = witness.seen
+        if needs_read and observed and wanted in self.pending and wanted.revision > observed.kept:
             await witness.is_compacted(member, KEY, wanted.revision - 1, self._now)
-            self._take_in(witness)
+            self._apply_observation(witness)
 
-    def _take_in(self, witness: CompactionObserver) -> None:
-        if (seen := witness.seen) is None:
+    def _apply_observation(self, witness: CompactionObserver) -> None:
+        """Settle the announcements that the observer has seen carried out."""
+        if (observed := witness.seen) is None:
             return
-        done = [each for each in self.pending if each.revision <= seen.revision]
+        done = [each for each in self.pending if each.revision <= observed.revision]
         if self._has_baseline:
             # A mirror can announce what was compacted long ago, so the revision must have moved.
-            if done and seen.revision > self.revision:
-                self.succeed(seen.revision, done[-1].at or self.clock.now())
-            self.revision = max(self.revision, seen.revision)
+            if done and observed.revision > self.revision:
+                self.succeed(observed.revision, done[-1].at or self.clock.now())
+            self.revision = max(self.revision, observed.revision)
             return
         self._has_baseline = True
-        if done and done[-1].revision == seen.revision and done[-1].at:
-            self.succeed(seen.revision, done[-1].at)
+        # The first observation shows a success only if it matches an announcement that was seen to arrive.
+        if done and done[-1].revision == observed.revision and done[-1].at:
+            self.succeed(observed.revision, done[-1].at)
         elif self.pending:
             self.is_current = False
-        self._settle(seen.revision)
-        # Reads cannot tell what became of these.
-        self.pending = [each for each in self.pending if each.revision > seen.kept]
+        self._settle(observed.revision)
+        # Drop the announcements at or below the revision that was seen kept: reads cannot confirm those.
+        self.pending = [each for each in self.pending if each.revision > observed.kept]
 
     def _settle(self, revision: int) -> None:
+        """Record that history is compacted this far, and drop the announcements up to there."""
         self.revision = max(self.revision, revision)
         self.pending = [each for each in self.pending if each.revision > revision]
 

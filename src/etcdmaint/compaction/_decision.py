@@ -1,8 +1,11 @@
-"""The one decision on the room for a compaction: all of it, a step, or nothing, and why. Pure.
+"""Decides how many revisions one compaction has room for: all, a smaller step, or none, and why. Pure.
 
-Regular rounds, `compact` and its advice, purges, migrations, early compaction and the rescue all ask it. They
-choose how much room to offer, and whether to wait, warn or refuse. What is costly to measure can be left out
-at first: an answer of all needs no second question. All sizes are in bytes.
+A compaction *copies* each page from which it deletes a revision, so the file can grow before any page is free.
+The *room* is the space for those copies: in the quota, or on the disks once etcd is full.
+
+`compact` and its advice, purges, migrations, early compaction and the rescue all call `decide_room`. Each
+chooses how much room to offer, and whether to wait, warn or refuse. A caller can first leave out what is costly
+to measure: if all fits without it, the measurement is not needed. All sizes are in bytes.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ from etcdmaint.quantities import format_size
 _LARGEST_VALUE: Final = 3 << 19
 
 ANY_HISTORY: Final = Backlog(1, 1, bulk=ANY_BULK)
-"""History that is not counted. It may delete any number of keys, and is not divided."""
+"""Stands in for history that was not counted. It may delete any number of keys, and has no smaller step."""
 
 
 class RoomLimit(Enum):
@@ -36,16 +39,16 @@ class RoomLimit(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CompactionRoom:
-    """What a caller knows of a cluster."""
+    """The space for a compaction's copies, and what the caller knows of the values that may be copied."""
 
     free: float = math.inf
     """By how much the file may grow. Without a known quota, nothing limits that."""
     in_use: int | None = None
-    """No compaction copies more."""
+    """The bytes in use. No compaction copies more."""
     values: ValueSizes | None = None
     """The live values. Until they are measured, all that is in use may be copied."""
     beside: ValueSizes | None = None
-    """Those of the values that lie beside the old revisions."""
+    """Those of the live values that lie next to the old revisions in the file, if a scan has found them."""
     step_share: float = 1.0
     """The share of `free` that a step may take if others follow. The file stays as large as it makes it."""
     snapshot_is_read: bool = False
@@ -75,6 +78,7 @@ def decide_room(room: CompactionRoom, backlog: Backlog = ANY_HISTORY) -> RoomVer
             if shortage := _shortage(each, room.values):
                 return RoomVerdict(0, RoomLimit.DISK, shortage)
         return RoomVerdict(backlog.wanted)
+    # Even a copy of everything in use fits, or there is no quota.
     if room.free >= (math.inf if room.in_use is None else room.in_use):
         return RoomVerdict(backlog.wanted)
     step = _fitting(room, backlog)
@@ -94,21 +98,25 @@ def partial_verdict(step: int, room: CompactionRoom) -> RoomVerdict:
 
 
 def _fitting(room: CompactionRoom, backlog: Backlog) -> int:
+    """Return the wanted revisions if all fit, else the revisions of one step. 0 if the values are unknown."""
     if (values := room.values) is None:
         return 0
     if backlog.fitting(room.beside or values, room.free) == backlog.wanted:
         return backlog.wanted
-    # A step also copies old revisions that a later one deletes. The sample does not show those.
-    old = max(0, (room.in_use or 0) - values.bytes)
-    usual = min(old // backlog.kept, _LARGEST_VALUE)
-    size = max([1, usual, *(size for size, _ in values.classes)])
-    values = ValueSizes.of([*values.classes, (size, old / size)])
+    # A step also copies old revisions that only a later step deletes, and `values` has only live ones. So add
+    # the old bytes as values of the largest plausible size: that of a mean revision, or of the largest class.
+    old_bytes = max(0, (room.in_use or 0) - values.bytes)
+    mean_revision_bytes = min(old_bytes // backlog.kept, _LARGEST_VALUE)
+    size = max([1, mean_revision_bytes, *(size for size, _ in values.classes)])
+    values = ValueSizes.of([*values.classes, (size, old_bytes / size)])
     step = backlog.fitting(values, room.step_share * room.free)
+    # If the step's share fits no revision, one revision may take all the room.
     return step or min(1, backlog.fitting(values, room.free))
 
 
-def _shortage(known: MemberDisk, values: ValueSizes | None) -> str:
-    disk = known.disk
+def _shortage(member_disk: MemberDisk, values: ValueSizes | None) -> str:
+    """Return why the copies do not fit this member's disk, or "" if they do."""
+    disk = member_disk.disk
     copied = disk.status.db_size_in_use
     if values is not None:
         snapshot = backup_of(disk.metrics) is not BackupState.NO
@@ -117,6 +125,6 @@ def _shortage(known: MemberDisk, values: ValueSizes | None) -> str:
         return ""
     return (
         f"a compaction can need up to {format_size(need)} for the pages that it copies, and the "
-        f"disk of member {known.member} has about {format_size(disk.free)} free. "
+        f"disk of member {member_disk.member} has about {format_size(disk.free)} free. "
         "A full disk stops the member. Enlarge the volume, or delete large objects"
     )

@@ -1,4 +1,8 @@
-"""Foresees steps that are slow because each leaves room for a backup that is not ruled out. Pure."""
+"""Predicts whether a compaction in steps will be slow, so that a command can warn of that first. Pure.
+
+While a backup is read, a compaction copies more pages. Where a backup cannot be ruled out, each step leaves
+room for those, and there can be a thousand steps instead of one.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,8 @@ _SLOW_SECONDS: Final = 300.0
 class SlowSteps:
     """A compaction may take so many `steps` and `seconds`, because a backup of `member` is not ruled out.
 
-    That member `shows_read`, or else has no /metrics. `fits_at_once` holds if no backup runs.
+    With `shows_read`, that member shows an open read. Otherwise it has no /metrics. With `fits_at_once`, one
+    step would suffice without a backup.
     """
 
     steps: int

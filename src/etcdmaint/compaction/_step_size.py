@@ -1,4 +1,8 @@
-"""How many revisions one compaction may take, so that the pages that it copies fit.
+"""Computes how many revisions one compaction may take, so that the pages that it copies fit.
+
+A compaction copies each page from which it deletes an old value. A *step* is a compaction of only the oldest
+revisions. *Bulk* is the keys that one revision has deleted at once, as a range or with a lease. Such a revision
+makes a compaction copy far more than a usual one.
 
 Early compaction, migrations and purges share this rule. Each chooses how much of the room a step may use.
 """
@@ -20,17 +24,17 @@ IDLE_SECONDS_PER_REVISION: Final = 12e-6
 BUSY_SECONDS_PER_REVISION: Final = 25e-6
 """The same for a busy member."""
 PLANNING_SECONDS: Final = 0.5
-"""Before each step, the members commit and are measured."""
+"""The seconds before each step in which the members commit and are measured."""
 STEP_SHARE: Final = 0.5
 """What a command's step may take of the room. The rest is left for the work that follows."""
 
 
 @dataclass(frozen=True, slots=True)
 class Backlog:
-    """The `wanted` oldest of the `kept` revisions are to be compacted.
+    """The history to compact: the `wanted` oldest of the `kept` revisions.
 
-    A revision changes `per_revision` keys, and any one of them may have deleted `bulk` more. `snapshot` says
-    that one may be being read.
+    A revision changes `per_revision` keys, and any one of them may have deleted `bulk` more. `snapshot` means
+    that a backup may be running.
     """
 
     wanted: int
@@ -45,13 +49,21 @@ class Backlog:
         return math.ceil(self.wanted * self.per_revision) + self.bulk
 
     def fitting(self, values: ValueSizes, free: float) -> int:
-        """Return how many of the wanted revisions copy at most `free` bytes of these values."""
-        fit = deletable(values, free, self.keys, snapshot=self.snapshot)
-        return self.wanted if fit == self.keys else int(max(0, fit - self.bulk) / self.per_revision)
+        """Return how many wanted revisions can be compacted, if copies of `values` may take `free` bytes."""
+        fitting_keys = deletable(values, free, self.keys, snapshot=self.snapshot)
+        return (
+            self.wanted
+            if fitting_keys == self.keys
+            else int(max(0, fitting_keys - self.bulk) / self.per_revision)
+        )
 
 
 def first_reserve(usage: QuotaUsage) -> int:
-    """As a purge, a compaction is the way to a smaller file, so it may use a part of the usual reserve."""
+    """Return the bytes of the quota that a compaction in steps leaves free for other clients.
+
+    That is at most half of what is left. As a purge, a compaction is the way to a smaller file, so it may use
+    a part of the usual reserve.
+    """
     return min(purge_reserve(usage), max(0, usage.spare) // 2)
 
 
@@ -81,12 +93,13 @@ async def halved_for_bulk(
     fits: Callable[[int, int], bool],
     timeout: float,
 ) -> int:
-    """Halve a step until it has room for the keys that it has lost in bulk. Raises EtcdError.
+    """Halve a step until it also has room for the keys that its revisions have deleted in bulk.
 
-    `fits` is asked with a step and its `Backlog.bulk`. A count delays writes, so keys are counted only if
-    their number matters.
+    `fits` is called with a step and its `Backlog.bulk`. A count delays writes, so keys are counted only if
+    their number matters. Raises EtcdError.
     """
     while step and not fits(step, ANY_BULK):
+        # One deleted key for each revision is allowed for anyway.
         bulk = await keys_lost(member, compacted, compacted + step, timeout) - step
         if bulk <= 0 or fits(step, bulk):
             break

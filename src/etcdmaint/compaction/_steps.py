@@ -1,4 +1,8 @@
-"""Compacts up to a revision in steps whose copies fit into the quota.
+"""Compacts up to a revision in several steps, where one compaction could take the file past the quota.
+
+A compaction copies each page from which it deletes a revision, and the file can grow by those *copies*. A
+*step* compacts only as many revisions as have room. Before each step, the members are measured again. The
+commands that compact, purge or rewrite values use `SteppedCompaction`, through `cli/runs/_stepping.py`.
 
 Only the last step takes part in the election. Each write of compact_rev_key costs the regular compactor a
 round, and every step walks all keys. So where steps are slow, that compactor still comes, and has less to do.
@@ -54,23 +58,23 @@ from etcdmaint.health.room import (
     purge_reserve,
 )
 
-# Reading the whole store takes about as long as so many compactions, which each walk all keys.
+# Scanning the whole store takes about as long as so many compactions, which each walk all keys.
 _FEW_STEPS: Final = 10
-# With large values it takes longer: a reading at 20 MiB/s gets this far in a quick step of 0.1 s.
-_READ_IN_A_STEP: Final = 2 << 20
+# With large values it takes longer: a scan at 20 MiB/s gets this far in a quick step of 0.1 s.
+_BYTES_SCANNED_IN_A_STEP: Final = 2 << 20
 # A backup that takes longer may never end, and `compact` has to.
 _BACKUP_WAIT_SECONDS: Final = 300.0
 
 
 def needs_no_steps(usage: QuotaUsage) -> bool:
-    """Whether the file has room for a copy of all that is in use."""
+    """Return whether the quota has room for a copy of all that is in use, so that any compaction fits."""
     return decide_room(
         CompactionRoom(free=usage.spare - purge_reserve(usage), in_use=usage.in_use)
     ).is_all
 
 
 def _room(usage: QuotaUsage, free: int, beside: ValueSizes | None) -> CompactionRoom:
-    """`beside` has the values that lie beside the old revisions, where that is known."""
+    """Describe the room for a step. `beside` has the values next to the old revisions, if they were scanned."""
     return CompactionRoom(
         free=free, in_use=usage.in_use, values=usage.values, beside=beside, step_share=STEP_SHARE
     )
@@ -86,13 +90,13 @@ def _no_room(usage: QuotaUsage) -> ClusterNotHealthy:
 
 
 class Store(Protocol):
-    """What a compaction in steps needs to know of the values."""
+    """Measures etcd for a compaction in steps, and waits for it. The command provides it."""
 
     async def usage(self) -> QuotaUsage:
         """Measure the members that answer."""
 
     async def read_beside(self, compacted: int, revision: int, deleted_keys: float) -> ValueSizes:
-        """Return the values that a compaction between these revisions can copy."""
+        """Scan the store, and return the values that a compaction between these revisions can copy."""
 
     async def wait_for_snapshot(self) -> None:
         """Wait a moment, because a client or a member reads a snapshot."""
@@ -104,9 +108,10 @@ async def read_voter_history(cluster: ClusterClient, timeout: float | None = Non
 
 
 class SteppedCompaction:
-    """Compacts one cluster up to `revision`. `timeout` is the seconds for a question.
+    """Compacts one cluster up to `revision`. `timeout` is the seconds for a usual request.
 
-    History is `compacted` to a revision, by any client. Its own `steps` have `stepped_to` one.
+    `run` takes all steps, and `take_all_but_last_step` all but the last. `compacted` is the revision to which any client has
+    compacted. `steps` counts this object's own steps, and `stepped_to` is the revision of its last one.
     """
 
     def __init__(self, cluster: ClusterClient, revision: int, store: Store, timeout: float) -> None:
@@ -114,12 +119,12 @@ class SteppedCompaction:
         self._revision = revision
         self._store = store
         self._timeout = timeout
-        self._beside: ValueSizes | None = None
+        self._neighbors: ValueSizes | None = None
         self._usage = QuotaUsage()
-        self._reserve = self._next_reading = 0
+        self._reserve = self._next_scan_step = 0
         self._in_use_before_steps = 0
         self._read_awaited_until: float | None = None
-        self._doubted = set[int]()
+        self._members_with_possible_backup = set[int]()
         self.compacted = self.steps = self.stepped_to = 0
 
     async def is_done(self) -> bool:
@@ -127,6 +132,7 @@ class SteppedCompaction:
         return self._is_done(await read_voter_history(self._cluster, self._timeout))
 
     def _is_done(self, history: History) -> bool:
+        """Return whether history is compacted far enough, and update `compacted`. Raises after a restore."""
         if history.revision < self._revision:
             raise ClusterNotHealthy(
                 "Restored",
@@ -138,9 +144,10 @@ class SteppedCompaction:
         return self.compacted >= self._revision
 
     async def run(self) -> None:
-        """Return when the members that answer have freed the pages. It can be called again after an error.
+        """Take steps until the revision is compacted, and the members that answer have freed the pages.
 
-        Raises EtcdError, and ClusterNotHealthy with the reason NoRoom if no step fits.
+        It can be called again after an error. Raises EtcdError, and ClusterNotHealthy with the reason NoRoom if
+        no step fits.
         """
         while True:
             voters = await self._answering_voters()
@@ -148,14 +155,14 @@ class SteppedCompaction:
             history = await read_voter_history(self._cluster, self._timeout)
             if self._is_done(history):
                 return
-            # Another client has compacted meanwhile, so the step is planned again.
+            # RevisionCompacted means that another client has compacted meanwhile. The step is planned again.
             with contextlib.suppress(RevisionCompacted):
                 if (verdict := await self._plan(history, voters)) is None:
                     continue
                 if verdict.limit is RoomLimit.SNAPSHOT:
                     await self._wait_for_snapshot(voters, self._usage.spare)
                 elif verdict.revisions:
-                    await self._take(voters, history, verdict.revisions)
+                    await self._take_step(voters, history, verdict.revisions)
                 else:
                     raise _no_room(self._usage)
 
@@ -171,7 +178,7 @@ class SteppedCompaction:
         return await self._plan(history, voters, is_preview=True, is_sure=is_sure) or RoomVerdict(0)
 
     async def predict_slow_steps(self) -> SlowSteps | None:
-        """Return what the steps take, if they are slow beside a backup that stays unknown. Raises EtcdError."""
+        """Predict the steps, if they are slow because a backup cannot be ruled out. Raises EtcdError."""
         history = await read_voter_history(self._cluster, self._timeout)
         usage = await self._store.usage()
         if history.revision < self._revision or self._is_done(history) or needs_no_steps(usage):
@@ -184,10 +191,14 @@ class SteppedCompaction:
         backups = await ask_for_backups(self._cluster, voters, self._commit)
         if backup_of_any(backups.values()) is not BackupState.UNKNOWN:
             return None
-        doubted = [each for each in backups if backups[each] is BackupState.UNKNOWN] or voters
-        member = next(each for each in self._cluster.members if each.id in doubted)
-        plain = await self._step(voters[member.id], room, replace(backlog, snapshot=False))
-        return replace(slow, member=member, shows_read=bool(backups), fits_at_once=plain.is_all)
+        unverified = [each for each in backups if backups[each] is BackupState.UNKNOWN] or voters
+        member = next(each for each in self._cluster.members if each.id in unverified)
+        without_backup = await self._decide_step(
+            voters[member.id], room, replace(backlog, snapshot=False)
+        )
+        return replace(
+            slow, member=member, shows_read=bool(backups), fits_at_once=without_backup.is_all
+        )
 
     async def take_all_but_last_step(self, key_version: int) -> str:
         """Take every step but the last, which is the caller's round of the election. Raises EtcdError.
@@ -195,7 +206,8 @@ class SteppedCompaction:
         Return why the rest may not fit, or "". It returns "" too once that round will compact nothing: if
         compact_rev_key no longer has this version, or etcd was restored or compacted that far.
         """
-        # The wait for earlier compactions holds up writes behind a long read, so only steps begin with it.
+        # The loop first waits for earlier compactions, which can block writes behind a long read. So it is
+        # skipped if no step is needed.
         if not self.steps and (await self.preview(is_sure=True)).is_all:
             return ""
         waits_for_backup = True
@@ -214,9 +226,12 @@ class SteppedCompaction:
                 elif verdict.is_all or not verdict.revisions:
                     return verdict.reason
                 else:
-                    await self._take(voters, history, verdict.revisions)
+                    await self._take_step(voters, history, verdict.revisions)
 
-    async def _take(self, voters: dict[int, MemberClient], history: History, step: int) -> None:
+    async def _take_step(
+        self, voters: dict[int, MemberClient], history: History, step: int
+    ) -> None:
+        """Compact `step` more revisions, and count the step."""
         if not self.steps:
             self._in_use_before_steps = self._usage.in_use
         await self._compact(list(voters.values()), history, self.compacted + step)
@@ -226,8 +241,12 @@ class SteppedCompaction:
     async def _answering_voters(self) -> dict[int, MemberClient]:
         statuses = await self._cluster.statuses(self._timeout)
         voters = voters_of(self._cluster).items()
-        if found := {n: voter for n, voter in voters if isinstance(statuses.get(n), MemberStatus)}:
-            return found
+        if answering := {
+            member_id: voter
+            for member_id, voter in voters
+            if isinstance(statuses.get(member_id), MemberStatus)
+        }:
+            return answering
         raise MemberUnreachable("no etcd member answers")
 
     async def _plan(
@@ -238,7 +257,12 @@ class SteppedCompaction:
         is_preview: bool = False,
         is_sure: bool = False,
     ) -> RoomVerdict | None:
-        """Return how far to compact now, or None if the store was scanned, and has to be measured again."""
+        """Return how far to compact now, or None if the store was scanned, and has to be measured again.
+
+        A preview neither scans nor makes a member commit. If the quota limits the step, this tries in order:
+        to wait for an open read, to scan for a better bound, to assume no backup, to use the last reserve, and
+        to take one revision that has deleted many keys.
+        """
         wanted = self._revision - self.compacted
         if await self.is_full():
             return decide_room(CompactionRoom(is_full=True), Backlog(wanted, history.kept))
@@ -251,51 +275,60 @@ class SteppedCompaction:
         backup = backup_of_any(backups.values())
         backlog = await self._backlog(history, usage, voters, backup)
         member = next(iter(voters.values()))
-        room = replace(_room(usage, free, self._beside), snapshot_is_read=backup is BackupState.YES)
-        verdict = await self._step(member, room, backlog)
+        room = replace(
+            _room(usage, free, self._neighbors), snapshot_is_read=backup is BackupState.YES
+        )
+        verdict = await self._decide_step(member, room, backlog)
         if verdict.limit is not RoomLimit.QUOTA:
             return verdict
         shows_read = BackupState.UNKNOWN in backups.values() and not is_preview
         if shows_read and self._waits_for_read(usage, verdict):
             return partial_verdict(0, replace(room, snapshot_is_read=True))
+        # Without a scan, the largest values are assumed to be copied. A scan pays off if many steps are left.
         is_small = verdict.revisions * _FEW_STEPS < wanted
-        if not is_preview and self.steps >= self._next_reading and is_small and free > 0:
+        if not is_preview and self.steps >= self._next_scan_step and is_small and free > 0:
             deleted = await keys_lost(member, self.compacted, self._revision, self._timeout)
-            self._beside = await self._store.read_beside(self.compacted, self._revision, deleted)
-            # Large values stop counting once the steps have passed them, which only a new reading shows.
+            self._neighbors = await self._store.read_beside(self.compacted, self._revision, deleted)
+            # Large values stop counting once the steps have passed them, which only a new scan shows.
             # Other clients use up the room meanwhile, so the steps get at least as much time first.
-            cost = max(_FEW_STEPS, usage.values.bytes // _READ_IN_A_STEP)
-            self._next_reading = 2 * self.steps + cost
+            cost = max(_FEW_STEPS, usage.values.bytes // _BYTES_SCANNED_IN_A_STEP)
+            self._next_scan_step = 2 * self.steps + cost
             return None
         if not verdict.revisions and backup is BackupState.UNKNOWN and not is_sure:
             # A backup that is not ruled out makes the steps smaller, but is no reason to refuse.
             backlog = replace(backlog, snapshot=False)
-            verdict = await self._step(member, room, backlog)
+            verdict = await self._decide_step(member, room, backlog)
         if not verdict.revisions:
-            # A purge may have left no more. Further steps would only take the rest from other clients.
-            rest = replace(room, free=usage.spare - purge_reserve(usage, last_resort=True))
-            if (whole := await self._step(member, rest, backlog)).is_all:
+            # A purge may have left only the smallest reserve. Go down to that only for a step that takes all:
+            # further steps would take the rest of the room from other clients.
+            last_room = replace(room, free=usage.spare - purge_reserve(usage, last_resort=True))
+            if (whole := await self._decide_step(member, last_room, backlog)).is_all:
                 return whole
-            if not is_preview and await self._passes_bulk(member, free, backlog):
+            if not is_preview and await self._bulk_deletion_fits(member, free, backlog):
                 return RoomVerdict(wanted) if wanted == 1 else partial_verdict(1, room)
         return verdict
 
     async def _backups(
         self, voters: Collection[int], commit: Commit | None
     ) -> dict[int, BackupState]:
-        """The pages that can be read decide for all members, since k3s shows each only on its own host.
+        """Return for each member whose /metrics can be read whether a backup is being read from it.
 
-        But a page that is lost does not rule out the backup that it has last shown, or left unknown.
+        Those decide for all members, since k3s serves each member's /metrics only on its own host. A member
+        whose /metrics are lost stays in the answer as unknown, unless they had last ruled out a backup.
         """
-        answers = dict.fromkeys(self._doubted.intersection(voters), BackupState.UNKNOWN)
+        answers = dict.fromkeys(
+            self._members_with_possible_backup.intersection(voters), BackupState.UNKNOWN
+        )
         answers |= await ask_for_backups(self._cluster, voters, commit)
-        self._doubted = {each for each in answers if answers[each] is not BackupState.NO}
+        self._members_with_possible_backup = {
+            each for each in answers if answers[each] is not BackupState.NO
+        }
         return answers
 
     def _waits_for_read(self, usage: QuotaUsage, verdict: RoomVerdict) -> bool:
-        """Whether to take an open read for a backup, because steps beside it free nothing or do not fit.
+        """Return whether to wait for an open read as for a backup, because steps free nothing or do not fit.
 
-        It may also be range requests that overlap without end, so that lasts only for a while.
+        The read may also be range requests that overlap without end. So the first True starts a time limit.
         """
         added = usage.in_use - self._in_use_before_steps if self.steps else 0
         if verdict.revisions and added <= HELD_SHARE * usage.quota:
@@ -316,6 +349,7 @@ class SteppedCompaction:
     async def _backlog(
         self, history: History, usage: QuotaUsage, voters: Collection[int], backup: BackupState
     ) -> Backlog:
+        """Describe the history that is left to compact."""
         pages = await asyncio.gather(*(self._cluster.metrics(each) for each in voters))
         puts = max((page.puts or 0 for page in pages if page), default=0)
         return Backlog(
@@ -332,6 +366,7 @@ class SteppedCompaction:
             await member.compact(ALWAYS_COMPACTED, physical=True, timeout=PHYSICAL_TIMEOUT)
 
     async def _backup_ends_soon(self, voters: Collection[int]) -> bool:
+        """Wait for a backup for a limited time. Return False if the time has run out."""
         try:
             async with asyncio.timeout(_BACKUP_WAIT_SECONDS):
                 await self._wait_for_snapshot(voters, self._usage.spare)
@@ -340,7 +375,11 @@ class SteppedCompaction:
         return True
 
     async def _wait_for_snapshot(self, voters: Collection[int], spare: int) -> None:
-        """Wait until none is read, etcd is full, or there is room. Only an open read needs probes."""
+        """Wait until no snapshot is read, another client compacts, etcd is full, or more than `spare` is free.
+
+        Members are made to commit only while an open read is taken for a backup: a commit shows if it has
+        ended.
+        """
         compacted = self.compacted
         while not (await self.is_done() or self.compacted != compacted or await self.is_full()):
             await self._store.wait_for_snapshot()
@@ -352,9 +391,10 @@ class SteppedCompaction:
             if not is_read or (await self._store.usage()).spare > spare:
                 return
 
-    async def _passes_bulk(self, member: MemberClient, free: int, backlog: Backlog) -> bool:
-        """Whether the next revision has deleted many keys, and the values beside just those fit."""
-        first, last = self.compacted, self.compacted + 1
+    async def _bulk_deletion_fits(self, member: MemberClient, free: int, backlog: Backlog) -> bool:
+        """Return whether the next revision has deleted many keys, and copies of just their neighbors fit."""
+        first = self.compacted
+        last = self.compacted + 1
         if (lost := await keys_lost(member, first, last, self._timeout)) <= 1:
             return False
         beside = await self._store.read_beside(first, last, lost)
@@ -362,10 +402,10 @@ class SteppedCompaction:
             CompactionRoom(free=free, values=beside), replace(backlog, wanted=1, bulk=lost)
         ).is_all
 
-    async def _step(
+    async def _decide_step(
         self, member: MemberClient, room: CompactionRoom, backlog: Backlog
     ) -> RoomVerdict:
-        """Decide, and allow for the keys that the step has lost in bulk."""
+        """Return the step that fits, made smaller if its revisions have deleted many keys at once."""
 
         def fits(step: int, bulk: int) -> bool:
             return decide_room(room, replace(backlog, wanted=step, bulk=bulk)).is_all
@@ -375,6 +415,7 @@ class SteppedCompaction:
         return verdict if step == verdict.revisions else partial_verdict(step, room)
 
     async def _compact(self, voters: list[MemberClient], history: History, revision: int) -> None:
+        """Compact to a revision. The last step goes through the election, unless the key announces it."""
         if revision < self._revision or (history.key_revision or 0) >= revision:
             await voters[0].compact(revision, timeout=self._timeout)
             return

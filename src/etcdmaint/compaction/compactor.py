@@ -1,8 +1,11 @@
-"""Compacts each etcd cluster once an interval, for as long as an object asks for it.
+"""The compaction daemon: compacts each etcd cluster once an interval, for as long as an object asks for it.
+
+The operator and `etcdmaint protect` run one `Compactors`, and `join` it with a *participant* for each request.
+A `Compactor` runs a round of the election (see `election`) after each interval. It also watches the
+election's key, to learn of other compactors' rounds at once.
 
 Each object has its own compactor, because two etcds can have the same cluster ID. Where two objects lead to one
-etcd, the election coordinates them. A compactor holds a round after each interval and watches the key, by which
-it learns of the others' rounds at once.
+etcd, the election coordinates them.
 """
 
 from __future__ import annotations
@@ -33,16 +36,16 @@ from etcdmaint.health.consistency import RECOUNT_AFTER, MembersDiffer, require_s
 
 log = logging.getLogger(__name__)
 
-# Seconds.
-_FIRST_PAUSE = 1.0
-_AFTER_A_FAULT = 15.0
-_COMPARISON = 2.0
+_FIRST_PAUSE_SECONDS = 1.0
+_RESTART_SECONDS = 15.0
+_COMPARISON_SECONDS = 2.0
 
+# A compactor's owner and cluster ID.
 _Key = tuple[tuple[str, ...], int]
 
 
 class Count(Protocol):
-    """Counts rounds."""
+    """Counts rounds for a metric."""
 
     def __call__(self, cluster: str, result: Result, by: int, /, *owner: str) -> None:
         """Add to the rounds of a cluster (its ID in hexadecimal) with that result."""
@@ -50,11 +53,11 @@ class Count(Protocol):
 
 @dataclass(slots=True, eq=False)
 class Participant:
-    """A request for compaction, and its connection; `user` is etcd's, "" for none.
+    """A request to compact a cluster every `interval` seconds. `user` is the etcd user, or "" for none.
 
-    `owner` names the object that asks. Only participants with the same owner and cluster ID share a compactor,
-    whose interval is the shortest of theirs. A round is left out if `has_room`, or the `is_wanted` of
-    any of them, returns False. `require_room` is as in `run_round`.
+    `owner` names the object that asks. Participants with the same owner and cluster ID share a compactor, which
+    takes the shortest of their intervals. A round is skipped if any participant's `is_wanted`, or the
+    `has_room` of the one in use, returns False. `require_room` is passed to `run_round`.
     """
 
     cluster: ClusterClient
@@ -67,7 +70,7 @@ class Participant:
 
 
 class Compactor:
-    """Takes part in the election of one cluster."""
+    """Takes part in the election of one cluster. `progress` has what it knows of that cluster's compaction."""
 
     def __init__(self, first: Participant, clock: Clock, count: Count) -> None:
         self.cluster_id = first.cluster.cluster_id
@@ -77,35 +80,35 @@ class Compactor:
         self.state = State()
         self._clock = clock
         self._count = count
-        self._turn = 0
-        self._counted = -math.inf
-        self._changed = asyncio.Event()
+        self._first_voter = 0
+        self._last_thorough_comparison = -math.inf
+        self._restart_interval = asyncio.Event()
         self._is_denied = False
         """Whether a connection may not read the key, and none has read it since."""
         self._denied: dict[Participant, ClusterClient] = {}
-        """The connections that were tried meanwhile."""
-        # The watch may tell of our own round before its answer has come.
+        """The connections that were tried since that denial."""
+        # The watch can report our own write of the key before the round has its answer. It waits for this lock.
         self._in_round = asyncio.Lock()
 
     @property
     def in_use(self) -> Participant:
-        """The participant whose connection is used: the newest, until its user is refused."""
+        """The participant whose connection is used: the newest, until an error moves it to the front."""
         return self.participants[-1]
 
     def settle_interval(self) -> None:
-        """The shortest interval asked for holds; the wait for the next round begins anew if it changes."""
+        """Take the shortest interval of all participants. A change restarts the wait for a round."""
         interval = min(each.interval for each in self.participants)
         if interval != self.progress.interval:
             self.progress.change_interval(interval)
-            self._changed.set()
+            self._restart_interval.set()
 
     def try_new_connection(self, participant: Participant) -> None:
-        """If the key could not be read for lack of a right, begin anew with a connection not yet tried."""
+        """If etcd has denied reading the key, use this participant's connection, unless it was tried."""
         if self._is_denied and self._denied.get(participant) is not participant.cluster:
             self._denied[participant] = participant.cluster
             self.participants.remove(participant)
             self.participants.append(participant)
-            self._changed.set()
+            self._restart_interval.set()
 
     def remove(self, participant: Participant) -> None:
         """Forget a participant and its connection."""
@@ -113,30 +116,37 @@ class Compactor:
         self._denied.pop(participant, None)
 
     async def run(self) -> None:
-        """Hold rounds, and watch the key, until cancelled."""
+        """Run rounds, and watch the key, until cancelled."""
+        # Show each series of the metric from the start, at 0.
         for result in Result:
             self._count(format_id(self.cluster_id), result, 0, *self.owner)
         async with asyncio.TaskGroup() as group:
-            group.create_task(self._hold_rounds())
+            group.create_task(self._run_rounds())
             group.create_task(self._watch())
 
-    async def _hold_rounds(self) -> None:
+    async def _run_rounds(self) -> None:
+        """Wait for one interval and run a round, for ever."""
         while True:
             if not self.state.revision:
-                await self._note_state()
-            self._changed.clear()
-            if not await wait_for_event(self._clock, self.progress.interval, self._changed):
+                await self._read_state()
+            self._restart_interval.clear()
+            if not await wait_for_event(
+                self._clock, self.progress.interval, self._restart_interval
+            ):
                 async with self._in_round:
-                    await self._hold_round()
+                    await self._run_round()
 
-    async def _note_state(self) -> None:
-        """Read the key and the revision, so that the next round can compact. Otherwise it only reads them."""
+    async def _read_state(self) -> None:
+        """Read the key and the revision, so that the first round can already compact.
+
+        If that fails, the first round only learns them.
+        """
         participant = self.in_use
         cluster = participant.cluster
         try:
             _, (kv, head) = await ask_any(cluster, read_key)
         except PermissionDenied as error:
-            # The error has the Secrets read again.
+            # The operator then reports the denial at once, and reads the Secrets again.
             self.progress.error = error
             self._is_denied = True
             if participant in self.participants:
@@ -153,18 +163,21 @@ class Compactor:
         self._is_denied = False
         self._denied.clear()
 
-    async def _hold_round(self) -> None:
+    async def _run_round(self) -> None:
+        """Run one round unless it must be skipped, and log, count and record its result."""
         if not all(
-            await asyncio.gather(*(p.is_wanted() for p in self.participants if p.is_wanted))
+            await asyncio.gather(
+                *(each.is_wanted() for each in self.participants if each.is_wanted)
+            )
         ):
             return
         try:
             if self.in_use.has_room and not await self.in_use.has_room():
-                why = "the pages that it copies may not fit into the quota"
-                log.warning("leaving out a regular compaction", extra={"error": why})
+                reason = "the pages that it copies may not fit into the quota"
+                log.warning("leaving out a regular compaction", extra={"error": reason})
                 return
             await self._compare_members()
-            held = await ask_until_sent(
+            outcome = await ask_until_sent(
                 self._voters(), self.state, require_room=self.in_use.require_room
             )
         except MembersDiffer as error:
@@ -174,36 +187,42 @@ class Compactor:
             self.progress.error = error
             return
         except EtcdError as error:
-            held = Round(Result.ERROR, self.state, error=error)
-        self._count(format_id(self.cluster_id), held.result, 1, *self.owner)
-        about = {"cluster": format_id(self.cluster_id), "result": held.result.value}
-        if held.new_world:
-            log.warning("etcd was restored from a snapshot: compaction starts again", extra=about)
+            outcome = Round(Result.ERROR, self.state, error=error)
+        self._count(format_id(self.cluster_id), outcome.result, 1, *self.owner)
+        log_fields = {"cluster": format_id(self.cluster_id), "result": outcome.result.value}
+        if outcome.new_world:
+            log.warning(
+                "etcd was restored from a snapshot: compaction starts again", extra=log_fields
+            )
             self.progress = Progress(self._clock, self.progress.interval)
-        if held.error is not None:
-            log.warning("a compaction round failed", extra={**about, "error": str(held.error)})
-            self._try_another(held.error)
-        elif held.result in (Result.WON, Result.RAW):
+        if outcome.error is not None:
+            log.warning(
+                "a compaction round failed", extra={**log_fields, "error": str(outcome.error)}
+            )
+            self._try_another(outcome.error)
+        elif outcome.result in (Result.WON, Result.RAW):
             # Two etcds can have the same cluster ID, so the line also names the object that asks.
             owner = {"object": "/".join(self.owner[:2])} if self.owner else {}
-            log.info("compacted", extra={**owner, **about, "revision": held.revision})
-        self.state = held.state
-        if held.state.revision:
+            log.info("compacted", extra={**owner, **log_fields, "revision": outcome.revision})
+        self.state = outcome.state
+        if outcome.state.revision:
             self._end_denial()
-        self.progress.round_over(held)
+        self.progress.round_over(outcome)
 
     async def _compare_members(self) -> None:
+        """Raise MembersDiffer if the members have different data. Raises EtcdError."""
         now = self._clock.monotonic()
-        thorough = now - self._counted > RECOUNT_AFTER
-        # A member that is being defragmented is silent, and must not delay the round for long.
-        timeout = min(_COMPARISON, self.progress.interval / 2)
+        # A thorough comparison counts keys, which delays writes. So it is not made in every short interval.
+        thorough = now - self._last_thorough_comparison > RECOUNT_AFTER
+        # A member that is being defragmented does not answer, and must not delay the round for long.
+        timeout = min(_COMPARISON_SECONDS, self.progress.interval / 2)
         await require_same_data(self.in_use.cluster, timeout=timeout, thorough=thorough)
         if thorough:
-            self._counted = now
+            self._last_thorough_comparison = now
 
     async def _watch(self) -> None:
-        """Follow the key; after each failure wait twice as long, up to an interval."""
-        pause = _FIRST_PAUSE
+        """Watch the key for ever. After each failure wait twice as long, up to one interval."""
+        pause = _FIRST_PAUSE_SECONDS
         while True:
             await self._clock.sleep(pause)
             begun = self._clock.monotonic()
@@ -212,12 +231,13 @@ class Compactor:
             except EtcdError as error:
                 log.debug("cannot watch the key", extra={"error": str(error)})
                 self._try_another(error)
-                pause = min(2 * pause, max(_FIRST_PAUSE, self.progress.interval))
+                pause = min(2 * pause, max(_FIRST_PAUSE_SECONDS, self.progress.interval))
+            # A watch that has lasted a whole interval ends the back-off.
             if self._clock.monotonic() - begun > self.progress.interval:
-                pause = _FIRST_PAUSE
+                pause = _FIRST_PAUSE_SECONDS
 
     async def _follow(self, voter: MemberClient) -> None:
-        """Read the key, then every change of it, until the watch ends."""
+        """Pass the key, and then every change of it, to `progress`, until the watch ends."""
         kv, head = await read_key(voter)
         await self._key_read(kv, kv.mod_revision if kv else head, head)
         if advertised(kv, head) is None:
@@ -234,20 +254,20 @@ class Compactor:
             self.progress.key_read(version, key_revision, advertised(kv, head) or 0)
 
     def _voters(self) -> list[MemberClient]:
-        """Every voter that can be asked, another one first after each failure. Raises EtcdError."""
+        """Return the voters that can be asked. Each failure puts another one first. Raises EtcdError."""
         voters = list(voters_of(self.in_use.cluster).values())
-        first = self._turn % len(voters)
+        first = self._first_voter % len(voters)
         return voters[first:] + voters[:first]
 
     def _try_another(self, error: EtcdError) -> None:
-        """Ask another member next time; and by another participant's connection, if this one's is of no use."""
-        self._turn += 1
+        """Ask another member next time. If the connection itself may be at fault, use another participant's."""
+        self._first_voter += 1
         if not error.retryable or isinstance(error, MemberUnreachable):
             self.participants.insert(0, self.participants.pop())
 
 
 class Compactors:
-    """Every compactor of this process; they work while `run` runs."""
+    """All compactors of this process. They work only while `run` runs."""
 
     def __init__(self, clock: Clock, count: Count) -> None:
         self._clock = clock
@@ -260,14 +280,14 @@ class Compactors:
         return iter(tuple(self._compactors.values()))
 
     async def run(self) -> None:
-        """For ever."""
+        """Run each compactor in a task, including those that join later, until cancelled."""
         async with asyncio.TaskGroup() as self._group:
             for compactor in self:
                 self._start(compactor)
             await asyncio.Event().wait()
 
     def join(self, participant: Participant) -> Compactor:
-        """Have its cluster compacted; to be called again whenever its connection or interval has changed."""
+        """Add a participant, and return its compactor. Call it again if its connection or interval changes."""
         key = participant.owner, participant.cluster.cluster_id
         compactor = self._compactors.get(key)
         if compactor is None or participant not in compactor.participants:
@@ -283,7 +303,7 @@ class Compactors:
         return compactor
 
     def leave(self, participant: Participant) -> None:
-        """It asks no more; when the last one leaves, the compactor ends."""
+        """Remove a participant. A compactor ends when its last participant leaves."""
         for compactor in self:
             if participant not in compactor.participants:
                 continue
@@ -302,6 +322,7 @@ class Compactors:
             self._tasks[compactor.owner, compactor.cluster_id] = task
 
     async def _keep_running(self, compactor: Compactor) -> None:
+        """Run a compactor, and start it again after an unexpected exception."""
         while True:
             try:
                 await compactor.run()
@@ -311,4 +332,4 @@ class Compactors:
                 log.exception(
                     "a fault while compacting", extra={"cluster": format_id(compactor.cluster_id)}
                 )
-                await self._clock.sleep(_AFTER_A_FAULT)
+                await self._clock.sleep(_RESTART_SECONDS)

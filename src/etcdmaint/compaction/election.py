@@ -1,8 +1,10 @@
-"""One round of the election: who compacts in this interval, and up to which revision.
+"""Runs one round of the election that decides who compacts in this interval, and up to which revision.
 
-The rules are kube-apiserver's (its compact.go), since both take part in one election. The version of the key
-`compact_rev_key` is the clock: the compactor that moves it on by a compare-and-swap has won the interval, and
-compacts to the revision that it saw one interval ago. `decide` is pure; `run_round` sends what follows from it.
+The rules are those of kube-apiserver's compact.go, because API servers take part in the same election. Once an
+interval, each compactor tries a compare-and-swap on the version of the key `compact_rev_key`. The one that
+succeeds has won. It stores the revision that it saw one interval ago in the key, and compacts to it.
+
+Begin with `run_round`. The daemon in `compactor`, the commands and early compaction use this module.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ KEY = b"compact_rev_key"
 PHYSICAL_TIMEOUT = 300.0
 """Seconds to wait for a physical compaction."""
 OTHERS_TIMEOUT = 60.0
-"""… at a member whose answer does not decide."""
+"""Seconds to wait for each member to finish a compaction that etcd has already accepted."""
 ALWAYS_COMPACTED = -1
 """A revision for which etcd checks the caller's role, and then answers that it is compacted."""
 
@@ -59,9 +61,9 @@ class Result(StrEnum):
 class State:
     """What one compactor remembers from round to round.
 
-    `version` of the key that it expects to find, 0 for no key; `revision` of the whole store at its last
-    round, 0 before the first. `barred`: etcd lets it write the key but not compact, so it must not win:
-    no compactor would compact then.
+    `version` is the key's version that it expects to find, or 0 for no key. `revision` is the store's revision
+    at its last round, or 0 before the first. `barred` means that etcd lets it write the key, but not compact.
+    It must not win then, because no compactor would compact in that interval.
     """
 
     version: int = 0
@@ -71,27 +73,25 @@ class State:
 
 @dataclass(frozen=True, slots=True)
 class Round:
-    """The outcome of a round.
-
-    `revision`: compacted as far as this round can tell, 0 where it learned nothing. `swapped`: the key
-    was written, so the election is won, whatever became of the compaction. `key_revision`: when the key
-    got the version that `state` has, 0 where it was not seen. `new_world`: the store is younger than
-    the one remembered, so everything remembered is void. `nospace`: etcd refused the election, since
-    that alarm is armed.
-    """
+    """The outcome of a round, with the `state` for the next one."""
 
     result: Result
     state: State
     revision: int = 0
+    """The revision that this round has compacted to, or that the winner announces. 0 if it learned none."""
     swapped: bool = False
+    """Whether the key was written. The election is then won, even if the compaction has failed."""
     key_revision: int = 0
+    """The revision at which the key got the version that `state` has. 0 if the key was not seen."""
     new_world: bool = False
+    """Whether the store is below the remembered revision, as after a restore. The old state is then void."""
     nospace: bool = False
+    """Whether etcd has refused the election because the NOSPACE alarm is armed."""
     error: EtcdError | None = None
 
 
 def request(state: State) -> tuple[list[Compare], list[Op], list[Op]]:
-    """The Txn of a round: If, Then, Else, exactly as kube-apiserver sends them."""
+    """Return the If, Then and Else of a round's transaction, exactly as kube-apiserver sends them."""
     return (
         [Compare.version(KEY, state.version)],
         [PutOp(KEY, b"%d" % state.revision)],
@@ -100,8 +100,9 @@ def request(state: State) -> tuple[list[Compare], list[Op], list[Op]]:
 
 
 def decide(state: State, answer: TxnResult) -> Round:
-    """What the answer means for a compactor in this state; the winner has yet to compact."""
-    head, swapped = answer.header.revision, answer.succeeded
+    """Return the round that the transaction's answer means. It sends nothing: a winner has yet to compact."""
+    head = answer.header.revision
+    swapped = answer.succeeded
     if head < state.revision:
         # Restored from a snapshot: neither the version nor the revision that we know are of this store.
         result = Result.BOOTSTRAP if swapped else Result.LOST
@@ -109,21 +110,21 @@ def decide(state: State, answer: TxnResult) -> Round:
     if swapped:
         result = Result.WON if state.revision else Result.BOOTSTRAP
         return Round(result, State(state.version + 1, head), swapped=True, key_revision=head)
-    found = answer.responses[0] if answer.responses else None
-    kv = found.kvs[0] if isinstance(found, RangeResult) and found.kvs else None
-    return replace(_found(Result.LOST, kv, head), revision=advertised(kv, head) or 0)
+    response = answer.responses[0] if answer.responses else None
+    kv = response.kvs[0] if isinstance(response, RangeResult) and response.kvs else None
+    return replace(_round_after_read(Result.LOST, kv, head), revision=advertised(kv, head) or 0)
 
 
-def _found(result: Result, kv: KeyValue | None, head: int) -> Round:
-    """A round that only read the key; one that was deleted has the version 0."""
+def _round_after_read(result: Result, kv: KeyValue | None, head: int) -> Round:
+    """Return a round that has only read the key. A key that does not exist has the version 0."""
     state = State(kv.version if kv else 0, head)
     return Round(result, state, key_revision=kv.mod_revision if kv else head)
 
 
 def advertised(kv: KeyValue | None, head: int) -> int | None:
-    """The revision that the key says is compacted: 0 for no key, None where it says nothing sensible.
+    """Return the revision that the key announces as compacted: 0 for no key, and None for an invalid value.
 
-    `head` is the revision of the store: beyond it nothing can have been compacted.
+    `head` is the store's revision. A value above it is invalid, because nothing there can be compacted.
     """
     if kv is None:
         return 0
@@ -136,9 +137,9 @@ def advertised(kv: KeyValue | None, head: int) -> int | None:
 async def read_key(
     member: MemberClient, *, timeout: float | None = None
 ) -> tuple[KeyValue | None, int]:
-    """The key, None where there is none, and the revision of the store (RPC Range). Raises EtcdError."""
-    found = await member.range(KEY, timeout=timeout)
-    return (found.kvs[0] if found.kvs else None), found.header.revision
+    """Return the key, or None if it does not exist, and the store's revision (RPC Range). Raises EtcdError."""
+    answer = await member.range(KEY, timeout=timeout)
+    return (answer.kvs[0] if answer.kvs else None), answer.header.revision
 
 
 async def run_round(
@@ -150,33 +151,39 @@ async def run_round(
     require_room: _RequireRoom | None = None,
     once: bool = False,
 ) -> Round:
-    """Hold one round, at least one interval after the state was made; raises nothing but cancellation.
+    """Send the election's transaction, and compact if it wins. Errors of etcd are returned in the round.
 
-    Costs one Txn, and one Compact for the winner; under NOSPACE a Range in between, and a Compact at
-    each of the `others`. An error leaves the state as it was, unless the Txn had been answered.
-    Under NOSPACE, `require_room` is given the revision first, and prevents its compaction by an EtcdError.
-    `once`: no round follows, so the key is not created in an application's etcd.
+    Call it at least one interval after the state was made. It costs one Txn, and one Compact for the winner.
+    Under NOSPACE it compacts without the election, and waits for the `others` to finish too. `require_room`
+    then gets the revision first, and can prevent the compaction by raising an EtcdError.
+
+    An error leaves the state as it was, unless the Txn had been answered. With `once`, no round follows, so the
+    key is not created in an etcd that stores no Kubernetes.
     """
     keyless = once and not (state.version or await may_store_kubernetes(member, timeout))
     try:
         if state.barred:
-            # Revision 1 is the empty store: compacting to it removes nothing.
+            # Test the right to compact before contending again. Revision 1 is the empty store, so this
+            # removes nothing.
             with contextlib.suppress(RevisionCompacted):
                 await member.compact(1, timeout=timeout)
             state = replace(state, barred=False)
         # No key has the version -1. The answer still shows NOSPACE, a restore and another compactor.
         answer = await member.txn(*request(State(-1) if keyless else state), timeout=timeout)
     except SpaceExceeded as refusal:
-        held = await _without_election(member, others, state, refusal, timeout, require_room)
-        return replace(held, nospace=True)
+        outcome = await _without_election(member, others, state, refusal, timeout, require_room)
+        return replace(outcome, nospace=True)
     except EtcdError as error:
         return Round(Result.ERROR, state, error=error)
-    held = decide(state, answer)
-    if keyless and not (held.new_world or held.state.version):
-        held = replace(held, result=Result.WON)
-    if held.result is not Result.WON:
-        return held
-    return await _outcome(member.compact(state.revision, timeout=timeout), state.revision, held)
+    outcome = decide(state, answer)
+    # Without a key, nobody else contends.
+    if keyless and not (outcome.new_world or outcome.state.version):
+        outcome = replace(outcome, result=Result.WON)
+    if outcome.result is not Result.WON:
+        return outcome
+    return await _await_compaction(
+        member.compact(state.revision, timeout=timeout), state.revision, outcome
+    )
 
 
 async def ask_until_sent(
@@ -187,22 +194,22 @@ async def ask_until_sent(
     require_room: _RequireRoom | None = None,
     once: bool = False,
 ) -> Round:
-    """Hold a round, as `run_round`, with the first of these (at least one) to which it can be sent at all."""
+    """Call `run_round` with one voter after another, until one can be reached. `voters` must not be empty."""
     for voter in voters:
         others = [other for other in voters if other is not voter]
-        held = await run_round(
+        outcome = await run_round(
             voter, state, others=others, timeout=timeout, require_room=require_room, once=once
         )
-        if held.swapped or not isinstance(held.error, MemberUnreachable):
+        if outcome.swapped or not isinstance(outcome.error, MemberUnreachable):
             break
-    return held
+    return outcome
 
 
 async def wait_for_compaction(members: Iterable[MemberClient], timeout: float) -> None:
-    """Return when these voters have finished every compaction that was asked for, by whichever client.
+    """Return when these voters have finished every compaction that any client has asked for.
 
-    It compacts nothing: a member refuses the request only after those before it, and then commits. Raises
-    the first EtcdError, once all have answered.
+    It sends physical compactions that etcd must refuse. A member does so only after the compactions before
+    them, and then commits. Raises the first EtcdError, once all members have answered.
     """
 
     async def wait(member: MemberClient) -> None:
@@ -229,18 +236,19 @@ async def compact_physically(
     *,
     others_timeout: float = OTHERS_TIMEOUT,
 ) -> None:
-    """Compact to this revision, so that every member says at once what space it has.
+    """Compact to this revision, and wait for all members, so that their sizes in use are current.
 
-    Every compaction walks all keys on all members, so there is only one. Raises as that one does, at `member`.
+    Only `member` is asked to compact, because each compaction walks all keys on all members. Its errors are
+    raised. Errors of the waits are ignored.
     """
     compacted_already = None
     try:
         await member.compact(revision, physical=True, timeout=timeout)
     except RevisionCompacted as refusal:
         compacted_already = refusal
-    for each in (member, *others):
+    for voter in (member, *others):
         with contextlib.suppress(EtcdError):
-            await wait_for_compaction([each], others_timeout)
+            await wait_for_compaction([voter], others_timeout)
     if compacted_already is not None:
         raise compacted_already
 
@@ -253,10 +261,11 @@ async def _without_election(
     timeout: float | None,
     require_room: _RequireRoom | None,
 ) -> Round:
-    """Under NOSPACE even the losing branch is refused, so no compactor's election works.
+    """Compact under NOSPACE, when etcd refuses the election's transaction for every compactor.
 
-    The revision of one interval ago is what the winner would have compacted to; compacting twice to it
-    is harmless. Physically, since the space is wanted now. The key follows with the next election.
+    It compacts to the revision of one interval ago, as the winner would have. It is harmless if several
+    compactors do so. The compaction is physical, because the space is needed now. The next election
+    updates the key.
     """
     try:
         kv, head = await read_key(member, timeout=timeout)
@@ -264,28 +273,28 @@ async def _without_election(
         return Round(Result.ERROR, state, error=error)
     if head < state.revision:
         return Round(Result.ERROR, State(), new_world=True, error=refusal)
-    held = _found(Result.RAW, kv, head)
+    outcome = _round_after_read(Result.RAW, kv, head)
     if state.revision == 0:
-        return replace(held, result=Result.ERROR, error=refusal)
+        return replace(outcome, result=Result.ERROR, error=refusal)
 
     async def compact() -> None:
         if require_room is not None:
             await require_room(member, state.revision)
         await compact_physically(member, others, state.revision, PHYSICAL_TIMEOUT)
 
-    return await _outcome(compact(), state.revision, held)
+    return await _await_compaction(compact(), state.revision, outcome)
 
 
-async def _outcome(compaction: Awaitable[object], revision: int, held: Round) -> Round:
-    """Wait for the compaction that the round has led to."""
+async def _await_compaction(compaction: Awaitable[object], revision: int, outcome: Round) -> Round:
+    """Wait for the round's compaction, and return the round with its result."""
     try:
         await compaction
     except RevisionCompacted:
-        return replace(held, result=Result.ALREADY_COMPACTED, revision=revision)
+        return replace(outcome, result=Result.ALREADY_COMPACTED, revision=revision)
     except PermissionDenied as error:
-        barred = replace(held.state, barred=True)
-        return replace(held, result=Result.ERROR, state=barred, error=error)
+        barred = replace(outcome.state, barred=True)
+        return replace(outcome, result=Result.ERROR, state=barred, error=error)
     except EtcdError as error:
         # Not tried again: the next round compacts to a newer revision.
-        return replace(held, result=Result.ERROR, error=error)
-    return replace(held, revision=revision)
+        return replace(outcome, result=Result.ERROR, error=error)
+    return replace(outcome, revision=revision)

@@ -1,6 +1,8 @@
-"""Compaction by a person at a terminal: what there is to see, and what to do when etcd is full.
+"""Reads how far etcd is compacted, and compacts it without the election.
 
-How far etcd really is compacted is read from etcd itself, since the key only says what a compactor meant to do.
+The commands and the rescue use it. The key `compact_rev_key` only says what the winner of an election meant to
+compact, so the true revision is read from etcd itself. A full etcd refuses the election, so a rescue compacts
+first, and updates the key afterwards.
 """
 
 from __future__ import annotations
@@ -30,9 +32,10 @@ _ANSWER_TIMEOUT = 10.0
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """The revision of a store, and to which one its history is really compacted; 0 for not at all.
+    """A store's `revision`, and the revision to which it is really compacted, or 0 if it never was.
 
-    `key_version` and `key_revision` are the key's: 0 for no key, None where it says nothing sensible.
+    `key_version` and `key_revision` are the version and the value of `compact_rev_key`. Both are 0 if there is
+    no key. `key_revision` is None if the value is invalid.
     """
 
     revision: int
@@ -47,7 +50,7 @@ class History:
 
 
 async def read_history(member: MemberClient, *, timeout: float | None = None) -> History:
-    """Read everything that etcd says of compaction. Raises EtcdError."""
+    """Read the revision, the compacted revision and the election's key from one member. Raises EtcdError."""
     kv, head = await read_key(member, timeout=timeout)
     return History(
         revision=head,
@@ -58,10 +61,10 @@ async def read_history(member: MemberClient, *, timeout: float | None = None) ->
 
 
 async def read_compacted(member: MemberClient, *, timeout: float | None = None) -> int:
-    """The revision to which this member is compacted, by its own word; 0 for not at all.
+    """Return the revision to which this member is compacted, or 0 if it never was. Raises EtcdError.
 
-    Only a watcher that comes too late is told the revision (RPC Watch from revision 1), and only where
-    there is one to tell (RPC Range at revision 1 fails then). Raises EtcdError.
+    etcd names that revision only when it cancels a watch that starts below it. A read at revision 1 first shows
+    whether anything is compacted, because that watch would otherwise never be cancelled.
     """
     try:
         await member.range(KEY, revision=1, timeout=timeout)
@@ -74,8 +77,8 @@ async def read_compacted(member: MemberClient, *, timeout: float | None = None) 
             async with member.watch(KEY, start_revision=1) as changes:
                 async for _ in changes:
                     continue
-    except RevisionCompacted as told:
-        return told.compact_revision
+    except RevisionCompacted as cancellation:
+        return cancellation.compact_revision
     except TimeoutError:
         pass
     raise RPCTimeout("etcd does not say to which revision it is compacted")
@@ -83,23 +86,23 @@ async def read_compacted(member: MemberClient, *, timeout: float | None = None) 
 
 @dataclass(frozen=True, slots=True)
 class ManualCompaction:
-    """Cuts history where etcd is full, and tells the other contenders. Every method raises EtcdError.
+    """Compacts a full etcd, and later announces that in the election's key. Every method raises EtcdError.
 
-    In seconds: `timeout` for a question, `limit` for one member's compaction.
+    `timeout` is the seconds for a usual request, and `limit` those for one member's compaction.
     """
 
     timeout: float
     limit: float
 
     async def compacted(self, member: MemberClient) -> int:
-        """As `read_compacted`."""
+        """Return the revision to which this member is compacted, or 0 if it never was."""
         return await read_compacted(member, timeout=self.timeout)
 
     async def compact(self, members: Sequence[MemberClient], revision: int) -> None:
-        """Compact to this revision, physically and on every member, and see that it is so.
+        """Compact to this revision, wait until all these members have finished, and verify the result.
 
-        One that had been compacted as far already is as good. An error means that it is not known to
-        be done: it may be asked for again.
+        It also succeeds if etcd was compacted that far already. After an error, the compaction may or may not
+        have happened, and it is safe to call this again.
         """
         first = members[0]
         with contextlib.suppress(RevisionCompacted):
@@ -111,24 +114,26 @@ class ManualCompaction:
             raise EtcdError(f"compacted to {revision}, but etcd says that it is at {compacted}")
 
     async def is_told(self, member: MemberClient, revision: int) -> bool:
-        """Whether the key says that as much is compacted; also where there is no key."""
-        version, said = await self._read_key(member)
-        return version == 0 or said >= revision
+        """Return whether the key announces at least this revision, or does not exist."""
+        version, announced = await self._read_key(member)
+        return version == 0 or announced >= revision
 
     async def publish(self, member: MemberClient, revision: int) -> bool:
-        """Have the key say what was compacted without it; whether it had to be written.
+        """Write a revision that was compacted without the election into the key. Return whether it was written.
 
-        By the same compare-and-swap as in the election, so that other contenders only see one more
-        round. A key that says as much or more is left alone, also when it is moved on meanwhile.
-        The key is not created in an application's etcd.
+        It uses the election's compare-and-swap, so other compactors only see one more round. A key that
+        announces as much or more stays, and so does one that changes meanwhile. The key is not created in an
+        etcd that stores no Kubernetes.
         """
-        version, said = await self._read_key(member)
-        if said >= revision or not (version or await may_store_kubernetes(member, self.timeout)):
+        version, announced = await self._read_key(member)
+        if announced >= revision or not (
+            version or await may_store_kubernetes(member, self.timeout)
+        ):
             return False
         swap = request(State(version, revision))
         return (await member.txn(*swap, timeout=self.timeout)).succeeded
 
     async def _read_key(self, member: MemberClient) -> tuple[int, int]:
-        """The key's version and the revision that it says, 0 for nothing sensible."""
+        """Return the key's version, and the revision that it announces. An invalid value counts as 0."""
         kv, head = await read_key(member, timeout=self.timeout)
         return kv.version if kv else 0, advertised(kv, head) or 0

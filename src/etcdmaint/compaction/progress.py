@@ -1,7 +1,8 @@
-"""How far one cluster is compacted, and by whom, as its compactor learns it.
+"""Keeps what a compactor has learned of its cluster: how far it is compacted, by whom, and whether that stalls.
 
-The key `compact_rev_key` announces a compaction before it is carried out. What another client announces shows
-that the election goes on. `outcome` has what etcd is known to have done, and only that is reported.
+The compactor feeds it with its own rounds, and with each change of the key `compact_rev_key`. The operator
+reads it for the status and the metrics. The key *announces* a compaction before it is carried out, so another
+client's write shows only that the election goes on. `Progress.outcome` has what etcd is known to have done.
 """
 
 from __future__ import annotations
@@ -16,13 +17,17 @@ from etcdmaint.errors import EtcdmaintError
 
 
 def longest_gap(interval: float) -> float:
-    """Seconds between two compactions while all is well: a compactor that dies leaves a shorter gap."""
+    """Return the most seconds between two compactions that do not count as a stall.
+
+    That is two intervals and a round: if the winner dies, the others lose one more round before one of them
+    wins.
+    """
     return 2 * interval + ROUND_SECONDS
 
 
 @dataclass(slots=True)
 class Progress:
-    """What is known of one cluster, compacted every `interval` seconds; times are UTC, None for never."""
+    """What is known of a cluster that is compacted every `interval` seconds. A time of None is never."""
 
     clock: Clock
     interval: float
@@ -32,19 +37,21 @@ class Progress:
     key_revision: int = 0
     """The store's revision at which the key was written last; 0 before it was read."""
     own_key_revision: int = 0
-    """… and at which this compactor wrote it."""
+    """The store's revision at which this compactor wrote the key last."""
     last_won_at: datetime | None = None
     last_seen_at: datetime | None = None
     """When any compactor was seen to write the key."""
     advanced_at: datetime | None = None
-    """When `revision` advanced; what was so before the key was first read has no time."""
+    """When `revision` last advanced. The first read of the key does not set it."""
     nospace: bool = False
     """Whether etcd refused the last round because the NOSPACE alarm is armed."""
     error: EtcdmaintError | None = None
     """Why the last round failed."""
     outcome: AnnouncementTracker = field(init=False)
     _expected_from: float = field(init=False)
+    """The monotonic time from which the gap until the next compaction counts."""
     _swapped: bool = field(init=False, default=False)
+    """Whether this compactor won its last round."""
 
     def __post_init__(self) -> None:
         self._expected_from = self.clock.monotonic()
@@ -59,8 +66,8 @@ class Progress:
     @property
     def stalled(self) -> bool:
         """Whether nothing was compacted for more than two intervals."""
-        silence = self.clock.monotonic() - self._expected_from
-        return self.outcome.is_broken or silence > longest_gap(self.interval)
+        gap = self.clock.monotonic() - self._expected_from
+        return self.outcome.is_broken or gap > longest_gap(self.interval)
 
     @property
     def wins_in_vain(self) -> bool:
@@ -68,7 +75,7 @@ class Progress:
         return self.stalled and self._swapped
 
     def change_interval(self, interval: float) -> None:
-        """Expect the next compaction by the new interval."""
+        """Take a new interval, and count the gap until the next compaction from now."""
         if self.stalled:  # another interval does not show that compaction works again
             self.advanced_at = None
             self.outcome.is_current = False
@@ -77,11 +84,16 @@ class Progress:
         self._expected_from = self.clock.monotonic()
 
     def key_read(self, version: int, key_revision: int, revision: int) -> None:
-        """The key, written at `key_revision`, announces `revision` as compacted; 0 for nothing sensible."""
+        """Record a read of the key, which was written at `key_revision`. An older read is ignored.
+
+        `revision` is what the key announces as compacted, or 0 if its value is invalid.
+        """
         if key_revision <= self.key_revision:
             return
         first = self.key_revision == 0
-        self.key_version, self.key_revision = version, key_revision
+        self.key_version = version
+        self.key_revision = key_revision
+        # When the key was written is not known, so this is no sign that the election still goes on.
         if first:
             if revision > self.revision:
                 self.revision = revision
@@ -96,8 +108,10 @@ class Progress:
             self._advance(revision)
 
     def round_over(self, held: Round) -> None:
-        """Take in how a round of this compactor ended."""
-        self.error, self.nospace, self._swapped = held.error, held.nospace, held.swapped
+        """Record how a round of this compactor has ended."""
+        self.error = held.error
+        self.nospace = held.nospace
+        self._swapped = held.swapped
         lost = held.result is Result.LOST
         if held.swapped:
             self.key_version = held.state.version
@@ -105,6 +119,7 @@ class Progress:
             self.last_won_at = self.last_seen_at = self.clock.now()
         elif held.key_revision:
             self.key_read(held.state.version, held.key_revision, held.revision if lost else 0)
+        # A loser's revision is only the winner's announcement. Any other is confirmed by etcd's answer.
         if held.revision and not lost:
             self._advance(held.revision)
             self.outcome.succeed(held.revision, self.clock.now())

@@ -88,7 +88,7 @@ class Stage(Protected):
         (participant,) = compactors.join.call_args.args
         compactor = Compactor(participant, self, Mock())
         compactor.state = State(0, self.goal)
-        await compactor._hold_round()
+        await compactor._run_round()
 
     @property
     def sent(self):
